@@ -59,7 +59,7 @@ listen:
 
   tls:
     # PEM file with the server certificate for https:// addresses, followed by its intermediate
-    # certificates. SIGHUP reloads it.
+    # certificates.
     # FILE. Default "": addresses of this machine alone need no TLS.
     cert: ""
     # PEM file with the private key of listen.tls.cert.
@@ -76,7 +76,7 @@ join:
   # (one a line). Our own address among them is skipped.
   # [SEED, ...]. Default []: the first member of a cluster has nobody to join.
   seeds: []
-  # Interval at which seed names are resolved again.
+  # Interval at which seed names are resolved again. It is shorter in the first minutes.
   # DURATION, 1s to 1h. Default 30s: it is a common TTL of service records. A file of seeds is read
   # again when it changes.
   refresh: 30s
@@ -204,7 +204,7 @@ app:
 
   health:
     # Path of the health check, which must return a status of 200 to 399. Empty: any answer to GET /
-    # passes.
+    # passes, except 503 from an app that has just started.
     # PATH. Default "": an app without a health page works too.
     path: ""
     # Host header of health checks.
@@ -343,6 +343,9 @@ state:
   # All members need the same store. Empty: no state.
   # STORE. Default "": an app that keeps its state itself needs none.
   store: ""
+  # File with the password of PostgreSQL. Empty: ?passfile= of state.store, or PGPASSWORD, has it.
+  # FILE. Default "": a file store needs none.
+  password_file: ""
   # Interval at which a file is made safe from a power cut, which can cost the changes of this time.
   # 0: before each answer. Crashes of apps and ringsides cost nothing in either case. A database
   # decides for itself.
@@ -407,8 +410,8 @@ drain:
   timeout: 30s
   # Minimum time that a leaving member continues to accept requests after it has announced that it
   # leaves.
-  # DURATION, 0s to 5m. Default 1s: gossip reaches a small cluster within it, and load balancers
-  # check every second or so.
+  # DURATION, 0s to 5m. Default 1s: gossip needs less. With listen.ingress it is 5s, for load
+  # balancers and kept connections.
   notice: 1s
   # Path of the app that receives a POST before this member drains or leaves, with the keys that the
   # app has served most recently. The keys do not move until the app has answered. Requests of
@@ -441,7 +444,7 @@ security:
   api_origins: []
   # File with the cluster key, the same on all members, which then use TLS. `ringside keygen`
   # creates a key. The file may hold up to 8 keys, one a line: the first is used for outgoing
-  # connections, all are accepted. SIGHUP reloads it. Empty: no key.
+  # connections, all are accepted. Empty: no key.
   # FILE. Default "": members on one machine need none. A reload takes it.
   cluster_key_file: ""
 
@@ -472,12 +475,11 @@ security:
   # others.
   allow_cidrs: []
   # File with the tokens that listen.api requires, one a line: `ROLE TOKEN`, or only a token for the
-  # role app. `ringside token new` creates a token. SIGHUP reloads the file. Empty: no tokens.
+  # role app. `ringside token new` creates a token. Empty: no tokens.
   # FILE. Default "": addresses of this machine alone need none. A reload takes it.
   api_token_file: ""
   # File with a token that is sent to the app with every request, in Ringside-App-Token. The app can
-  # refuse requests without it. `ringside token new` creates a token. SIGHUP reloads the file.
-  # Empty: none.
+  # refuse requests without it. `ringside token new` creates a token. Empty: none.
   # FILE. Default "": an app on the loopback or a unix socket can only be reached from this machine.
   # A reload takes it.
   app_token_file: ""

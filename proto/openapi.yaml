@@ -673,6 +673,17 @@ paths:
           description: Counted since the start; hot keys cover about the last half million requests
           content: {application/json: {schema: {$ref: "#/components/schemas/Stats"}}}
 
+  /v1/drained:
+    get:
+      tags: [operation]
+      summary: Wait until this node's drain is over
+      description: >-
+        For the preStop hook of an app in Kubernetes; also served on listen.telemetry. It changes nothing. The hook
+        that starts the drain runs at the same time, so the request waits 10 s for a drain to begin.
+      responses:
+        "204": {description: The drain is over. The app may be stopped}
+        "409": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
   /v1/drain:
     get:
       tags: [operation]

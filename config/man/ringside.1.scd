@@ -63,9 +63,13 @@ curl localhost:7600/v1/route/user:42/cart
 *SIGTERM*, *SIGINT*
 	Leave the cluster, finish the requests in flight, exit 0. At most *drain.timeout* later it ends in any case.
 
+*SIGQUIT*
+	Leave the cluster without waiting for requests in flight.
+
 *SIGHUP*
 	Read the configuration and the files of secrets again and open the logs anew. What cannot be changed without a restart is
-	named in the log; if anything is wrong, everything stays as it was.
+	named in the log; if anything is wrong, everything stays as it was. A change of one of these files has the same effect,
+	except on the logs.
 
 # EXIT STATUS
 

@@ -30,6 +30,14 @@ groups:
           summary: The members of {{ $labels.job }} disagree about who owns keys
           runbook: A partition, or a member that cannot be reached by all. Compare with `ringside status OTHER...` from both sides, then look at the network between them.
 
+      - alert: RingsideNotReloaded
+        expr: ringside_reload_failed == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: A changed file of {{ $labels.instance }} is not in force
+          runbook: The member runs with its old configuration and may not survive a restart. `ringside status` names the error.
+
       - alert: RingsideAppDown
         expr: ringside_app_up == 0 and on (job, instance) rate(ringside_app_probes_total{result="failed"}[2m]) > 0
         for: 1m

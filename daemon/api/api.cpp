@@ -103,6 +103,7 @@ GET  /v1/events               what happens, as it happens (?types=ring-*,member-
 GET  /v1/stats                for whom requests are, and the hot keys
 GET  /v1/logs                 the last lines of the log (?follow=true, ?level=debug)
 POST /v1/drain                out of the ring, requests in flight end (GET: how far it is, DELETE: back)
+GET  /v1/drained              answers when the drain is over, for the preStop hook of the app
 POST /v1/leave                the same, then the daemon ends (?wait=30s)
 GET  /v1/config               the configuration in force
 POST /v1/reload               the configuration file again, as SIGHUP does
@@ -180,6 +181,7 @@ constexpr Route routes[] = {
      .post = start_drain,
      .erase = command<&Admin::cancel_drain>,
      .polled = true},
+    {.path = "/v1/drained", .get = drained_page, .telemetry = true},
     {.path = "/v1/leave", .post = leave_cluster},
     {.path = "/v1/join", .post = join_peers},
     {.path = "/v1/reap", .post = command<&Admin::reap>},
@@ -218,10 +220,7 @@ std::optional<Response> long_poll(const Context& context, const Query& query) {
   const auto wait = text.empty() ? Result<Millis, std::string>(limits::long_poll_time) : parse_duration(text);
   if (!wait) return problem(Code::bad_request, "wait: " + wait.error());
   if (context.waited || static_cast<std::uint64_t>(*index) != context.view.index) return std::nullopt;
-  if (context.polls_full)
-    return no_room(Later::poll, std::to_string(limits::long_polls) +
-                                    " reads wait for a change on this worker, which is all it takes");
-  return Response{.later = Later::poll, .wait = std::min(*wait, Millis(limits::long_poll_time_max))};
+  return wait_for_change(context, std::min(*wait, Millis(limits::long_poll_time_max)));
 }
 
 Page page_for(const Route& route, std::string_view method) {
@@ -259,6 +258,13 @@ Response serve(const Context& context, const Request& request, const Route& rout
 }
 
 }  // namespace
+
+Response wait_for_change(const Context& context, Millis wait) {
+  if (context.polls_full)
+    return no_room(Later::poll, std::to_string(limits::long_polls) +
+                                    " reads wait for a change on this worker, which is all it takes");
+  return {.later = Later::poll, .wait = wait};
+}
 
 Role role_needed(std::string_view method, std::string_view path) noexcept {
   const Route* route = find_route(path);

@@ -68,7 +68,7 @@ struct Context {
   const View& view;
   const obs::Metrics& metrics;
   WallTime now;
-  bool waited = false;                              // the long poll timed out: return the current state
+  bool waited = false;                              // Response::wait of a long poll is over
   bool polls_full = false;                          // this worker has reached limits::long_polls
   bool streams_full = false;                        // this worker has reached limits::event_streams
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats

@@ -58,6 +58,16 @@ Response drain_page(const Call& call) {
   return drain_answer(call.context, 200);
 }
 
+// The preStop hook of an app in Kubernetes. The hook that starts the drain runs at the same time, so this
+// request may come first. If only the app's container is stopped, no drain begins at all.
+Response drained_page(const Call& call) {
+  const DrainView& drain = call.context.view.drain;
+  if (drain.state == DrainState::drained || drain.app_is_free) return no_content();
+  if (drain.state == DrainState::none && call.context.waited)
+    return problem(Code::conflict, "this node is not being drained; `ringside drain` starts that");
+  return wait_for_change(call.context, limits::drain_begin_time);
+}
+
 // The body is empty, or {"timeout": "30s"}.
 Response start_drain(const Call& call) {
   if (auto refusal = oversized(call, "a duration")) return *refusal;

@@ -41,6 +41,9 @@ Response events_page(const Call&);
 Response stats_page(const Call&);
 Response logs_page(const Call&);
 Response drain_page(const Call&);
+Response drained_page(const Call&);
+// Defers a read until the view changes or `wait` is over, unless too many reads wait already.
+Response wait_for_change(const Context&, Millis wait);
 Response start_drain(const Call&);    // POST /v1/drain
 Response leave_cluster(const Call&);  // POST /v1/leave?wait=
 Response evict_member(const Call&);   // DELETE /v1/members/{name}?force=

@@ -80,7 +80,7 @@ std::string_view session_mark_of(const View& view, std::string_view name) noexce
 const MemberView* find_member(const View& view, std::string_view name) noexcept {
   const auto rank = [&](const MemberView& member) {
     const bool in_ring = server_at(*view.ring, member.address).has_value();
-    return std::array{in_ring, member.self, member.status != ringpop::Status::tombstone};
+    return std::array{in_ring, member.self, member.status != ringpop::Status::tombstone, !member.silent};
   };
   const MemberView* found = nullptr;
   for (const MemberView& member : view.members) {

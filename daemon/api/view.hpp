@@ -43,8 +43,9 @@ enum class DrainState : std::uint8_t {
 [[nodiscard]] std::string_view to_string(DrainState) noexcept;
 struct DrainView {
   DrainState state = DrainState::none;
-  bool leaving = false;  // the process ends when it is drained
-  bool overdue = false;  // the deadline has passed: open requests are aborted, the app gets no new ones
+  bool leaving = false;      // the process ends when it is drained
+  bool overdue = false;      // the deadline has passed: open requests are aborted, the app gets no new ones
+  bool app_is_free = false;  // the node departs, and no request is at its app any more
   WallTime since{}, deadline{};
   std::int64_t cut = 0;  // requests still in flight at the deadline
   friend bool operator==(const DrainView&, const DrainView&) = default;

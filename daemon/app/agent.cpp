@@ -93,6 +93,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
         config_(settings_.in_force()),
         signals_(io_, SIGTERM, SIGINT, SIGHUP),
         service_manager_(io_) {
+    signals_.add(SIGQUIT);
     for (std::size_t i = 0; i < worker_count(config_); ++i)
       metrics_.workers.push_back(std::make_unique<obs::WorkerMetrics>());
     shared_.emplace(config_, metrics_, control::random_bits());
@@ -199,8 +200,10 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 
   Result<void, std::string> open_state() {
     if (config_.state.store.empty()) return {};
-    const store::Options options{
-        .where = store_of(config_), .app = config_.app.id, .fsync = config_.state.fsync};
+    const store::Options options{.where = store_of(config_),
+                                 .app = config_.app.id,
+                                 .fsync = config_.state.fsync,
+                                 .password = store_password_};
     const auto on_health = [this](const keys::StoreHealth::Report& report) {
       control_->set_store(report.id, report.trouble, report.lacks_connections);
     };
@@ -322,7 +325,8 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   // --- ConfigUser
 
   void use_secrets(const Secrets& secrets) override {
-    control_->set_security(secrets.peers, secrets.app_token);
+    control_->set_security(secrets.peers, secrets.app_token, secrets.webhooks);
+    store_password_->set(secrets.store_password);
     std::vector<std::string> mark_secrets;
     if (secrets.keyring)
       for (const auto& key : secrets.keyring->keys())
@@ -339,6 +343,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     if (routes::have_keys_that_stay(in_force.routes)) metrics_.sessions.enable();
     control_->set_settings(in_force);
   }
+  void show_reload_error(std::string error) override { control_->set_reload_error(std::move(error)); }
   [[nodiscard]] std::string ringpop_member() const override { return control_->ringpop_member(); }
 
   // --- workers
@@ -387,9 +392,10 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
 
   // A second SIGTERM has no effect, because drain.timeout already limits the time to leave. A second SIGINT
-  // (Ctrl-C) stops waiting for requests in flight.
+  // (Ctrl-C) stops waiting for requests in flight, and so does SIGQUIT.
   void leave(int signal_number) {
-    const bool again = signal_number == SIGINT && std::exchange(interrupted_, true);
+    const bool again =
+        signal_number == SIGQUIT || (signal_number == SIGINT && std::exchange(interrupted_, true));
     const char* const event = std::exchange(told_to_leave_, true) ? "still_leaving" : "told_to_leave";
     obs::log(obs::Level::info, again ? "cut_short" : event, {{"signal", signal_number}});
     service_manager_.stopping();
@@ -416,6 +422,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   ServiceManager service_manager_;
   obs::Metrics metrics_;
   DataFolder data_folder_;
+  const std::shared_ptr<store::Password> store_password_ = std::make_shared<store::Password>();
   std::vector<net::ListeningSocket> api_listeners_, ingress_listeners_, tchannel_listeners_,
       telemetry_listeners_, dapr_listeners_;
   std::optional<worker::Shared> shared_;

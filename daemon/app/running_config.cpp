@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <utility>
 
-#include "daemon/api/answers.hpp"
 #include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/show.hpp"
@@ -17,6 +17,8 @@ namespace ringside::app {
 namespace {
 
 using obs::Level;
+
+constexpr std::string_view by_file_change = "file change";
 
 // Sets the log level. Calls `log_change` while the more verbose of both levels is on, so its lines appear.
 void change_level(Level level, const auto& log_change) {
@@ -51,11 +53,15 @@ std::string check_ringpop_members(const config::Config& present, const config::C
          " as long as Ringpop nodes are members";
 }
 
-api::Response refuse_reload(std::string_view by, std::vector<std::string> errors) {
-  for (const std::string& error : errors)
-    obs::log(Level::error, "not_reloaded",
-             {{"by", by}, {"cause", error}, {"meaning", "the old configuration stays in force"}});
-  return api::not_reloaded_answer(std::move(errors));
+// Returns an error if the new cluster keys share none with those in force; else "". Members notice a changed
+// file at different times, up to a minute apart in Kubernetes, and could not reach each other meanwhile.
+std::string check_common_key(const std::vector<std::string>& in_force, const Secrets& wanted) {
+  if (in_force.empty()) return "";
+  const auto ids = wanted.keyring ? wanted.keyring->ids() : std::vector<std::string>();
+  if (std::ranges::find_first_of(ids, in_force) != ids.end()) return "";
+  return "security.cluster_key_file: none of the keys in force is left, so this member would lose the "
+         "others; "
+         "add the new key as a second line first, or force the change with `ringside reload`";
 }
 
 }  // namespace
@@ -67,11 +73,18 @@ obs::Level log_level(config::LogLevel level) noexcept {
 
 RunningConfig::RunningConfig(boost::asio::io_context& io, Sources sources, config::Loaded at_start,
                              ConfigUser& user)
-    : sources_(std::move(sources)), in_force_(std::move(at_start)), user_(user), blocking_(io) {
+    : sources_(std::move(sources)),
+      in_force_(std::move(at_start)),
+      user_(user),
+      watch_(io, [this] { start_reload(std::string(by_file_change), [](const api::Response&) {}); }),
+      blocking_(io) {
   name_node(in_force_.config);
 }
 
 Result<void, std::string> RunningConfig::open_secrets() {
+  auto files = secret_files(in_force_.config);
+  files.push_back(config::file_of(sources_.arguments));
+  watch_.follow(net::stamps_of(files));
   auto secrets = read_secrets(in_force_.config);
   if (!secrets) return std::move(secrets).error();
   use(std::move(*secrets));
@@ -81,18 +94,42 @@ Result<void, std::string> RunningConfig::open_secrets() {
 void RunningConfig::reload(std::string by, api::Reply reply) {
   obs::reopen_access_log();
   obs::log(Level::info, "logs_reopened");
-  blocking_.run([this] { return Snapshot{in_force_, user_.ringpop_member()}; },
-                [sources = sources_, by](const Snapshot& now) { return read(sources, now, by); },
-                [this, by, reply = std::move(reply)](Result<Read, std::vector<std::string>> read) {
-                  reply(read ? apply(by, std::move(*read)) : refuse_reload(by, std::move(read).error()));
-                });
+  start_reload(std::move(by), std::move(reply));
 }
 
-Result<RunningConfig::Read, std::vector<std::string>> RunningConfig::read(const Sources& sources,
-                                                                          const Snapshot& now,
-                                                                          std::string_view by) {
-  using Errors = std::vector<std::string>;
-  auto wanted = config::load(sources.arguments, sources.environment, sources.read_file);
+void RunningConfig::start_reload(std::string by, api::Reply reply) {
+  blocking_.run(
+      [this] {
+        return Snapshot{in_force_, user_.ringpop_member(),
+                        secrets_.keyring ? secrets_.keyring->ids() : std::vector<std::string>()};
+      },
+      [sources = sources_, by](const Snapshot& now) {
+        net::FileStamps files;
+        auto result = read(sources, now, by, files);
+        return std::pair(std::move(result), std::move(files));
+      },
+      [this, by, reply = std::move(reply)](std::pair<Result<Read, Errors>, net::FileStamps> done) {
+        auto& [result, files] = done;
+        watch_.follow(std::move(files));
+        reply(result ? apply(by, std::move(*result)) : refuse(by, std::move(result).error()));
+      });
+}
+
+Result<RunningConfig::Read, RunningConfig::Errors> RunningConfig::read(const Sources& sources,
+                                                                       const Snapshot& now,
+                                                                       std::string_view by,
+                                                                       net::FileStamps& files) {
+  const std::string file = config::file_of(sources.arguments);
+  files = net::stamps_of(std::span(&file, 1));
+  const bool is_automatic = by == by_file_change;
+  const auto read_file = [&](const std::string& path) -> Result<std::string> {
+    auto text = sources.read_file(path);
+    // An empty file is a valid configuration, but `generate > file` also leaves one until it has finished.
+    if (is_automatic && text && text->empty())
+      return boost::system::error_code(ENODATA, boost::system::system_category());
+    return text;
+  };
+  auto wanted = config::load(sources.arguments, sources.environment, read_file);
   if (!wanted) return lines(wanted.error());
   name_node(wanted->config);
   if (auto wrong = check_ringpop_members(now.in_force.config, wanted->config, now.ringpop_member);
@@ -100,13 +137,24 @@ Result<RunningConfig::Read, std::vector<std::string>> RunningConfig::read(const 
     return Errors{std::move(wrong)};
   auto merged = config::with_live(now.in_force, *wanted);
   if (!merged) return lines(merged.error());
+  files.merge(net::stamps_of(secret_files(merged->config)));
   auto secrets = read_secrets(merged->config);
+  if (secrets && is_automatic)
+    if (auto wrong = check_common_key(now.key_ids, *secrets); !wrong.empty()) secrets = std::move(wrong);
   if (!secrets) {
     obs::log(Level::error, "secrets_not_reloaded",
              {{"by", by}, {"cause", secrets.error()}, {"meaning", "the old ones stay in force"}});
     return Errors{std::move(secrets).error()};
   }
   return Read{std::move(*wanted), std::move(*merged), std::move(*secrets)};
+}
+
+api::Response RunningConfig::refuse(std::string_view by, Errors errors) {
+  for (const std::string& error : errors)
+    obs::log(Level::error, "not_reloaded",
+             {{"by", by}, {"cause", error}, {"meaning", "the old configuration stays in force"}});
+  user_.show_reload_error(errors.front());
+  return api::not_reloaded_answer(std::move(errors));
 }
 
 // Applies a reloaded configuration. Open connections are kept; new connections use the new secrets.
@@ -118,6 +166,7 @@ api::Response RunningConfig::apply(std::string_view by, Read read) {
   in_force_ = std::move(read.merged);
   use(std::move(read.secrets));
   user_.show_config(in_force_.config);
+  user_.show_reload_error("");
   change_level(log_level(in_force_.config.observability.log.level), [&] {
     obs::log(Level::info, "secrets_reloaded", {{"by", by}});
     for (const auto& change : applied)
@@ -135,6 +184,15 @@ api::Response RunningConfig::apply(std::string_view by, Read read) {
               {"applied", std::uint64_t{applied.size()}},
               {"needs_restart", std::uint64_t{waiting.size()}}});
   });
+  for (auto& change : applied) {
+    if (const auto earlier = unreported_.extract(change.option)) change.from = earlier.mapped().from;
+    if (change.from != change.to) unreported_.emplace(change.option, change);
+  }
+  if (by == by_file_change) return {};
+  applied.clear();
+  for (const config::Option& option : config::options())
+    if (auto change = unreported_.extract(std::string(option.path)))
+      applied.push_back(std::move(change.mapped()));
   return api::reloaded_answer(applied, waiting);
 }
 

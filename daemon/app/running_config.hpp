@@ -1,19 +1,22 @@
 // The configuration of a running daemon: the options and secrets in force, and their reload. A reload reads
 // file, environment and flags as at startup, and is rejected as a whole on any error. Options with
-// Option::live apply at once; the others need a restart. The code runs on the main thread. A reload reads its
-// files on another thread, because they may be pipes or on a slow disk.
+// Option::live apply at once; the others need a restart. A change of any of the files starts a reload. The
+// code runs on the main thread. A reload reads its files on another thread, because they may be pipes or on a slow disk.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "daemon/api/admin.hpp"
+#include "daemon/api/answers.hpp"
 #include "daemon/app/secrets.hpp"
 #include "daemon/config/load.hpp"
 #include "daemon/net/blocking_work.hpp"
+#include "daemon/net/file_watch.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::app {
@@ -25,6 +28,7 @@ class ConfigUser {
  public:
   virtual void use_secrets(const Secrets&) = 0;
   virtual void show_config(const config::Config& in_force) = 0;
+  virtual void show_reload_error(std::string error) = 0;  // empty: the last reload has worked
   // The address of a member that runs Ringpop and is in the ring; empty: there is none.
   [[nodiscard]] virtual std::string ringpop_member() const = 0;
 
@@ -42,7 +46,7 @@ class RunningConfig final : public api::Configuration {
   // If `at_start` has no node.name, the host name is used.
   RunningConfig(boost::asio::io_context&, Sources, config::Loaded at_start, ConfigUser&);
 
-  // Reads the secrets at startup; blocks. The error is one sentence.
+  // Reads the secrets at startup, and begins to watch the files; blocks. The error is one sentence.
   [[nodiscard]] Result<void, std::string> open_secrets();
 
   // Reloads the configuration. Also reopens the log files, which may have been rotated.
@@ -59,22 +63,31 @@ class RunningConfig final : public api::Configuration {
   struct Snapshot {  // the inputs of read(), copied because it runs on another thread
     config::Loaded in_force;
     std::string ringpop_member;
+    std::vector<std::string> key_ids;  // of the cluster keys in force
   };
   struct Read {
     config::Loaded wanted;  // from file, environment and flags
     config::Loaded merged;  // `wanted`, but options that need a restart keep their current values
     Secrets secrets;
   };
-  // Reads and validates the new configuration and its secrets. May run on any thread.
-  [[nodiscard]] static Result<Read, std::vector<std::string>> read(const Sources&, const Snapshot&,
-                                                                   std::string_view by);
+  using Errors = std::vector<std::string>;
+  void start_reload(std::string by, api::Reply);
+  // Reads and validates the new configuration and its secrets. Adds the files that it needs to `files`, also
+  // if it fails. May run on any thread.
+  [[nodiscard]] static Result<Read, Errors> read(const Sources&, const Snapshot&, std::string_view by,
+                                                 net::FileStamps& files);
   api::Response apply(std::string_view by, Read);
+  api::Response refuse(std::string_view by, Errors);
   void use(Secrets);
 
   Sources sources_;
   config::Loaded in_force_;
   Secrets secrets_;
   ConfigUser& user_;
+  // The changes that no caller of reload() has been told of, by option. A file's change is often noticed before
+  // its author asks for the reload.
+  std::map<std::string, api::SettingChange> unreported_;
+  net::FileWatch watch_;
   net::BlockingWork blocking_;
 };
 

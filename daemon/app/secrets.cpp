@@ -85,7 +85,7 @@ void check_expiry(const security::CertificateFiles& files, Secrets& into) {
   obs::log(obs::Level::warn, now < *end ? "certificate_ends_soon" : "certificate_has_ended",
            {{"file", files.cert_file},
             {"days_left", (*end - now) / day_seconds},
-            {"remedy", "put a new one into the file and reload (SIGHUP)"}});
+            {"remedy", "put a new one into the file"}});
 }
 
 Result<TlsPtr, std::string> read_certificates(const config::Config& config, Secrets& into) {
@@ -148,7 +148,26 @@ Result<Secrets, std::string> read_secrets(const config::Config& config) {
     if (!token) return "security.app_token_file: " + file + ": " + token.error();
     secrets.app_token = std::move(*token);
   }
+  if (const auto& file = config.state.password_file; !file.empty()) {
+    auto password = security::read_password_file(file);
+    if (!password) return "state.password_file: " + password.error();
+    secrets.store_password = std::move(password->text);
+  }
+  auto webhooks = control::Webhooks::read_secrets(config);
+  if (!webhooks) return std::move(webhooks).error();
+  secrets.webhooks = std::move(*webhooks);
   return secrets;
+}
+
+std::vector<std::string> secret_files(const config::Config& config) {
+  const auto& security = config.security;
+  std::vector<std::string> all{
+      security.cluster_key_file, security.tls.ca,         security.tls.cert,
+      security.tls.key,          security.api_token_file, security.app_token_file,
+      config.listen.tls.cert,    config.listen.tls.key,   config.state.password_file};
+  for (const auto& webhook : config.events.webhooks)
+    all.insert(all.end(), {webhook.secret_file, webhook.ca_file});
+  return all;
 }
 
 void forget_outdated(Secrets& secrets) {

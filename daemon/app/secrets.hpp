@@ -1,4 +1,4 @@
-// The secrets and certificates that the options of `security` and `listen.tls` name, read from their files:
+// The secrets and certificates that the options name, read from their files:
 // at the start, and again at each reload (running_config.hpp). Also the cluster keys that `ringside keys` has
 // changed, which are stored in node.data_dir (decisions/0044).
 #pragma once
@@ -11,6 +11,7 @@
 #include "daemon/api/admin.hpp"
 #include "daemon/base/result.hpp"
 #include "daemon/config/config.hpp"
+#include "daemon/control/webhooks.hpp"
 #include "daemon/security/cluster_key.hpp"
 #include "daemon/security/tls.hpp"
 #include "daemon/security/tokens.hpp"
@@ -26,7 +27,12 @@ struct Secrets {
   std::int64_t certificates_end = 0;         // earliest certificate expiry, in seconds since 1970; 0: none
   security::TokensPtr tokens;                // null: API clients need no token
   security::AppTokenPtr app_token;           // null: no token is sent to the app
+  std::string store_password;                // empty: there is no state.password_file
+  control::Webhooks::Secrets webhooks;
 };
+
+// The files that read_secrets() may read, except the keyring in node.data_dir. Some entries are empty.
+[[nodiscard]] std::vector<std::string> secret_files(const config::Config&);
 
 // Reads all secrets. `config.node.name` must be set. The error names option, file, cause and remedy.
 [[nodiscard]] Result<Secrets, std::string> read_secrets(const config::Config&);

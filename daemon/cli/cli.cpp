@@ -49,7 +49,7 @@ Exit code: that of the app, 128+N if signal N ended it, 126 or 127 if it cannot 
   ringside run --dapr --state -- python3 counter.py
 
       --app-id ID             name of the app; by default that of the current folder
-      --restart               restart the app or the daemon when it ends by itself
+      --restart               restart the app or the daemon when it exits (a crashed daemon always is)
 )",
             .common = Common::help,
             .settings = true,
@@ -175,6 +175,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
       --all                   with rm: also erase the answers that are stored for repeated requests
       --replace               with copy: make a target that has keys already the same as the source; with import:
                               replace actors that it has already
+      --password-file FILE    with check, copy and import: as state.password_file
       --dapr-app ID           with import: the app, as Dapr knows it (app-id)
       --write                 with import: write the actors into the store; with check: create or convert its tables first
       --incomplete            with import: write what can be taken over although there are problems; it fails all the same

@@ -122,7 +122,13 @@ void members(const Context& cli) {
     for (const std::string& value : cli.all("--" + filter))
       path += (path.find('?') == path.npos ? "?" : "&") + filter + "=" + http::percent_encode(value);
   if (cli.words.empty())
-    show(cli, {path}, "members", [&](const Json& page) { return render_members(page.at("members"), wide); });
+    show(cli, {path}, "members", [&](const Json& page) {
+      // A tombstone only keeps old gossip from bringing a member back. Each rollout leaves some.
+      Json listed = Json::array();
+      for (const Json& member : page.at("members"))
+        if (cli.has("--status") || member.at("status") != "tombstone") listed.push_back(member);
+      return render_members(listed, wide);
+    });
   else
     show(cli, {"/v1/members/" + http::percent_encode(cli.words[0])}, "",
          [&](const Json& member) { return render_members(Json::array({member}), wide); });

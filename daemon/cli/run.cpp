@@ -21,8 +21,9 @@ using run::Child;
 constexpr auto group_end_time = std::chrono::seconds(1);
 
 // SIGTERM and SIGINT stop the daemon and then the app. The other signals, except SIGCHLD, go to a child.
-constexpr std::array supervised_signals{SIGCHLD, SIGTERM, SIGINT,  SIGHUP,
-                                        SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
+// TTIN and TTOU change the number of workers of gunicorn and Puma. They stop other apps, which then need CONT.
+constexpr std::array supervised_signals{SIGCHLD, SIGTERM,  SIGINT,  SIGHUP,  SIGQUIT, SIGUSR1,
+                                        SIGUSR2, SIGWINCH, SIGTTIN, SIGTTOU, SIGCONT};
 
 // Starts and signals the daemon and the app as run::Supervisor decides. Can be PID 1 of a container. If
 // `slot` is not null, the daemon's seed file is rewritten when this machine's other instances change.
@@ -152,9 +153,10 @@ std::pair<std::string, std::string> app_id_and_group(const std::string& app_id) 
 }
 
 void print_start(const Context& cli, const std::string& app_id, const run::Plan& plan,
-                 const run::Slot* slot) {
+                 const config::Loaded& loaded, const run::Slot* slot) {
+  const std::string& peer = run::is_set(loaded, "listen.peer") ? loaded.config.listen.peer : plan.peer;
   cli.err << "ringside: " << plan.name << ", an instance of " << app_id << "; API " << plan.api << ", peers "
-          << plan.peer << ", app " << plan.app << plan.note << "\n";
+          << peer << ", app " << plan.app << plan.note << "\n";
   if (slot != nullptr) {
     std::string others;
     for (const auto& instance : slot->instances())
@@ -185,7 +187,8 @@ void run_with_app(const Context& cli) {
   auto slot = run::Slot::take(cli.environment, group);
   std::string data_dir;
   if (!slot) {
-    cli.err << "ringside: other instances on this machine are not found: " << slot.error() << "\n";
+    if (!run::is_set(loaded, "join.seeds"))
+      cli.err << "ringside: other instances on this machine are not found: " << slot.error() << "\n";
   } else if (!run::is_set(loaded, "node.data_dir")) {
     const auto folder = run::state_folder(cli.environment, group, slot->number());
     if (folder)
@@ -204,9 +207,11 @@ void run_with_app(const Context& cli) {
                     {is_free, run::free_port});
   if (slot) slot->announce(plan.name, found_by != nullptr ? plan.peer : "", plan.api);
   if (found_by != nullptr) found_by->write_seeds();
-  print_start(cli, id, plan, found_by);
+  print_start(cli, id, plan, loaded, found_by);
 
-  run::Command daemon{{run::own_program(), "agent"}, cli.environment, SIGTERM};
+  // If this process is killed, the app ends too. So the daemon leaves without a drain, and frees its ports.
+  run::Command daemon{{run::own_program(), "agent"}, cli.environment, SIGQUIT};
+  if (slot) daemon.inherited = slot->daemon_lock();
   daemon.words.insert(daemon.words.end(), plan.daemon_arguments.begin(), plan.daemon_arguments.end());
   const run::Command app{cli.command, plan.app_environment, SIGTERM};
   const run::Supervisor::Settings settings{cli.has("--restart"), loaded.config.drain.timeout,

@@ -9,6 +9,7 @@
 #include "daemon/base/text.hpp"
 #include "daemon/cli/http_client.hpp"
 #include "daemon/config/syntax.hpp"
+#include "daemon/security/secret.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::cli {
@@ -124,6 +125,16 @@ struct Copy {
   }
 };
 
+store::Options options_of(const Context& cli, const std::string& where) {
+  const store::Options options{.where = where};
+  if (const auto file = cli.get("--password-file")) {
+    auto password = security::read_password_file(*file);
+    if (!password) throw Stop(usage, "--password-file: " + password.error());
+    options.password->set(std::move(password->text));
+  }
+  return options;
+}
+
 void copy_store(const Context& cli) {
   expect_words(cli, 2, "copy FROM TO");
   const std::string &from = cli.words[1], &to = cli.words[2];
@@ -135,7 +146,7 @@ void copy_store(const Context& cli) {
   if (from == to || is_same_file) throw Stop(usage, "source and target are the same store");
   if (from.starts_with(file) && !std::filesystem::exists(from.substr(file.size())))
     throw Stop(not_found, "the source " + from.substr(file.size()) + " does not exist");
-  const auto source = open_store(from, store::Options::Prepares::nothing), target = open_store(to);
+  const auto source = open_store(cli, from, store::Options::Prepares::nothing), target = open_store(cli, to);
   const std::uint64_t copied = Copy{*source, *target, cli.has("--replace")}.run();
   must(target->maintain(time_of(*target), keys::all_slices));
   cli.err << "copied " << plural(copied, "key") << "\n";
@@ -145,11 +156,12 @@ void check_store(const Context& cli) {
   expect_words(cli, 1, "check STORE [--write]");
   const std::string& where = cli.words[1];
   check_store_name(where);
+  const store::Options options = options_of(cli, where);
   std::vector<store::Finding> findings;
   if (cli.has("--write"))
-    if (const auto opened = store::open({.where = where}); !opened)
+    if (const auto opened = store::open(options); !opened)
       findings.push_back({store::Finding::Level::error, opened.error().text});
-  if (findings.empty()) findings = store::check(where);
+  if (findings.empty()) findings = store::check(options);
   bool is_fit = true;
   for (const auto& [level, text] : findings) {
     constexpr std::array names{"ok       ", "warning  ", "error    "};
@@ -186,9 +198,12 @@ void check_store_name(const std::string& where) {
     throw Stop(usage, fault.empty() ? "name the file: file:/path/state.db" : fault);
 }
 
-std::unique_ptr<store::Store> open_store(const std::string& where, store::Options::Prepares prepares) {
+std::unique_ptr<store::Store> open_store(const Context& cli, const std::string& where,
+                                         store::Options::Prepares prepares) {
   check_store_name(where);
-  return must(store::open({.where = where, .prepares = prepares}));
+  store::Options options = options_of(cli, where);
+  options.prepares = prepares;
+  return must(store::open(options));
 }
 
 void alarms(const Context& cli) {

@@ -20,7 +20,7 @@ T must(store::Answer<T> answer) {
 // check_store_name() and open_store() throw Stop on error. `where` has the syntax of the option state.store.
 void check_store_name(const std::string& where);
 [[nodiscard]] std::unique_ptr<store::Store> open_store(
-    const std::string& where, store::Options::Prepares = store::Options::Prepares::tables);
+    const Context&, const std::string& where, store::Options::Prepares = store::Options::Prepares::tables);
 [[nodiscard]] WallTime time_of(store::Store&);                 // by the store's clock; throws Stop on error
 [[nodiscard]] bool has_state(const keys::Row&, WallTime now);  // the row has a value or an alarm
 // Throws Stop with the cause unless every row is stored.

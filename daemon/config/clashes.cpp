@@ -135,6 +135,10 @@ class ClashFinder {
     if (!adapter_addresses(config_).empty() && config_.state.store.empty())
       problem(adapter_option, "actors keep their state in state.store, which is not set",
               "set state.store to file, or to a database for several machines");
+    if (!config_.state.password_file.empty() && !config_.state.store.starts_with("postgres") &&
+        !has_failed("state.store"))
+      problem("state.password_file", "state.store is not in PostgreSQL, so it needs no password",
+              "leave the option out, or set state.store to postgres://USER@HOST/DATABASE");
     if (config_.app.protocol == AppProtocol::http1) return;
     const Setting protocol = setting("app.protocol");
     if (!config_.app.health.path.empty())

@@ -149,6 +149,7 @@ struct Config {
   } forward;
   struct {
     std::string store;                   // file, file:/path or postgres://...; empty: no state is kept
+    std::string password_file;           // has the password of PostgreSQL; empty: libpq finds one
     Millis fsync{1000};                  // interval of syncs of a file store; 0: before each response
     std::int64_t memory = 64 << 20;      // total bytes of values that may be cached in memory
     std::int64_t value_max = 1 << 20;    // maximum size of one value, in bytes

@@ -8,6 +8,7 @@
 #include <memory>
 #include <tuple>
 
+#include "daemon/base/limits.hpp"
 #include "daemon/base/stable_sort.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/config/sources.hpp"
@@ -87,8 +88,15 @@ Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments
   std::ranges::move(find_clashes(loader.loaded, loader.failed), std::back_inserter(loader.problems));
   stable_sort(loader.problems, is_reported_before);
   if (!loader.problems.empty()) return loader.problems;
-  apply_profile(loader.loaded.config.gossip);
+  Config& config = loader.loaded.config;
+  apply_profile(config.gossip);
+  if (!config.listen.ingress.empty() && loader.loaded.origin_of("drain.notice").source == Source::built_in)
+    config.drain.notice = limits::ingress_notice;
   return std::move(loader.loaded);
+}
+
+std::string file_of(std::span<const std::string> arguments) {
+  return read_flags(arguments).config_file;
 }
 
 std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted) {

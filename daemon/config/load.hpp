@@ -47,6 +47,7 @@ using Environment = std::vector<std::pair<std::string, std::string>>;
 [[nodiscard]] Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments,
                                                         const Environment&, const FileReader&);
 
+[[nodiscard]] std::string file_of(std::span<const std::string> arguments);  // the value of -c; empty: none
 [[nodiscard]] Result<std::string> read_file(const std::string& path);  // the FileReader used outside of tests
 [[nodiscard]] Environment environment(const char* const* environ);     // usage: environment(::environ)
 

@@ -96,7 +96,7 @@ const auto option_table = std::to_array<Option>({
      .per_member = true},
     {.path = RINGSIDE_OPTION(listen.tls.cert),
      .help = "PEM file with the server certificate for https:// addresses, followed by its intermediate "
-             "certificates. SIGHUP reloads it.",
+             "certificates.",
      .reason = "addresses of this machine alone need no TLS.",
      .syntax = local_file},
     {.path = RINGSIDE_OPTION(listen.tls.key),
@@ -117,7 +117,7 @@ const auto option_table = std::to_array<Option>({
      .alias = {"join"},
      .per_member = true},
     {.path = RINGSIDE_OPTION(join.refresh),
-     .help = "Interval at which seed names are resolved again.",
+     .help = "Interval at which seed names are resolved again. It is shorter in the first minutes.",
      .reason = "it is a common TTL of service records. A file of seeds is read again when it changes.",
      .range = {second, hour}},
     {.path = RINGSIDE_OPTION(join.alone),
@@ -240,7 +240,7 @@ const auto option_table = std::to_array<Option>({
      .range = {0, 10 * minute}},
     {.path = RINGSIDE_OPTION(app.health.path),
      .help = "Path of the health check, which must return a status of 200 to 399. Empty: any answer to GET / "
-             "passes.",
+             "passes, except 503 from an app that has just started.",
      .reason = "an app without a health page works too.",
      .syntax = {"PATH", check_path}},
     {.path = RINGSIDE_OPTION(app.health.host),
@@ -380,6 +380,10 @@ const auto option_table = std::to_array<Option>({
      .syntax = {"STORE", check_store},
      .alias = {.name = "state", .value = "file"},
      .per_member = true},
+    {.path = RINGSIDE_OPTION(state.password_file),
+     .help = "File with the password of PostgreSQL. Empty: ?passfile= of state.store, or PGPASSWORD, has it.",
+     .reason = "a file store needs none.",
+     .syntax = local_file},
     {.path = RINGSIDE_OPTION(state.fsync),
      .help = "Interval at which a file is made safe from a power cut, which can cost the changes of this "
              "time. 0: before each answer. Crashes of apps and ringsides cost nothing in either case. A "
@@ -442,8 +446,9 @@ const auto option_table = std::to_array<Option>({
     {.path = RINGSIDE_OPTION(drain.notice),
      .help = "Minimum time that a leaving member continues to accept requests after it has announced that it "
              "leaves.",
-     .reason = "gossip reaches a small cluster within it, and load balancers check every second or so.",
-     .range = {0, 5 * minute}},
+     .reason = "gossip needs less. With listen.ingress it is 5s, for load balancers and kept connections.",
+     .range = {0, 5 * minute},
+     .per_member = true},
     {.path = RINGSIDE_OPTION(drain.app_path),
      .help = "Path of the app that receives a POST before this member drains or leaves, with the keys that "
              "the app has served most recently. The keys do not move until the app has answered. Requests of "
@@ -478,7 +483,7 @@ const auto option_table = std::to_array<Option>({
     {.path = RINGSIDE_OPTION(security.cluster_key_file),
      .help = "File with the cluster key, the same on all members, which then use TLS. `ringside keygen` "
              "creates a key. The file may hold up to 8 keys, one a line: the first is used for outgoing "
-             "connections, all are accepted. SIGHUP reloads it. Empty: no key.",
+             "connections, all are accepted. Empty: no key.",
      .reason = "members on one machine need none.",
      .syntax = local_file,
      .alias = {.name = "cluster-key-file", .variable = "RINGSIDE_CLUSTER_KEY_FILE"},
@@ -518,15 +523,14 @@ const auto option_table = std::to_array<Option>({
      .syntax = {"NETWORK", check_cidr}},
     {.path = RINGSIDE_OPTION(security.api_token_file),
      .help = "File with the tokens that listen.api requires, one a line: `ROLE TOKEN`, or only a token for "
-             "the role app. `ringside token new` creates a token. SIGHUP reloads the file. Empty: no tokens.",
+             "the role app. `ringside token new` creates a token. Empty: no tokens.",
      .reason = "addresses of this machine alone need none.",
      .syntax = local_file,
      .alias = {.name = "api-token-file", .variable = "RINGSIDE_API_TOKEN_FILE"},
      .live = true},
     {.path = RINGSIDE_OPTION(security.app_token_file),
      .help = "File with a token that is sent to the app with every request, in Ringside-App-Token. The app "
-             "can refuse requests without it. `ringside token new` creates a token. SIGHUP reloads the file. "
-             "Empty: none.",
+             "can refuse requests without it. `ringside token new` creates a token. Empty: none.",
      .reason = "an app on the loopback or a unix socket can only be reached from this machine.",
      .syntax = local_file,
      .alias = {.name = "app-token-file", .variable = "RINGSIDE_APP_TOKEN_FILE"},

@@ -185,7 +185,9 @@ std::string check_store(const std::string& text) {
   const auto at = authority.rfind('@');
   const bool secret =
       (at != authority.npos && authority.find(':') < at) || rest.find("password=") != rest.npos;
-  if (secret) return "the URL contains a password; put it into a file and add ?passfile=/path/of/the/file";
+  if (secret)
+    return "the URL contains a password; put it into a file, and name that in state.password_file or by "
+           "?passfile=";
   return "";
 }
 

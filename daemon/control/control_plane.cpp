@@ -36,7 +36,7 @@ Result<Address, std::string> ControlPlane::listen() {
                                                 .move = [this](const std::string& to) { move_to(to); },
                                                 .own_hosts = own_hosts});
   members_keeper.emplace(io, config.node.data_dir, config.cluster, metrics);
-  auto hooks = Webhooks::open(io, config, metrics);
+  auto hooks = Webhooks::open(io, config, webhook_secrets, metrics);
   if (!hooks) return std::move(hooks).error();
   webhooks = std::move(*hooks);
   if (!config.observability.statsd.address.empty() || !config.observability.statsd.file.empty()) {
@@ -143,6 +143,10 @@ void ControlPlane::on_join_timeout() {
 
 void ControlPlane::join_seeds(const std::vector<std::string>& addresses) {
   if (!node->ready()) address_keeper->on_seeds(seeds->addresses());
+  // Members that start together may have formed two clusters from incomplete answers of a name server.
+  const auto is_unknown = [this](const std::string& address) { return !node->is_living(address); };
+  if (node->has_peers() && config.gossip.catch_up && std::ranges::any_of(seeds->added(), is_unknown))
+    heal_with(seeds->added(), nullptr);
   step(&swim::Node::join, addresses);
   publish_soon();
 }
@@ -265,6 +269,10 @@ PhaseInput ControlPlane::joining() const {
   input.joined = node->ready() && names_us && seeds->all_found();
   input.may_be_alone =
       config.join.alone || (names_us && !core.turned_away && Clock::now() >= first_member_at);
+  input.turned_away = core.turned_away;
+  input.lacks_own_record = !names_us && std::ranges::any_of(config.join.seeds, [](const std::string& seed) {
+    return seed.starts_with("dns://") || seed.starts_with("srv://");
+  });
   input.last_error = core.last_error.empty() ? seeds->last_failure() : core.last_error;
   return input;
 }
@@ -307,6 +315,14 @@ void ControlPlane::set_settings(const config::Config& in_force) {
   if (!view || *stopped_) return;
   if (has_sessions && !had_sessions) on_app();
   publish();
+}
+
+void ControlPlane::set_reload_error(std::string error) {
+  metrics.reload_failed.set(error.empty() ? 0 : 1);
+  view_maker.base.warnings.clear();
+  if (!error.empty())
+    view_maker.base.warnings.push_back({"not_reloaded", "the old configuration stays in force: " + error});
+  if (view) publish_soon();
 }
 
 std::string ControlPlane::ringpop_member() const {

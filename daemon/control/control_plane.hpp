@@ -92,9 +92,11 @@ class ControlPlane final : api::Admin, ControlState {
   void set_settings(const config::Config&);
   // The address of a member in the ring that runs Ringpop; empty: none is known. On the control thread.
   [[nodiscard]] std::string ringpop_member() const;
-  // Sets the TLS settings between members and the token for the app. Call before start(), and when keys,
-  // certificates or the token have changed.
-  void set_security(security::PeerSecurity, security::AppTokenPtr);
+  // Shows why the last reload has failed; empty: it has not.
+  void set_reload_error(std::string);
+  // Sets the TLS settings between members, the token for the app and the secrets of the webhooks. Call before
+  // listen(), and when any of them has changed.
+  void set_security(security::PeerSecurity, security::AppTokenPtr, Webhooks::Secrets);
   // Sets the secrets with which a member's name is hashed for session ids. They apply from the next view on.
   void set_mark_secrets(std::vector<std::string> secrets) { view_maker.set_mark_secrets(std::move(secrets)); }
   // Reports the id of state.store, or in `trouble` why the store is unreachable. With `lacks_connections`

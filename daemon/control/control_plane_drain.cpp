@@ -116,6 +116,7 @@ Drain::Seen ControlPlane::drain_seen() const {
   seen.sessions = all_metrics.sessions.count(Clock::now());
   seen.app_ended = app->app().state != api::AppState::up;
   seen.last = !view || view->ring->servers().empty();
+  seen.goodbye_said = goodbye_said;
   seen.workers_empty = workers_empty;
   return seen;
 }
@@ -152,6 +153,12 @@ void ControlPlane::take(Drain::Step step) {
       publish();  // workers need the new view before cut(), or they would send the app new requests
       return cut(false);
     case Drain::Step::cut_all: return cut(true);
+    case Drain::Step::say_goodbye:
+      publish_soon();
+      return this->step(&swim::Node::say_goodbye, ticket([this](const swim::Done&) {
+        goodbye_said = true;
+        drain_timer_.after(Duration{});
+      }));
     case Drain::Step::depart:
       publish_soon();
       return workers_.depart(unless_stopped([this] {

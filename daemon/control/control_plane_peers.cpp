@@ -53,9 +53,11 @@ void ControlPlane::dispatch(net::IncomingCall call) {
                                                             "\" and method \"" + request.arg1 + "\"");
 }
 
-void ControlPlane::set_security(security::PeerSecurity between_members, security::AppTokenPtr for_app) {
+void ControlPlane::set_security(security::PeerSecurity between_members, security::AppTokenPtr for_app,
+                                Webhooks::Secrets for_webhooks) {
   security = std::move(between_members);
   app_token = std::move(for_app);
+  webhook_secrets = std::move(for_webhooks);
   use_security();
 }
 

@@ -66,6 +66,7 @@ struct ControlState {
   std::optional<AppWatch> app;
   std::unique_ptr<AppObserver> observer;  // null: the adapter is off
   std::optional<StatsdExporter> statsd;   // set only with observability.statsd
+  Webhooks::Secrets webhook_secrets;
   std::unique_ptr<Webhooks> webhooks;
   std::optional<net::SeedResolver> peer_resolver;  // resolves the peers of join(), one request at a time
   bool resolving_peers = false;
@@ -86,6 +87,7 @@ struct ControlState {
                .prepare = config.drain.app_path.empty() ? Millis::zero() : config.drain.app_timeout}};
   std::optional<AskOnce> drain_notice;  // the POST that tells the app which keys it will lose
   bool app_ready = false;               // the app has answered drain_notice, or no answer is expected
+  bool goodbye_said = false;            // members have been told that this node serves nothing any more
   bool evicted = false;                 // this node has told the other members to mark it as faulty
   bool workers_empty = false;           // while departing: the workers have no connection left
 

@@ -100,7 +100,9 @@ Drain::Step Drain::begin_to_depart(Instant now) {
 }
 
 Drain::Step Drain::depart(Instant now, const Seen& seen) {
-  if (seen.workers_empty) return Step::exit;
+  if ((seen.at_app == 0 || seen.workers_empty) && !std::exchange(view_.app_is_free, true))
+    return Step::say_goodbye;
+  if (seen.workers_empty) return seen.goodbye_said ? Step::exit : Step::none;
   if (now < deadline_) return Step::none;
   if (gone_until_ == never) {
     gone_until_ = now + limits::drain_close_time;

@@ -8,6 +8,7 @@
 //               app's own requests. Sessions (routes/session.hpp) are served until they end.
 //   drained     No request is at the app. Lasts until the drain is cancelled or the node is told to leave.
 //   departing   Only when leaving: nothing new is accepted, and connections close after their last request.
+//               WebSockets and streams that only pass through last until the deadline.
 //               The ring's last member departs at most Options::last_turns after `announcing` ends,
 //               because requests would otherwise keep arriving and the last member could never exit.
 //
@@ -40,16 +41,18 @@ class Drain {
     std::int64_t turns = 0;      // requests at the app, other than streams; always 0 without state.store
     bool app_ended = false;      // the app is not up
     bool last = false;           // no other member owns keys
+    bool goodbye_said = false;   // Step::say_goodbye has been carried out
     bool workers_empty = false;  // no connection is left; used only while departing
   };
   enum class Step : std::uint8_t {
     none,
-    tell_app,    // tell the app which keys it is to lose
-    announce,    // leave the ring
-    show,        // publish the new state
-    cut_at_app,  // abort the requests at the app
-    depart,      // accept nothing new, close each connection after its last request
-    cut_all,     // abort everything
+    tell_app,     // tell the app which keys it is to lose
+    announce,     // leave the ring
+    show,         // publish the new state
+    cut_at_app,   // abort the requests at the app
+    depart,       // accept nothing new, close each connection after its last request
+    say_goodbye,  // tell the members that the app serves nothing any more
+    cut_all,      // abort everything
     exit,
   };
 

@@ -60,6 +60,7 @@ void HolderQuery::on_view() {
   const bool known = rings.empty() || (rings.size() == 1 && rings.front() == view.ring);
   const std::int64_t incarnation = plane_.node->incarnation();
   const bool is_asked = round_ && round_->ring == view.ring && round_->incarnation == incarnation;
+  if (is_asked && release_absent()) return advance();
   if (known || view.phase == api::Phase::joining || is_asked) return;
   again_.cancel();
   const Instant now = Clock::now();
@@ -67,17 +68,33 @@ void HolderQuery::on_view() {
   auto former = stay ? std::nullopt : former_owners(view, plane_.self);
   if (former && round_)
     for (const auto& member : round_->members)
-      if (!member.answered || !member.in_use.empty()) former->insert(member.address);
+      if (!member.is_done()) former->insert(member.address);
   round_ = std::make_shared<Round>(
       Round{.ring = view.ring,
             .incarnation = incarnation,
             .until = now + (stay ? limits::holders_ask_time : limits::keys_in_use_time),
             .pause = stay ? limits::holders_ask_pause : limits::keys_in_use_pause,
             .in_use_until = now + limits::keys_in_use_time});
-  for (const auto& member : view.members)
-    if (may_hold_keys(member) && (!former || former->contains(member.address)))
-      round_->members.push_back({.name = member.name, .address = member.address});
+  for (const auto& member : view.members) {
+    if (!may_hold_keys(member) || (former && !former->contains(member.address))) continue;
+    round_->members.push_back({.name = member.name, .address = member.address});
+    // A member that was killed while it drained is pinged seldom, and its address may be silent.
+    if (member.status == Status::leave) plane_.peer_lost(member.address);
+  }
   ask();
+}
+
+// Stops waiting for the members that have gone since the round began. Returns whether there were any.
+bool HolderQuery::release_absent() {
+  bool released = false;
+  for (Member& member : round_->members) {
+    const api::MemberView* now = api::member_at(*plane_.view, member.address);
+    if (member.is_done() || (now != nullptr && may_hold_keys(*now))) continue;
+    member.answered = released = true;
+    member.asked = false;
+    member.in_use.clear();
+  }
+  return released;
 }
 
 void HolderQuery::ask_again() {
@@ -93,19 +110,12 @@ void HolderQuery::ask() {
                             keys::to_text(keys::HeldQuestion{round->ring->digest(), plane_.self}));
   question.headers.emplace_back(keys::member_header, plane_.view->name);
   for (Member& member : round->members) {
-    if ((member.answered && member.in_use.empty()) || member.asked) continue;
-    const api::MemberView* now = api::member_at(*plane_.view, member.address);
-    if (now == nullptr || !may_hold_keys(*now)) {
-      member.answered = true;
-      member.in_use.clear();
-      continue;
-    }
+    if (member.is_done() || member.asked) continue;
     member.asked = true;
     plane_.peers->call(member.address, question,
                        round->applied ? Clock::now() + limits::keys_in_use_time : round->until,
                        [this, round, &member](const net::CallResult& result) {
-                         member.asked = false;
-                         if (round == round_) on_answer(member, result);
+                         if (std::exchange(member.asked, false) && round == round_) on_answer(member, result);
                        });
   }
   advance();

@@ -38,6 +38,7 @@ class HolderQuery {
     bool asked = false;     // a query is in flight
     bool answered = false;  // the member has responded, and has the same ring as this node
     std::vector<std::string> in_use{};
+    [[nodiscard]] bool is_done() const { return answered && in_use.empty(); }
   };
   struct Round {
     ring::SnapshotPtr ring;
@@ -51,6 +52,7 @@ class HolderQuery {
   };
   void ask();
   void ask_again();
+  [[nodiscard]] bool release_absent();
   void on_answer(Member&, const net::CallResult&);
   void advance();
   void tell_loser(keys::HeldBy);

@@ -81,6 +81,16 @@ std::string make_mark(const std::string& secret, const std::string& host) {
   return mark;
 }
 
+// join.alone would let each member serve all keys, so it is proposed only if no other cause is likely.
+std::string remedy_for_seeds(const PhaseInput& input) {
+  if (input.turned_away)
+    return "give all members the same cluster, app.id and cluster key (security.cluster_key_file) or CA";
+  if (input.lacks_own_record)
+    return "start one, or correct join.seeds; the name must list members before they are ready (in "
+           "Kubernetes: publishNotReadyAddresses of the headless Service)";
+  return "start one, correct join.seeds, or set join.alone to serve without";
+}
+
 }  // namespace
 
 PhaseOutput judge_phase(const PhaseInput& input) {
@@ -104,7 +114,7 @@ PhaseOutput judge_phase(const PhaseInput& input) {
   if (input.seeds > 0 && !input.joined && !input.may_be_alone)
     return {api::Phase::joining, "none of the " + seeds + " has answered" +
                                      (input.last_error.empty() ? "" : "; the last one: " + input.last_error) +
-                                     "; start one, correct join.seeds, or set join.alone to serve without"};
+                                     "; " + remedy_for_seeds(input)};
   if (input.min_members > 0 && input.known < static_cast<std::size_t>(input.min_members))
     return {api::Phase::joining, std::to_string(input.known) + " of " + std::to_string(input.min_members) +
                                      " members are known; start the others or lower join.min_members"};

@@ -31,8 +31,10 @@ struct PhaseInput {
   bool joined = true;
   // The member may serve although no seed responded: join.alone is set, or it is the cluster's first member.
   bool may_be_alone = false;
-  std::string last_error{};  // why the last contacted seed did not respond; empty: unknown
-  std::size_t known = 0;     // members that are not faulty, including this node
+  bool turned_away = false;       // a seed is up and has refused this node
+  bool lacks_own_record = false;  // seeds come from a name server, which does not list this node
+  std::string last_error{};       // why the last contacted seed did not respond; empty: unknown
+  std::size_t known = 0;          // members that are not faulty, including this node
   int min_members = 1;
   std::string store_trouble{};  // why the state store has not been reached yet; empty: no such trouble
 };

@@ -19,16 +19,6 @@ namespace {
 
 using obs::Level;
 
-// The file's text without the trailing newline that editors add.
-Result<security::SecretText, std::string> read_secret(const std::string& file) {
-  auto read = security::read_secret_file(file);
-  if (!read) return read.error() + " (events.webhooks, secret_file)";
-  while (read->text.ends_with('\n') || read->text.ends_with('\r')) read->text.pop_back();
-  if (read->text.empty())
-    return file + " is empty; write a long random text into it (events.webhooks, secret_file)";
-  return read;
-}
-
 // Returns a TLS client that trusts the certificate authorities in `file`. The error is one sentence.
 Result<security::TlsPtr, std::string> authorities(const std::string& file) {
   const auto read = file.empty() ? security::SecretText() : security::read_public_file(file);
@@ -47,8 +37,8 @@ WebhookVerdict judge_webhook_answer(int status) noexcept {
 }
 
 struct Webhooks::Hook {
-  Hook(Webhooks& all, config::WebhookUrl at, EventFilter filter, std::string key, security::TlsPtr trusted)
-      : owner(all), url(std::move(at)), secret(std::move(key)), tls(std::move(trusted)), queue(filter) {
+  Hook(Webhooks& all, config::WebhookUrl at, EventFilter filter)
+      : owner(all), url(std::move(at)), index(all.hooks_.size()), queue(filter) {
     host.follow(url.address);  // the address is empty if the URL targets this node's app
   }
 
@@ -73,6 +63,7 @@ struct Webhooks::Hook {
     const std::string authority = !url.at_app()          ? url.authority
                                   : at.front().is_unix() ? "localhost"
                                                          : app.address;
+    const security::TlsPtr& tls = owner.secrets_[index].tls;
     post = std::make_unique<AskOnce>(
         owner.io_, owner.timers_,
         AskOnce::Question{.at = at,
@@ -87,6 +78,7 @@ struct Webhooks::Hook {
   [[nodiscard]] std::string fields(const api::WebhookQueue::Post& next, WallTime now) const {
     const std::string event =
         "Ringside-Event: " + std::string(next.type) + "\r\nRingside-Event-Id: " + next.id + "\r\n";
+    const std::string& secret = owner.secrets_[index].key;
     if (secret.empty()) return event;
     const auto digest = security::hmac_sha256(secret, api::signed_text(now, next.body));
     return event + "Ringside-Signature: " + api::signature_field(now, security::hex(digest)) + "\r\n";
@@ -121,13 +113,12 @@ struct Webhooks::Hook {
 
   [[nodiscard]] std::string name() const {  // the URL without its query, for the log
     if (url.at_app()) return config::without_query(url.path);
-    return config::without_query((tls ? "https://" : "http://") + url.authority + url.path);
+    return config::without_query((url.address.tls ? "https://" : "http://") + url.authority + url.path);
   }
 
   Webhooks& owner;
   config::WebhookUrl url;
-  std::string secret;
-  security::TlsPtr tls;  // the TLS client for an https URL; null for plain http
+  const std::size_t index;  // in Webhooks::hooks_ and secrets_
   // Resolves the URL's host; unused if the URL targets the app.
   net::HostWatch host{owner.io_, owner.timers_, [this] { send_next(); }};
   api::WebhookQueue queue;
@@ -136,25 +127,37 @@ struct Webhooks::Hook {
   std::unique_ptr<AskOnce> post, finished;
 };
 
-Webhooks::Webhooks(boost::asio::io_context& io, obs::ControlMetrics& metrics) : io_(io), metrics_(metrics) {}
+Webhooks::Webhooks(boost::asio::io_context& io, const Secrets& secrets, obs::ControlMetrics& metrics)
+    : io_(io), secrets_(secrets), metrics_(metrics) {}
 
 Webhooks::~Webhooks() = default;
 
+Result<Webhooks::Secrets, std::string> Webhooks::read_secrets(const config::Config& config) {
+  Secrets all;
+  for (const auto& wanted : config.events.webhooks) {
+    const auto url = config::parse_webhook_url(wanted.url);
+    if (!url) return "events.webhooks: " + url.error();
+    auto secret = wanted.secret_file.empty() ? security::SecretText()
+                                             : security::read_password_file(wanted.secret_file);
+    if (!secret) return secret.error() + " (events.webhooks, secret_file)";
+    auto tls = url->address.tls ? authorities(wanted.ca_file) : security::TlsPtr();
+    if (!tls) return std::move(tls).error();
+    all.push_back({std::move(secret->text), std::move(*tls)});
+  }
+  return all;
+}
+
 Result<std::unique_ptr<Webhooks>, std::string> Webhooks::open(boost::asio::io_context& io,
                                                               const config::Config& config,
+                                                              const Secrets& secrets,
                                                               obs::ControlMetrics& metrics) {
-  std::unique_ptr<Webhooks> webhooks(new Webhooks(io, metrics));
+  std::unique_ptr<Webhooks> webhooks(new Webhooks(io, secrets, metrics));
   for (const auto& wanted : config.events.webhooks) {
     auto url = config::parse_webhook_url(wanted.url);
     if (!url) return "events.webhooks: " + url.error();
     const auto filter = wanted.types.empty() ? EventFilter() : EventFilter::parse(joined(wanted.types, ","));
     if (!filter) return "events.webhooks: " + filter.error();
-    auto secret = wanted.secret_file.empty() ? security::SecretText() : read_secret(wanted.secret_file);
-    if (!secret) return std::move(secret).error();
-    auto tls = url->address.tls ? authorities(wanted.ca_file) : security::TlsPtr();
-    if (!tls) return std::move(tls).error();
-    webhooks->hooks_.push_back(std::make_unique<Hook>(*webhooks, std::move(*url), *filter,
-                                                      std::move(secret->text), std::move(*tls)));
+    webhooks->hooks_.push_back(std::make_unique<Hook>(*webhooks, std::move(*url), *filter));
   }
   return webhooks;
 }

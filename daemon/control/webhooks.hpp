@@ -13,6 +13,7 @@
 #include "daemon/config/config.hpp"
 #include "daemon/net/timers.hpp"
 #include "daemon/obs/catalog.hpp"
+#include "daemon/security/tls.hpp"
 
 namespace ringside::control {
 
@@ -22,9 +23,19 @@ enum class WebhookVerdict : std::uint8_t { delivered, again, refused };
 
 class Webhooks {
  public:
-  // Creates the configured webhooks and reads their secret and CA files. The error is one sentence.
+  struct Secret {
+    std::string key;       // signs the events; empty: they are not signed
+    security::TlsPtr tls;  // null: the URL is not https
+  };
+  using Secrets = std::vector<Secret>;  // one for each entry of events.webhooks
+  // Reads the secret and CA files; blocks. The error is one sentence.
+  [[nodiscard]] static Result<Secrets, std::string> read_secrets(const config::Config&);
+
+  // Creates the configured webhooks. Keeps a reference to the secrets, which the caller may replace between
+  // two posts. The error is one sentence.
   [[nodiscard]] static Result<std::unique_ptr<Webhooks>, std::string> open(boost::asio::io_context&,
                                                                            const config::Config&,
+                                                                           const Secrets&,
                                                                            obs::ControlMetrics&);
   ~Webhooks();
 
@@ -32,10 +43,11 @@ class Webhooks {
 
  private:
   struct Hook;
-  Webhooks(boost::asio::io_context&, obs::ControlMetrics&);
+  Webhooks(boost::asio::io_context&, const Secrets&, obs::ControlMetrics&);
 
   boost::asio::io_context& io_;
   net::Timers timers_{io_};
+  const Secrets& secrets_;
   obs::ControlMetrics& metrics_;
   api::ViewPtr view_;
   std::vector<std::unique_ptr<Hook>> hooks_;

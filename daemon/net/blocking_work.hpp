@@ -29,7 +29,8 @@ class BlockingWork {
       const auto keeps_running = boost::asio::make_work_guard(io_);
       boost::asio::post(thread_, [this, keeps_running, work, done, taken = input()]() mutable {
         auto result = std::make_shared<decltype(work(std::move(taken)))>(work(std::move(taken)));
-        boost::asio::post(io_, [this, done, result] {
+        boost::asio::post(io_, [this, done, result, alive = std::weak_ptr(alive_)] {
+          if (alive.expired()) return;
           done(std::move(*result));
           waiting_.pop_front();
           next();
@@ -45,7 +46,8 @@ class BlockingWork {
   }
 
   boost::asio::io_context& io_;
-  std::deque<std::function<void()>> waiting_;  // queued jobs; the first one is running
+  std::deque<std::function<void()>> waiting_;                     // queued jobs; the first one is running
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // a posted result may outlive this object
   boost::asio::thread_pool thread_{1};
 };
 

@@ -1,61 +1,52 @@
 #include "daemon/net/file_watch.hpp"
 
-#include <sys/inotify.h>
+#include <sys/stat.h>
 
-#include <array>
-#include <boost/asio/buffer.hpp>
-#include <boost/asio/posix/stream_descriptor.hpp>
-#include <cstring>
-#include <filesystem>
-#include <set>
 #include <utility>
+#include <vector>
+
+#include "daemon/base/limits.hpp"
 
 namespace ringside::net {
 
-struct FileWatch::State : std::enable_shared_from_this<State> {
-  State(boost::asio::io_context& io, int descriptor, Changed c)
-      : stream(io, descriptor), changed(std::move(c)) {}
-
-  void read() {
-    const auto on_read = [this, alive = weak_from_this()](boost::system::error_code error, std::size_t size) {
-      if (error || alive.expired()) return;
-      const Changed report = changed;  // a copy, because the callback may destroy the watch
-      if (concerns_us(size)) report();
-      if (!alive.expired()) read();
-    };
-    stream.async_read_some(boost::asio::buffer(buffer), on_read);
+FileStamps stamps_of(std::span<const std::string> paths) {
+  FileStamps all;
+  for (const std::string& path : paths) {
+    if (path.empty()) continue;
+    auto& stamp = all[path];
+    struct stat file{};
+    if (::stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode))
+      stamp = {static_cast<std::int64_t>(file.st_dev), static_cast<std::int64_t>(file.st_ino), file.st_size,
+               std::int64_t{file.st_ctim.tv_sec} * 1'000'000'000 + file.st_ctim.tv_nsec};
   }
+  return all;
+}
 
-  // Whether an event in the buffer concerns a watched file, or reports that the kernel has dropped events.
-  [[nodiscard]] bool concerns_us(std::size_t size) const {
-    for (std::size_t at = 0; at + sizeof(inotify_event) <= size;) {
-      inotify_event event{};
-      std::memcpy(&event, buffer.data() + at, sizeof event);
-      const char* name = buffer.data() + at + sizeof event;
-      const bool overflow = (event.mask & IN_Q_OVERFLOW) != 0;
-      if (overflow || (event.len > 0 && files.contains({event.wd, std::string(name)}))) return true;
-      at += sizeof event + event.len;
-    }
-    return false;
-  }
+FileWatch::FileWatch(boost::asio::io_context& io, std::function<void()> changed)
+    : io_(io), changed_(std::move(changed)) {}
 
-  boost::asio::posix::stream_descriptor stream;
-  Changed changed;
-  std::set<std::pair<int, std::string>> files;  // per watched file: its folder's watch descriptor, its name
-  alignas(inotify_event) std::array<char, 4096> buffer{};
-};
+void FileWatch::follow(FileStamps known) {
+  ++follows_;
+  last_ = known_ = std::move(known);
+  if (known_.empty()) return timer_.cancel();
+  if (!blocking_) blocking_.emplace(io_);
+  timer_.after(limits::file_check_time);
+}
 
-FileWatch::FileWatch(boost::asio::io_context& io, std::span<const std::string> paths, Changed changed) {
-  const int descriptor = paths.empty() ? -1 : ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-  if (descriptor < 0) return;
-  state_ = std::make_shared<State>(io, descriptor, std::move(changed));
-  for (const std::string& text : paths) {
-    const std::filesystem::path path(text);
-    const std::string folder = path.has_parent_path() ? path.parent_path().string() : ".";
-    const int watch = ::inotify_add_watch(descriptor, folder.c_str(), IN_CLOSE_WRITE | IN_MOVED_TO);
-    if (watch >= 0) state_->files.emplace(watch, path.filename().string());
-  }
-  if (!state_->files.empty()) state_->read();
+void FileWatch::check() {
+  std::vector<std::string> paths;
+  for (const auto& [path, stamp] : known_) paths.push_back(path);
+  blocking_->run([paths] { return paths; }, [](const auto& all) { return stamps_of(all); },
+                 [this, follows = follows_](FileStamps found) {
+                   if (follows == follows_) compare(std::move(found));
+                 });
+}
+
+void FileWatch::compare(FileStamps found) {
+  timer_.after(limits::file_check_time);
+  if (std::exchange(last_, found) != found || found == known_) return;
+  known_ = std::move(found);
+  changed_();
 }
 
 }  // namespace ringside::net

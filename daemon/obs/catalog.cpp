@@ -251,6 +251,8 @@ constexpr Row metric_catalog[] = {
     {"ringside_address_unreachable",
      "1 while no other member can connect to the address that this one advertises: it owns no keys.",
      &C::address_unreachable},
+    {"ringside_reload_failed", "1 while the last reload has failed: a changed file is not in force.",
+     &C::reload_failed},
     {"ringside_insecure",
      "1 when security.insecure is set: listeners may be open to others without protection.", &C::insecure},
     {"ringside_gossip_full_syncs_total",

@@ -133,6 +133,7 @@ struct ControlMetrics {
   // Members and the ring.
   Gauge ready;
   Gauge address_unreachable;  // 1 while other members cannot connect to the advertised address
+  Gauge reload_failed;        // 1 from a failed reload until the next successful one
   Gauge insecure;             // 1 with security.insecure: non-loopback listeners may be unprotected
   Gauge members_alive, members_suspect, members_faulty, members_leave, members_tombstone;
   Gauge members_unverified;                           // members known from gossip that no ping has reached

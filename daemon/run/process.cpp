@@ -51,6 +51,7 @@ bool redirect_streams(const std::string& output) {
   ::signal(SIGPIPE, SIG_DFL);
   ::prctl(PR_SET_PDEATHSIG, command.death_signal);
   if (::getppid() != parent) ::_exit(code_of(system_error(ECHILD)));  // the parent died before prctl
+  if (command.inherited >= 0) ::fcntl(command.inherited, F_SETFD, 0);
   if (redirect_streams(command.output)) ::execvpe(argv[0], argv, envp);
   const int cause = errno;
   [[maybe_unused]] const auto written = ::write(report, &cause, sizeof cause);

@@ -24,6 +24,7 @@ struct Command {
   config::Environment environment;
   int death_signal = 0;     // sent to the child when the parent dies
   std::string output = {};  // file to which stdout and stderr are appended; empty: inherit both streams
+  int inherited = -1;       // a further descriptor that stays open in the child; -1: none
 };
 
 // Returns the child's process id. The error is that of exec, as errno.

@@ -12,10 +12,12 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/time.hpp"
 
 namespace ringside::run {
 namespace {
@@ -50,6 +52,15 @@ bool try_lock(const Descriptor& file) {
   struct flock lock{};  // start and length 0: the lock covers the whole file
   lock.l_type = F_WRLCK;
   return ::fcntl(file.get(), F_OFD_SETLK, &lock) == 0;
+}
+
+// Polls, because a blocking lock has no timeout.
+bool await_lock(const Descriptor& file) {
+  for (const Instant until = Clock::now() + limits::slot_wait; !try_lock(file);) {
+    if (Clock::now() >= until) return false;
+    std::this_thread::sleep_for(Millis(10));
+  }
+  return true;
 }
 
 // Whether a running instance holds the lock on this file, which may be open read-only.
@@ -97,17 +108,23 @@ Result<Slot, std::string> Slot::take(const config::Environment& environment, con
     const std::string path = file_of(folder, number);
     Descriptor file = open_private(path, O_RDWR | O_CREAT);
     if (!file) return path + " cannot be opened: " + reason();
-    if (try_lock(file)) return Slot(folder, number, std::move(file));
-    if (errno != EAGAIN && errno != EACCES) return path + " cannot be locked: " + reason();
+    if (!try_lock(file)) {
+      if (errno != EAGAIN && errno != EACCES) return path + " cannot be locked: " + reason();
+      continue;
+    }
+    Descriptor daemon_lock = open_private(path + ".lock", O_RDWR | O_CREAT);
+    if (!daemon_lock) return path + ".lock cannot be opened: " + reason();
+    if (await_lock(daemon_lock)) return Slot(folder, number, std::move(file), std::move(daemon_lock));
   }
   return std::to_string(limits::run_slots) +
          " instances of the app run on this machine already; stop some, or use another --app-id";
 }
 
-Slot::Slot(std::string folder, int number, Descriptor file)
+Slot::Slot(std::string folder, int number, Descriptor file, Descriptor daemon_lock)
     : folder_(std::move(folder)),
       number_(number),
       file_(std::move(file)),
+      daemon_lock_(std::move(daemon_lock)),
       watch_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {
   // IN_CLOSE_WRITE reports that an instance has exited. inotify has no event for the release of its lock.
   if (watch_) ::inotify_add_watch(watch_.get(), folder_.c_str(), IN_MODIFY | IN_CLOSE_WRITE);

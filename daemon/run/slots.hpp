@@ -31,10 +31,13 @@ class Slot {
  public:
   // Locks the lowest free slot in the folder $XDG_RUNTIME_DIR/ringside/GROUP or, without that variable,
   // /tmp/ringside-UID/GROUP. Missing folders are created; they must belong to this user and be closed to
-  // others. The error is one sentence.
+  // others. If the slot's last instance was killed, waits up to limits::slot_wait for its daemon to exit. The
+  // error is one sentence.
   [[nodiscard]] static Result<Slot, std::string> take(const config::Environment&, const std::string& group);
 
   [[nodiscard]] int number() const { return number_; }
+  // A locked file. The daemon inherits it, so the lock lasts while the daemon has its ports and its folder.
+  [[nodiscard]] int daemon_lock() const { return daemon_lock_.get(); }
   // Reserves a port until this instance ends; returns false if another instance has reserved the port.
   // Without this, two starting instances of this user, even of different apps, could choose the same port.
   [[nodiscard]] bool reserve(std::uint16_t port);
@@ -51,10 +54,10 @@ class Slot {
   void drain_watch() const;
 
  private:
-  Slot(std::string folder, int number, Descriptor file);
+  Slot(std::string folder, int number, Descriptor file, Descriptor daemon_lock);
   std::string folder_;
   int number_;
-  Descriptor file_, watch_;
+  Descriptor file_, daemon_lock_, watch_;
   std::vector<Descriptor> ports_;  // locked files of reserved ports
   std::string seeds_;
 };

@@ -83,9 +83,11 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
   }
 }
 
-// Schedules a restart with backoff. Returns false without --restart, or if the program could not be started.
+// Schedules a restart with backoff. Returns false if there is none. A daemon that has crashed or was killed
+// needs no --restart: the app has lost nothing, and the clients of this host wait for the port.
 bool Supervisor::schedule_restart(Instant now, Child child, End end, Outbox& out) {
-  if (!settings_.restart || !end.started) return false;
+  const bool has_crashed = child == Child::daemon && end.code > 128;
+  if (!(settings_.restart || has_crashed) || !end.started) return false;
   Process& which = process(child);
   const bool calm = now - which.started >= limits::restart_calm;
   which.pause = calm || which.pause == Millis{0}

@@ -3,7 +3,7 @@
 // the processes, signals and clock.
 //
 //   phase     meaning
-//   running   both run, or one of them waits for its restart (--restart)
+//   running   both run, or one of them waits for its restart
 //   orphaned  the daemon has failed, so no requests reach the app: the app is told to end after `grace`
 //   draining  after SIGTERM or SIGINT: the daemon leaves the ring and finishes its requests; the app runs on
 //   leaving   the app has ended by itself: the daemon leaves the cluster
@@ -58,7 +58,7 @@ inline constexpr int daemon_failed = 125;
 class Supervisor {
  public:
   struct Settings {
-    bool restart = false;          // restart a process that ends by itself
+    bool restart = false;          // restart a process that ends by itself; a crashed daemon always is
     Millis drain_timeout{30'000};  // time limit for the daemon's drain, then again for the app's exit
     Millis grace{5000};            // how long the app keeps running after its daemon has failed
   };

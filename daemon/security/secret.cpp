@@ -108,6 +108,14 @@ Result<SecretText, std::string> read_secret_file(const std::string& path) {
   return open_and_read(path, true);
 }
 
+Result<SecretText, std::string> read_password_file(const std::string& path) {
+  auto read = read_secret_file(path);
+  if (!read) return read;
+  while (read->text.ends_with('\n') || read->text.ends_with('\r')) read->text.pop_back();
+  if (read->text.empty()) return path + " is empty; write the secret into it";
+  return read;
+}
+
 Result<SecretText, std::string> read_public_file(const std::string& path) {
   return open_and_read(path, false);
 }

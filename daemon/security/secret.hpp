@@ -27,6 +27,9 @@ struct SecretText {
 };
 [[nodiscard]] Result<SecretText, std::string> read_secret_file(const std::string& path);
 
+// Like read_secret_file(), without the line end that editors add. An empty file is an error.
+[[nodiscard]] Result<SecretText, std::string> read_password_file(const std::string& path);
+
 // Like read_secret_file(), for a file that is not secret: its permissions do not matter.
 [[nodiscard]] Result<SecretText, std::string> read_public_file(const std::string& path);
 

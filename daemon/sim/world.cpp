@@ -229,6 +229,11 @@ void World::leave(HostId id) {
   flush(id);
 }
 
+void World::say_goodbye(HostId id) {
+  host(id).node->say_goodbye(now_at(id), TicketId{}, outbox_);
+  flush(id);
+}
+
 void World::set_app(HostId id, swim::App app) {
   trace(Step::app, id.value, app, ticks());
   host(id).node->set_app(now_at(id), app, outbox_);

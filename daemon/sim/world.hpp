@@ -48,6 +48,7 @@ class World {
   void set_clock_offset(HostId id, Millis offset) { host(id).clock_offset = offset; }  // shifts wall time
   void stop_gossip(HostId id) { host(id).node->stop_gossip(); }
   void leave(HostId id);
+  void say_goodbye(HostId id);             // after leave()
   void set_app(HostId id, swim::App app);  // lasts until a restart, which uses Config::app_state again
 
   // Cuts the links between two groups, in both directions.

@@ -44,7 +44,7 @@ bool read_slices(PgConnection& connection, CitusShards& shards) {
 }
 
 // Returns the id of the worker, which is added if it is new. Returns 0 if there are too many.
-keys::ServerId add_worker(CitusShards& shards, const PgSettings& coordinator, const std::string& host,
+keys::ServerId add_worker(CitusShards& shards, const PgEndpoint& coordinator, const std::string& host,
                           const std::string& port) {
   auto& workers = shards.workers;
   auto found = std::ranges::find_if(
@@ -111,10 +111,10 @@ bool distribute_tables(PgConnection& connection, const std::string& store_id, st
 
 }  // namespace
 
-CitusWorker::CitusWorker(const PgSettings& coordinator, const std::string& host, const std::string& port)
+CitusWorker::CitusWorker(const PgEndpoint& coordinator, const std::string& host, const std::string& port)
     : address(host + ":" + port),
-      direct(std::make_shared<PgEndpoint>(at(coordinator, host, port))),
-      detour(std::make_shared<PgEndpoint>(coordinator)) {}
+      direct(std::make_shared<PgEndpoint>(at(coordinator.settings(), host, port), coordinator.password())),
+      detour(std::make_shared<PgEndpoint>(coordinator.settings(), coordinator.password())) {}
 
 Answer<CitusShardsPtr> read_shards(PgConnection& connection, const CitusShardsPtr& known) {
   const PgRows rows = connection.ask(
@@ -143,8 +143,8 @@ Answer<CitusShardsPtr> read_shards(PgConnection& connection, const CitusShardsPt
     const bool is_coordinator = rows.number(row, 3) == 0;
     servers.push_back(is_coordinator
                           ? 0
-                          : add_worker(*shards, connection.endpoint().settings(),
-                                       std::string(rows.text(row, 1)), std::string(rows.text(row, 2))));
+                          : add_worker(*shards, connection.endpoint(), std::string(rows.text(row, 1)),
+                                       std::string(rows.text(row, 2))));
     if (servers.back() != 0) shards->addresses[servers.back()] = address_in(row);
   }
   std::ranges::transform(shards->shard_of, shards->map.begin(),

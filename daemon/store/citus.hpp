@@ -9,7 +9,7 @@
 namespace ringside::store {
 
 struct CitusWorker {
-  CitusWorker(const PgSettings& coordinator, const std::string& host, const std::string& port);
+  CitusWorker(const PgEndpoint& coordinator, const std::string& host, const std::string& port);
 
   const std::string address;                         // host:port, as the coordinator knows it
   const std::shared_ptr<PgEndpoint> direct, detour;  // the worker itself, and the coordinator

@@ -85,7 +85,7 @@ class SqlStore : public Store {
 Connector file_connector(const std::string& path, const Options&);
 Connector postgres_connector(const Options&);
 std::vector<Finding> check_file(const std::string& path);
-std::vector<Finding> check_postgres(const std::string& url);
+std::vector<Finding> check_postgres(const Options&);
 
 // Encode a key for the table's key column, and decode it.
 std::string key_text(std::string_view key);

@@ -158,10 +158,10 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
 
 }  // namespace
 
-Findings check_postgres(const std::string& url) {
-  auto settings = parse_url(url);
+Findings check_postgres(const Options& options) {
+  auto settings = parse_url(options.where);
   if (!settings) return {{Level::error, settings.error().text}};
-  PgConnection connection(std::make_shared<PgEndpoint>(std::move(*settings)));
+  PgConnection connection(std::make_shared<PgEndpoint>(std::move(*settings), options.password));
   Findings found;
   if (const auto checked = check_all(connection, found); !checked)
     found.push_back({Level::error, checked.error().text});

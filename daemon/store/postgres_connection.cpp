@@ -31,6 +31,7 @@ constexpr std::string_view more_connections =
     "a member needs 3 connections to each server, so raise max_connections of the server, or use a pool";
 constexpr std::string_view unknown_pool =
     "a pool seems to mix prepared statements of its clients; use its session mode, or PgBouncer";
+constexpr std::string_view wrong_password = "authentication failed";
 static_assert(connections_per_server == 3);
 constexpr Cause causes[] = {
     {"53300", "too many", more_connections, false, true},
@@ -42,11 +43,12 @@ constexpr Cause causes[] = {
     {"26000", "", unknown_pool, false},
     {"42P05", "", unknown_pool, false},
     {"42P01", "", "the table was dropped or renamed, so bring it back", false},
-    {"28P01", "authentication failed", "correct the user or the password in state.store or its passfile",
-     true},
+    {"28P01", wrong_password,
+     "correct the user in state.store, or the password in state.password_file or the passfile", true},
     {"", "no password supplied",
-     "name a passfile in state.store that only this user can read (mode 0600), with the line "
-     "host:port:database:user:password",
+     "put the password into a file and name it in state.password_file; a passfile of state.store counts only "
+     "if "
+     "this user alone can read it (mode 0600)",
      true},
     {"28000", "pg_hba.conf", "allow this host, user and database in the server's pg_hba.conf", true},
     {"42501", "permission denied",
@@ -83,6 +85,18 @@ std::string one_sentence(std::string_view message) {
 // The first comment keeps Pgpool-II from sending a read to a standby. It works only at the very beginning.
 std::string tagged(const std::string& tag, const std::string& sql) {
   return "/*NO LOAD BALANCE*/ /* " + tag + " */ " + sql;
+}
+
+// Blocks until the login has worked or failed. An empty password leaves it to libpq to find one.
+PGconn* log_in(PgSettings settings, const std::string& password) {
+  if (!password.empty()) settings["password"] = password;
+  std::vector<const char*> names, values;
+  for (const auto& [name, value] : settings) {
+    names.push_back(name.c_str());
+    values.push_back(value.c_str());
+  }
+  names.push_back(nullptr);
+  return libpq()->PQconnectdbParams(names.data(), values.data(), 0);
 }
 
 void ignore_notice(void*, const char*) {}
@@ -168,13 +182,16 @@ bool PgConnection::connect() {
     failure_ = settings.error();
     return false;
   }
-  std::vector<const char*> names, values;
-  for (const auto& [name, value] : *settings) {
-    names.push_back(name.c_str());
-    values.push_back(value.c_str());
+  for (const std::string& password : endpoint_->password()->candidates()) {
+    connection_.reset(log_in(*settings, password));
+    if (libpq()->PQstatus(connection_.get()) == CONNECTION_OK) {
+      endpoint_->password()->has_worked(password);
+      break;
+    }
+    if (std::string_view(libpq()->PQerrorMessage(connection_.get())).find(wrong_password) ==
+        std::string::npos)
+      break;
   }
-  names.push_back(nullptr);
-  connection_.reset(libpq()->PQconnectdbParams(names.data(), values.data(), 0));
   PGconn* const to = connection_.get();
   if (libpq()->PQstatus(to) != CONNECTION_OK) {
     fail_lost();

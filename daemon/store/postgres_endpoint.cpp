@@ -65,6 +65,29 @@ Answer<PgSettings> parse_url(const std::string& url) {
   return settings;
 }
 
+void Password::set(std::string text) {
+  const std::lock_guard lock(mutex_);
+  if (text != present_) is_refused_ = false;
+  present_ = std::move(text);
+}
+
+std::vector<std::string> Password::candidates() const {
+  const std::lock_guard lock(mutex_);
+  if (working_.empty() || working_ == present_) return {present_};
+  return {present_, working_};
+}
+
+void Password::has_worked(const std::string& text) {
+  const std::lock_guard lock(mutex_);
+  is_refused_ = text == working_ && text != present_;
+  working_ = text;
+}
+
+bool Password::is_refused() const {
+  const std::lock_guard lock(mutex_);
+  return is_refused_;
+}
+
 Answer<PgSettings> PgEndpoint::next_login() const {
   const std::lock_guard lock(mutex_);
   if (Clock::now() < paused_until_) return refusal_;

@@ -20,9 +20,11 @@ using PgSettings = std::map<std::string, std::string>;  // libpq's connection pa
 // All functions are thread-safe.
 class PgEndpoint {
  public:
-  explicit PgEndpoint(PgSettings settings) : settings_(std::move(settings)) {}
+  explicit PgEndpoint(PgSettings settings, std::shared_ptr<Password> password = std::make_shared<Password>())
+      : settings_(std::move(settings)), password_(std::move(password)) {}
 
   [[nodiscard]] const PgSettings& settings() const { return settings_; }
+  [[nodiscard]] const std::shared_ptr<Password>& password() const { return password_; }
   // Returns the parameters for the next login, or the last refusal while the pause after it lasts. Of several
   // hosts, the one that is most likely to respond comes first.
   [[nodiscard]] Answer<PgSettings> next_login() const;
@@ -38,6 +40,7 @@ class PgEndpoint {
   [[nodiscard]] std::size_t index_of(const std::string& host, const std::string& port) const;
 
   const PgSettings settings_;
+  const std::shared_ptr<Password> password_;
   std::atomic<std::uint64_t> generation_ = 0;
 
   mutable std::mutex mutex_;

@@ -262,6 +262,11 @@ Answer<Status> PgSession::status() {
     status.warning =
         "the index ringside_answers_key is missing or invalid, so requests with an Idempotency-Key are "
         "slower; unless it is being built, see `ringside state check`";
+  if (database_->options.password->is_refused())
+    status.warning =
+        "the server refuses the password in state.password_file, so the earlier one is used; correct the "
+        "file "
+        "or the server before this member restarts";
   return status;
 }
 

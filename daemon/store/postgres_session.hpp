@@ -26,7 +26,8 @@ class PgDatabase {
   };
 
   PgDatabase(Options given, PgSettings settings)
-      : options(std::move(given)), endpoint(std::make_shared<PgEndpoint>(std::move(settings))) {}
+      : options(std::move(given)),
+        endpoint(std::make_shared<PgEndpoint>(std::move(settings), options.password)) {}
 
   [[nodiscard]] Known known() const {
     const std::lock_guard lock(mutex_);

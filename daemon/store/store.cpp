@@ -164,9 +164,10 @@ Answer<std::unique_ptr<Store>> open(const Options& options) {
   return connector(options)(0);
 }
 
-std::vector<Finding> check(const std::string& where) {
+std::vector<Finding> check(const Options& options) {
+  const std::string& where = options.where;
   return where.starts_with(file_scheme) ? check_file(where.substr(file_scheme.size()))
-                                        : check_postgres(where);
+                                        : check_postgres(options);
 }
 
 }  // namespace ringside::store

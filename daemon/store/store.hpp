@@ -7,6 +7,7 @@
 #include <array>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -102,6 +103,22 @@ class Store {
   [[nodiscard]] virtual const std::string& id() const = 0;
 };
 
+// The password of PostgreSQL, which may be replaced while connections use it. A new one may be wrong, or may
+// reach this process before it reaches the server. So the last one that has worked is kept. Thread-safe.
+class Password {
+ public:
+  void set(std::string text);  // empty: libpq finds the password
+  // Returns the passwords to try in turn: the present one, and the last one that has worked if that differs.
+  [[nodiscard]] std::vector<std::string> candidates() const;
+  void has_worked(const std::string& text);
+  [[nodiscard]] bool is_refused() const;  // a login has needed the earlier password
+
+ private:
+  mutable std::mutex mutex_;
+  std::string present_, working_;
+  bool is_refused_ = false;
+};
+
 struct Options {
   std::string where{};   // file:/path or postgres://...
   std::string app{};     // id of the app that owns the state; another app's store is refused. Empty: no check
@@ -110,6 +127,7 @@ struct Options {
   // What opening may do to the tables in PostgreSQL; each includes the former. Earlier versions of ringside cannot
   // use distributed tables. A file that has tables is always converted.
   enum class Prepares : std::uint8_t { nothing, tables, distribution } prepares = Prepares::distribution;
+  std::shared_ptr<Password> password = std::make_shared<Password>();  // never null
 };
 
 // Opens a Store for a server, on any thread. Server 0 must be opened first: that creates or converts the tables.
@@ -124,7 +142,7 @@ struct Finding {
   Level level;
   std::string text;
 };
-// Examines a store without changing it. `where` is as in Options.
-[[nodiscard]] std::vector<Finding> check(const std::string& where);
+// Examines a store without changing it.
+[[nodiscard]] std::vector<Finding> check(const Options&);
 
 }  // namespace ringside::store

@@ -58,8 +58,8 @@ class Dissemination {
   int limit_ = 0;
 };
 
-// Schedules extra pings that send a death, or this node's entry into the ring, to a few members at once
-// (decision 0051). A death is urgent because requests go to the dead member until all members know of it. The
+// Schedules extra pings that send a death, a leave, or this node's entry into the ring to a few members at
+// once (decisions 0051, 0090). Requests go to the former owner until all members know of the change. The
 // extra pings are sent at most once a period, so that the loss of half a cluster causes no flood.
 class UrgentGossip {
  public:

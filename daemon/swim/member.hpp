@@ -21,6 +21,7 @@ struct Member {
   bool holds_place = false;      // dead, but kept in the ring until its new address has been pinged
   std::uint32_t rtt_micros = 0;  // smoothed round-trip time of direct pings; 0: none was answered yet
   bool has_served = false;       // the member is or has been in the ring
+  bool has_left = false;         // it has left on purpose; its tombstone is no sign of a failure
 };
 
 [[nodiscard]] inline Standing standing(const Member& member) {
@@ -58,6 +59,12 @@ inline constexpr const char* is_unreachable = "unreachable";
 
 [[nodiscard]] inline bool says_unreachable(const Member& member) {
   return member.status == ringpop::Status::leave && label_of(member.labels, app_label) == is_unreachable;
+}
+
+// The label of a member that has left and serves nothing any more (Node::say_goodbye).
+inline constexpr const char* gone_label = "__gone";
+[[nodiscard]] inline bool is_gone(const ringpop::Labels& labels) {
+  return !label_of(labels, gone_label).empty();
 }
 
 // The label that changes when the member's app has lost its memory (Config::app_life).

@@ -122,9 +122,10 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
                             weight_of(row.labels) != weight_of(change.labels);
 
   const bool was_given_up =
-      !is_new && (row.status == ringpop::Status::faulty || row.status == ringpop::Status::tombstone ||
-                  (row.has_served && row.status == ringpop::Status::leave &&
-                   label_of(row.labels, app_label) == app_is_down));
+      !is_new && !row.has_left &&
+      (row.status == ringpop::Status::faulty || row.status == ringpop::Status::tombstone ||
+       (row.has_served && row.status == ringpop::Status::leave &&
+        label_of(row.labels, app_label) == app_is_down));
   const bool was_unreachable = !is_new && says_unreachable(row);
   applied.updates.push_back(
       {&change, is_new ? std::nullopt : std::optional(row.status), was_given_up && is_in});
@@ -135,7 +136,10 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
          .labels = change.labels,
          .unverified = row.unverified,
          .rtt_micros = row.rtt_micros,
-         .has_served = row.has_served || is_in};
+         .has_served = row.has_served || is_in,
+         .has_left = change.status == ringpop::Status::leave
+                         ? !lives(change.status, change.labels)
+                         : change.status == ringpop::Status::tombstone && row.has_left};
   applied.updates.back().says_unreachable = !was_unreachable && says_unreachable(row);
 
   count(row, 1);

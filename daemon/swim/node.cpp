@@ -116,8 +116,11 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
       update.before && update.before != ringpop::Status::alive && update.before != ringpop::Status::leave;
   const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
   if (update.returned || (was_accused && is_cleared)) reporters_.returned(now.steady, change.address);
-  const bool died = update.before && reachable(*update.before) && change.status == ringpop::Status::faulty;
-  if (died && how == Learned::by_gossip && config_.death_fanout > 0 && prober_.started())
+  const bool left_ring = update.before && reachable(*update.before) && !reachable(change.status);
+  const bool said_goodbye =
+      update.before && change.status == ringpop::Status::leave && is_gone(change.labels);
+  if ((left_ring || said_goodbye) && how == Learned::by_gossip && config_.death_fanout > 0 &&
+      prober_.started())
     urgent_.add(now.steady);
   spread(change, how);
   // Counts the members that could confirm a suspicion: all except the suspect and its first accuser.
@@ -126,8 +129,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
   const std::string_view accuser = how == Learned::by_gossip ? std::string_view(change.source) : "";
   transitions_.on_status(now.steady, change.address, change.status, change.incarnation, {accuser, others});
   if (change.status == ringpop::Status::leave)
-    left_members_.add(now.steady, change.address, lives(change.status, change.labels), change.incarnation,
-                      !update.before && config_.catch_up);
+    left_members_.add(now.steady, change, !update.before && config_.catch_up);
   else
     left_members_.remove(change.address);
   out.notices.emplace_back(
@@ -253,6 +255,7 @@ Instant Node::next_deadline() const {
   return std::min({prober_.next_deadline(), joiner_.next_deadline(), transitions_.next_deadline(),
                    urgent_.next_deadline(), catch_up_.next_deadline(), heal_clock_.next_deadline(),
                    death_ping, unverified_.next_deadline(), own_.reach.next_deadline(), own_.damped_until,
+                   prober_.started() ? left_members_.next_deadline() : never,
                    own_.app == own_.wanted_app ? never : own_.next_app_change});
 }
 
@@ -283,6 +286,7 @@ void Node::on_deadline(Now now, Outbox& out) {
   if (joiner_.next_deadline() <= now.steady) ask_seeds(now, out);
   run_death_probes(now, out);
   ping_newcomers(now, out);
+  if (prober_.started()) ping_left_members(now, out);
   if (own_.reach.next_deadline() <= now.steady) check_own_reach(now, out);
   if (urgent_.next_deadline() <= now.steady) send_urgent(now, out);
   if (prober_.next_deadline() <= now.steady) start_period(now, out);
@@ -299,11 +303,20 @@ void Node::leave(Now now, Outbox& out) {
   update_self(now, out);
 }
 
+void Node::say_goodbye(Now now, TicketId ticket, Outbox& out) {
+  // A node that has evicted itself is faulty, which says as much.
+  if (me().status != ringpop::Status::leave || notification_) return out.done.push_back({ticket, {}, ""});
+  own_.gone = true;
+  update_self(now, out);
+  notify(now, ticket, pick_living(config_.death_fanout), config_.ping_timeout_min, out);
+}
+
 void Node::rejoin(Now now, Outbox& out) {
+  assert(!own_.gone);
   own_.yielded = own_.left = false;
   // Members listed as `leave` may have rejoined too, so ping them soon. Otherwise, if all members left and
   // rejoined, each would form its own ring.
-  left_members_.ping_all_soon(now.steady);
+  left_members_.doubt_all(now.steady);
   update_self(now, out);
 }
 
@@ -360,7 +373,7 @@ void Node::evict(Now now, const std::string& address, Outbox& out) {
 }
 
 void Node::evict_self(Now now, TicketId ticket, Outbox& out) {
-  if (eviction_) return out.done.push_back({ticket, {}, "this node is evicting itself already"});
+  if (notification_) return out.done.push_back({ticket, {}, "this node is evicting itself already"});
   own_.yielded = own_.damped = false;
   own_.reach.stop();
   own_.damped_until = never;
@@ -369,22 +382,28 @@ void Node::evict_self(Now now, TicketId ticket, Outbox& out) {
   rng_.shuffle(std::span(peers));
   const std::size_t share = (peers.size() * static_cast<std::size_t>(config_.evict_ping_percent) + 99) / 100;
   peers.resize(std::min({peers.size(), share, static_cast<std::size_t>(dissemination_.limit())}));
-  eviction_ = Eviction{ticket, now.steady, peers.size()};
-  for (const std::string* address : peers)
-    send_ping(now, {&Node::on_eviction_pong}, *address, config_.ping_timeout, out);
-  if (peers.empty()) end_eviction(now, out);
+  notify(now, ticket, peers, config_.ping_timeout, out);
 }
 
-void Node::on_eviction_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+// Pings the peers, and completes the ticket when all pings have ended.
+void Node::notify(Now now, TicketId ticket, std::span<const std::string* const> peers, Duration wait,
+                  Outbox& out) {
+  notification_ = Notification{ticket, now.steady, peers.size()};
+  for (const std::string* address : peers) send_ping(now, {&Node::on_notified}, *address, wait, out);
+  if (peers.empty()) end_notification(now, out);
+}
+
+void Node::on_notified(Now now, const Call& call, const Answer& answer, Outbox& out) {
   take_pong(now, call, answer, out);
-  if (--eviction_->unanswered == 0) end_eviction(now, out);
+  if (--notification_->unanswered == 0) end_notification(now, out);
 }
 
-void Node::end_eviction(Now now, Outbox& out) {
-  assert(eviction_);
-  out.measures.push_back({Stat::self_eviction_time, micros(now.steady - eviction_->began)});
-  out.done.push_back({eviction_->ticket, {}, ""});
-  eviction_.reset();
+void Node::end_notification(Now now, Outbox& out) {
+  assert(notification_);
+  if (!own_.gone)
+    out.measures.push_back({Stat::self_eviction_time, micros(now.steady - notification_->began)});
+  out.done.push_back({notification_->ticket, {}, ""});
+  notification_.reset();
 }
 
 std::string Node::yielded_to() const {
@@ -397,6 +416,11 @@ std::vector<MemberRow> Node::members() const {
   auto rows = members_.as_rows();
   for (MemberRow& row : rows) row.silent = left_members_.silent(row.address);
   return rows;
+}
+
+bool Node::is_living(const std::string& address) const {
+  const Member* member = members_.find(address);
+  return member != nullptr && lives(member->status, member->labels);
 }
 
 bool Node::is_in_ring(const std::string& address) const {

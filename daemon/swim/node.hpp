@@ -27,6 +27,7 @@
 #include "daemon/swim/dissemination.hpp"
 #include "daemon/swim/healer.hpp"
 #include "daemon/swim/joiner.hpp"
+#include "daemon/swim/left_members.hpp"
 #include "daemon/swim/local_health.hpp"
 #include "daemon/swim/membership.hpp"
 #include "daemon/swim/newcomers.hpp"
@@ -62,6 +63,9 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void move(Now, const std::string& address, Outbox&);
   // Sets this node's status to `leave`. Gossip goes on until the shell stops driving the node.
   void leave(Now, Outbox&);
+  // Tells the members that this node, which has left, serves nothing any more. They then do not wait for it.
+  // The ticket completes when the first few have been told; they tell the rest. Call it once.
+  void say_goodbye(Now, TicketId, Outbox&);
   // Returns to the ring after leave(), if the app is ready.
   void rejoin(Now, Outbox&);
   // Sets the app's state. Without a ready app this node has status `leave`, with a label for the reason, and
@@ -102,6 +106,10 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] std::int64_t incarnation() const { return me().incarnation; }
   [[nodiscard]] std::vector<MemberRow> members() const;  // sorted by address, including this node
   [[nodiscard]] std::size_t member_count() const { return members_.rows().size(); }
+  [[nodiscard]] bool has_peers() const {
+    return ready_ && members_.living_count() > 0;
+  }  // it has joined some
+  [[nodiscard]] bool is_living(const std::string& address) const;  // a known member that gossips; see lives()
   // Whether the member owns keys in this node's ring. If several share a name, ring_servers() picks one.
   [[nodiscard]] bool is_in_ring(const std::string& address) const;
   // Smoothed round-trip time of this node's direct pings; empty: none was answered yet.
@@ -130,7 +138,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Why a call was made: the handler for the call's answer, and the data that the handler needs.
   struct Purpose {
     void (Node::*on_answer)(Now, const Call&, const Answer&, Outbox&);
-    std::uint64_t number = 0;  // identifies the probe, reachability check or heal that made the call
+    std::uint64_t number = 0;  // identifies the probe, check or heal; for a left member: its incarnation
     std::string target{};      // for a death probe's ping-req: the member that is probed
     Requester requester{};
   };
@@ -172,8 +180,10 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] const Member& me() const { return members_.me(); }
   // The member's row as a change with this node as the source.
   [[nodiscard]] ringpop::Change change_of(const std::string& address, const Member& member) const;
-  void on_eviction_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void end_eviction(Now now, Outbox& out);
+  void notify(Now now, TicketId ticket, std::span<const std::string* const> peers, Duration wait,
+              Outbox& out);
+  void on_notified(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void end_notification(Now now, Outbox& out);
 
   // node_probe.cpp
   void start_period(Now now, Outbox& out);
@@ -185,6 +195,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   bool take_pong(Now now, const Call& call, const Answer& answer, Outbox& out, Stat time = Stat::ping_time);
   // Returns up to `most` pingable, verified members other than `but`, in random order.
   [[nodiscard]] std::vector<const std::string*> pick_others(std::string_view but, int most);
+  // Returns up to `most` other members that gossip, even if they own no keys, in random order.
+  [[nodiscard]] std::vector<const std::string*> pick_living(int most);
   void send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
                       const std::string& target, Duration wait, Outbox& out);
   // Processes the answer to a ping-req of any kind. Returns what the helper reports about the target.
@@ -193,6 +205,9 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void conclude(Now now, Prober::Outcome outcome, Outbox& out);
   void on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_left_silent(Now now, const std::string& address, Outbox& out);
+  void ping_left_members(Now now, Outbox& out);
+  void on_left_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void ping_newcomers(Now now, Outbox& out);
   void on_newcomer_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void reached(Now now, const std::string& address, Outbox& out);  // marks a new member as verified
@@ -269,7 +284,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
 
   // Failure detection
   Rotation rotation_;
-  LeftMembers left_members_{config_.left_ping_pause, config_.reap.faulty};
+  LeftMembers left_members_{config_};
   Prober prober_{config_.period};
   std::map<std::string, DeathProbe> death_probes_;  // in progress, by address; at most limits::inquests
   std::uint64_t last_death_probe_ = 0;
@@ -308,6 +323,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     Instant damped_until = never;
     bool damped = false;   // flap damping keeps this node out of the ring
     bool left = false;     // leave() was called
+    bool gone = false;     // say_goodbye() was called
     bool yielded = false;  // this node left the ring because another member has the same name
   } own_;
 
@@ -322,12 +338,12 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   std::map<std::uint64_t, Heal> heals_;  // in progress, by number
   std::uint64_t last_heal_ = 0;
 
-  struct Eviction {
+  struct Notification {  // of evict_self() or say_goodbye()
     TicketId ticket;
     Instant began;
     std::size_t unanswered = 0;
   };
-  std::optional<Eviction> eviction_;
+  std::optional<Notification> notification_;
   std::vector<TicketId> ticks_;  // tickets of tick() calls; they complete when the period ends
 };
 

@@ -58,9 +58,7 @@ void Node::heal(Now now, std::optional<TicketId> ticket, std::span<const std::st
   }
   Heal attempt{ticket, {hosts.begin(), hosts.end()}};
   for (const std::string& host : wanted) {  // targets are the hosts that are unknown, faulty or gone
-    const Member* member = members_.find(host);
-    if (host != self() && (member == nullptr || !lives(member->status, member->labels)))
-      attempt.targets.push_back(host);
+    if (host != self() && !is_living(host)) attempt.targets.push_back(host);
   }
   rng_.shuffle(std::span(attempt.targets));
   heals_.emplace(++last_heal_, std::move(attempt));

@@ -5,7 +5,7 @@ namespace ringside::swim {
 
 void Node::join(Now now, std::span<const std::string> seeds, Outbox& out) {
   // Seeds are not needed once this node knows live members: gossip finds the rest.
-  if (ready_ && members_.living_count() > 0) return;
+  if (has_peers()) return;
   joiner_.set_seeds(now.steady, self(), seeds);
   if (joiner_.next_deadline() <= now.steady) ask_seeds(now, out);
   if (!joiner_.active() && !ready_) become_ready(now, 0, out);
@@ -88,7 +88,7 @@ void Node::become_ready(Now now, int joined, Outbox& out) {
   catch_up_.start(now.steady);
   heal_clock_.start(now.steady);
   own_.reach.request(now.steady);
-  announce_self(now);
+  if (reachable(me().status)) announce_self(now);
   const auto first =
       static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(config_.period.count()) + 1));
   prober_.start(now.steady + Millis(first));

@@ -1,6 +1,6 @@
 // Probes: one ping in each protocol period, ping-reqs through helpers if it fails, then a verdict (SWIM
-// section 3.1, spec E.3). Also the pings outside of the periods: to new members, and to announce a death at
-// once.
+// section 3.1, spec E.3). Also the pings outside of the periods: to new members, to members that have
+// left, and to announce a change of the ring at once.
 #include <algorithm>
 #include <cassert>
 #include <utility>
@@ -24,7 +24,7 @@ bool is_list(std::span<const ringpop::Change> changes) {
 
 void Node::start_period(Now now, Outbox& out) {
   const std::string* target = rotation_.next(rng_, [&](const std::string& address) {
-    return members_.pingable(address) || left_members_.wants_ping(now.steady, address);
+    return members_.pingable(address) || left_members_.is_probed(address);
   });
   if (target == nullptr) return end_period(now, out);
   const Duration wait = unheard(now) ? Duration(config_.ping_timeout_min) : health_.stretch(ping_wait());
@@ -108,10 +108,7 @@ void Node::on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox
   if (result == DeathProbe::PingResult::silent) own_.reach.own_ping_failed();
   if (!members_.pingable(target)) {  // a target with status `leave` cannot become suspect
     end_period(now, out, false);
-    const Member* member = members_.find(target);
-    if (left_members_.failed(now.steady, target) && member != nullptr)
-      declare(now, target, ringpop::Status::tombstone, member->incarnation, out);
-    return;
+    return on_left_silent(now, target, out);
   }
   if (result != DeathProbe::PingResult::silent && continue_as_death_probe(now, prober_.target(), result, out))
     return end_period(now, out, false);
@@ -124,6 +121,15 @@ std::vector<const std::string*> Node::pick_others(std::string_view but, int most
   rng_.shuffle(std::span(others));
   others.resize(std::min(others.size(), static_cast<std::size_t>(std::max(most, 0))));
   return others;
+}
+
+std::vector<const std::string*> Node::pick_living(int most) {
+  std::vector<const std::string*> living;
+  for (const auto& [address, member] : members_.rows())
+    if (address != self() && lives(member.status, member.labels)) living.push_back(&address);
+  rng_.shuffle(std::span(living));
+  living.resize(std::min(living.size(), static_cast<std::size_t>(std::max(most, 0))));
+  return living;
 }
 
 void Node::send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
@@ -181,6 +187,30 @@ void Node::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
   // does not have to wait until the helper probes the target in its own rotation.
   for (const std::string& witness : prober_.witnesses())
     transitions_.confirm(target.address, target.incarnation, witness);
+}
+
+void Node::on_left_silent(Now now, const std::string& address, Outbox& out) {
+  if (left_members_.failed(now.steady, address))
+    declare(now, address, ringpop::Status::tombstone, members_.find(address)->incarnation, out);
+}
+
+void Node::ping_left_members(Now now, Outbox& out) {
+  while (const auto address = left_members_.take_ping(now.steady)) {
+    const auto incarnation = static_cast<std::uint64_t>(members_.find(*address)->incarnation);
+    send_ping(now, {&Node::on_left_pong, incarnation}, *address, health_.stretch(ping_wait()), out);
+  }
+}
+
+void Node::on_left_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  left_members_.end_ping();
+  // A ping that ended while this process was paused proves nothing, so the member is pinged again later.
+  if (take_pong(now, call, answer, out) ||
+      (pauses_.paused_since(call.sent) && !left_members_.silent(call.to)))
+    return left_members_.answered(now.steady, call.to);
+  const Member* member = members_.find(call.to);
+  if (member == nullptr || std::cmp_not_equal(member->incarnation, call.number)) return;  // it has returned
+  out.notices.emplace_back(ProbeFailed{call.to});
+  on_left_silent(now, call.to, out);
 }
 
 void Node::ping_newcomers(Now now, Outbox& out) {

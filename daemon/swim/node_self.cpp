@@ -14,8 +14,8 @@ constexpr const char* nonce_label = "__nonce";  // applications cannot set label
 // Returns the operator's labels and the internal ones. A ringpop-node peer relays this node's row without
 // labels (checksum 0), which would override a negative label checksum. So a nonce label makes the checksum
 // positive. A node with neither a name nor operator's labels gets no labels, not even `reason` (why it is
-// out of the ring), for compatibility with ringpop-node.
-ringpop::Labels own_labels(const Config& config, const char* reason) {
+// out of the ring) or `gone`, for compatibility with ringpop-node.
+ringpop::Labels own_labels(const Config& config, const char* reason, bool gone = false) {
   ringpop::Labels::List labels = config.labels.list();
   if (!config.name.empty()) labels.emplace_back(ringpop::identity_label, config.name);
   if (labels.empty()) return labels;
@@ -24,6 +24,7 @@ ringpop::Labels own_labels(const Config& config, const char* reason) {
   if (!config.actor_types.empty()) labels.emplace_back(actors_label, config.actor_types);
   if (!config.app_life.empty()) labels.emplace_back(life_label, config.app_life);
   if (reason != nullptr) labels.emplace_back(app_label, reason);
+  if (gone) labels.emplace_back(gone_label, "1");
   std::sort(labels.begin(), labels.end());
   ringpop::Labels::List with_nonce = labels;
   for (int nonce = 0; config.label_nonce && label_checksum(with_nonce) <= 0; ++nonce) {
@@ -49,7 +50,8 @@ Member Node::first_self(const Config& config, Now now) {
 }
 
 ringpop::Labels Node::labels_in(ringpop::Status status) const {
-  if (status != ringpop::Status::leave || own_.left || own_.yielded) return own_labels(config_, nullptr);
+  if (status != ringpop::Status::leave || own_.left || own_.yielded)
+    return own_labels(config_, nullptr, own_.gone);
   if (own_.reach.unreachable()) return own_labels(config_, is_unreachable);
   return own_labels(config_, own_.app == App::ready && own_.damped ? is_damped : reason_of(own_.app));
 }
@@ -71,15 +73,17 @@ void Node::update_self(Now now, Outbox& out) {
       own_.left || own_.yielded || own_.damped || is_kept_out() || own_.app != App::ready;
   const auto status = out_of_ring ? ringpop::Status::leave : ringpop::Status::alive;
   if (me().status == status && me().labels == labels_in(status)) return;
+  const bool was_in_ring = reachable(me().status);
   set_self(now, status, 0, out);
-  if (out_of_ring || !ready_) return;
-  announce_self(now);
+  if (!ready_) return;
+  if (was_in_ring || !out_of_ring) announce_self(now);
+  if (out_of_ring) return;
   for (const std::string& address : namesakes()) meet_namesake(now, address, out);
 }
 
-// Gossips this node's row at once, because the rings differ until the others know that this node owns keys.
+// Gossips this node's row at once, because the rings differ until the others know whether this node owns keys.
 void Node::announce_self(Now now) {
-  if (config_.death_fanout > 0 && reachable(me().status)) urgent_.add(now.steady);
+  if (config_.death_fanout > 0) urgent_.add(now.steady);
 }
 
 void Node::take_app(Now now, Outbox& out) {
@@ -121,12 +125,7 @@ void Node::end_damping(Now now, Outbox& out) {
 // Asks helpers to ping this node. The helpers are verified members or, if there are none, any live members.
 void Node::check_own_reach(Now now, Outbox& out) {
   std::vector<const std::string*> helpers = pick_others("", config_.ping_req_size);
-  if (helpers.empty()) {
-    for (const auto& [address, member] : members_.rows())
-      if (address != self() && lives(member.status, member.labels)) helpers.push_back(&address);
-    rng_.shuffle(std::span(helpers));
-    helpers.resize(std::min(helpers.size(), static_cast<std::size_t>(std::max(config_.ping_req_size, 0))));
-  }
+  if (helpers.empty()) helpers = pick_living(config_.ping_req_size);
   const std::uint64_t check = own_.reach.begin(now.steady, helpers.size());
   send_ping_reqs(now, {&Node::on_reach_help, check}, helpers, self(), config_.ping_req_timeout, out);
 }

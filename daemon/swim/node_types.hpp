@@ -34,7 +34,8 @@ struct Config : Settings {
   int heal_failures_max = 10;      // a heal attempt ends after this many unreachable targets
   int evict_ping_percent = 40;     // share of the members notified of a self-eviction
   Millis app_pause{2000};          // minimum time between two status changes caused by the app
-  Millis left_ping_pause{10'000};  // ping interval for a `leave` member that is silent or gone for good
+  Millis left_ping_pause{10'000};  // ping interval for a `leave` member that is silent or does not gossip
+  Millis left_remembered{30'000};  // silence after which a member that has left for good is a tombstone
 };
 
 struct Send {
@@ -81,7 +82,7 @@ struct MemberRow {
   std::int64_t incarnation = 0;
   ringpop::Labels labels;    // as gossiped, internal ones included
   App app = App::ready;      // app state from app_label; meaningless if the member is faulty or has left
-  bool silent = false;       // has status `leave` and did not answer the last ping
+  bool silent = false;       // has status `leave`, and has said goodbye or missed the last ping
   bool damped = false;       // out of the ring for a while: flap damping
   bool unreachable = false;  // out of the ring: it reports that no member can connect to it
   bool unverified = false;   // not in this node's ring yet: known by gossip only

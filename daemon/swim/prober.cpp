@@ -4,54 +4,6 @@
 
 namespace ringside::swim {
 
-void LeftMembers::add(Instant now, std::string_view address, bool gossips, std::int64_t incarnation,
-                      bool ping_now) {
-  const auto at = left_.find(address);
-  if (at != left_.end() && at->second.incarnation == incarnation && at->second.gossips == gossips) return;
-  left_.insert_or_assign(std::string(address),
-                         Left{incarnation, gossips, gossips || ping_now ? now : now + pause_, std::nullopt});
-}
-
-void LeftMembers::remove(std::string_view address) {
-  const auto at = left_.find(address);
-  if (at != left_.end()) left_.erase(at);
-}
-
-bool LeftMembers::wants_ping(Instant now, std::string_view address) const {
-  const auto at = left_.find(address);
-  return at != left_.end() && now >= at->second.next_ping;
-}
-
-void LeftMembers::answered(Instant now, std::string_view address) {
-  const auto at = left_.find(address);
-  if (at == left_.end()) return;
-  at->second.silent_since.reset();
-  at->second.next_ping = at->second.gossips ? now : now + pause_;
-}
-
-void LeftMembers::doubt(Instant now, std::string_view address) {
-  const auto at = left_.find(address);
-  if (at != left_.end() && !at->second.silent_since) at->second.next_ping = now;
-}
-
-void LeftMembers::ping_all_soon(Instant now) {
-  for (const auto& [address, left] : left_) doubt(now, address);
-}
-
-bool LeftMembers::failed(Instant now, std::string_view address) {
-  const auto at = left_.find(address);
-  if (at == left_.end()) return false;
-  Left& left = at->second;
-  left.next_ping = now + pause_;
-  if (!left.silent_since) left.silent_since = now;
-  return now - *left.silent_since >= remembered_;
-}
-
-bool LeftMembers::silent(std::string_view address) const {
-  const auto at = left_.find(address);
-  return at != left_.end() && at->second.silent_since.has_value();
-}
-
 Prober::Prober(Millis least_period)
     : least_period_(std::max(least_period, Millis(1))), delay_(least_period_) {
   took_.fill(least_period_);

@@ -7,7 +7,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -65,40 +64,6 @@ class Rotation {
  private:
   std::vector<std::string> order_;
   std::size_t next_ = 0;
-};
-
-// Schedules pings to members with status `leave`. Members whose app is down still gossip and are pinged like
-// all others; members that left for good are pinged rarely. Neither becomes suspect. A member that has not
-// answered for as long as a faulty member is remembered becomes a tombstone (Ringpop would keep it for ever).
-class LeftMembers {
- public:
-  // `pause`: the interval between pings to a member that does not answer or does not gossip.
-  LeftMembers(Millis pause, Millis remembered) : pause_(pause), remembered_(remembered) {}
-
-  // Adds a member with status `leave`. `gossips`: its label says that it still runs, e.g. with its app down.
-  // `ping_now`: the first ping is not delayed. This is needed without labels (with ringpop-node), where a
-  // member that has just started looks as if it had left.
-  void add(Instant now, std::string_view address, bool gossips, std::int64_t incarnation, bool ping_now);
-  void remove(std::string_view address);
-  [[nodiscard]] bool wants_ping(Instant now, std::string_view address) const;
-  void answered(Instant now, std::string_view address);
-  // Call when a connection to the member has failed. The member may have exited, so it is pinged soon.
-  void doubt(Instant now, std::string_view address);
-  // Makes a ping due now for every member, except those that missed their last ping.
-  void ping_all_soon(Instant now);
-  // Records a failed ping. Returns true if the member has been silent for so long that it can be forgotten.
-  [[nodiscard]] bool failed(Instant now, std::string_view address);
-  [[nodiscard]] bool silent(std::string_view address) const;  // the member missed its last ping
-
- private:
-  struct Left {
-    std::int64_t incarnation = 0;
-    bool gossips = false;
-    Instant next_ping{};
-    std::optional<Instant> silent_since;
-  };
-  Millis pause_, remembered_;
-  std::map<std::string, Left, std::less<>> left_;
 };
 
 // What a helper reports about the target of a ping-req.

@@ -48,7 +48,7 @@ struct Settings {
     Millis doubt{10'000};        // how long a member's death reports are distrusted after it has returned
   } heal;
   bool catch_up = true;        // after the join, fetch whole member lists until the checksums agree
-  int death_fanout = 5;        // number of members that are told of a join or a death immediately
+  int death_fanout = 5;        // number of members that are told of a join, leave or death immediately
   int retransmit_mult = 10;    // a change is sent retransmit_mult * ceil(log10(members)) times
   Millis full_sync_pause{10};  // pause between sending two full lists, per row of the list
   Lifeguard lifeguard;

@@ -186,7 +186,7 @@ struct Worker::State {
     for (const auto& entry : http2_clients) entry.first->drain();
     for (const auto& entry : peers) entry.first->drain();
     relay.drain();
-    end_open_ended(&OpenEndedStage::close_tunnel);
+    end_open_ended(&OpenEndedStage::depart);
     finish_draining();
   }
 

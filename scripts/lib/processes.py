@@ -109,7 +109,7 @@ class Timeout(Exception):
     pass
 
 
-def wait_until(condition, timeout, what, processes=()):
+def wait_until(condition, timeout, what, processes=(), pause=0.01):
     """Calls `condition` until it returns something true, and returns that. Gives up, with the tails of the processes'
     logs, when the time is over or as soon as one of them is dead."""
     deadline = time.monotonic() + timeout
@@ -121,7 +121,7 @@ def wait_until(condition, timeout, what, processes=()):
         if dead or time.monotonic() > deadline:
             why = f"{dead[0].name} is dead" if dead else f"not within {timeout} s"
             raise Timeout("\n".join([f"{what}: {why}", *(p.tail() for p in processes)]))
-        time.sleep(0.01)
+        time.sleep(pause)
 
 
 def accepts(where):

@@ -25,7 +25,7 @@ UNITS_AT_ONCE = 2  # entries of CTest; they compute, so more of them than cores 
 TEST_SECONDS = 900  # a Python test that takes longer hangs; tests/CMakeLists.txt has the limits of CTest
 STEP_SECONDS = 7200
 MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
-ONLY_ALL = ("app servers, stateful frameworks, Dapr's SDKs, containers and the browser; epoll as well as io_uring; "
+ONLY_ALL = ("app servers, stateful frameworks, Dapr's SDKs, containers, Kubernetes and the browser; epoll as well as io_uring; "
             "the benchmarks, briefly; unit tests and real processes with assertions, under AddressSanitizer, UBSan and "
             "ThreadSanitizer; clang; fuzzing")
 

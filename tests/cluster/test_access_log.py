@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import unittest
 
-from support import BINARY, ECHO, ClusterTest, route, run, wait_until
+from support import BINARY, ECHO, ClusterTest, fetch, free_port, route, run, wait_until
 
 CUT = b"POST /v1/route/user:1/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nonly"
 TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
@@ -38,6 +38,17 @@ class AccessLog(ClusterTest):
         wait_until(there, 10, f"a line about {target}", [self.a.daemon])
         self.assertEqual(len(found), 1)
         return found[0]
+
+    def test_probes_and_scrapes_of_the_telemetry_listener_have_no_line(self):
+        port, self.log = free_port(), self.folder / "access.log"
+        self.a = self.cluster.add("a", app_command=ECHO, flags=["--observability-access-log-file", self.log, "--workers", "1",
+                                                                "--listen-telemetry", f"127.0.0.1:{port}"])
+        self.cluster.start()
+        for path in ("/livez", "/v1/livez", "/v1/readyz", "/v1/outboundz", "/metrics"):
+            self.assertIn(fetch(port, path).status, (200, 204))
+        self.a.get("/v1/members?last")
+        self.line_of("/v1/members?last")
+        self.assertEqual({json.loads(line)["listener"] for line in self.lines()}, {"api"})
 
     def test_a_line_for_each_request_of_a_client(self):
         self.start()

@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 
+from keyed import App
 from support import ECHO, ROOT, ClusterTest, metric, route, run, wait_until
 
 RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 300))
@@ -210,6 +211,28 @@ class AppHealth(ClusterTest):
         self.cluster.wait_ready(b)
         self.cluster.wait_agreed()
         self.assertEqual({a.owner(key) for key in KEYS}, {"a", "b"})
+
+    def test_an_app_that_answers_503_while_it_loads_gets_no_keys_and_keeps_them_after_a_later_503(self):
+        status = 503
+        app = App(self, lambda *_: ({}, b"", status))
+
+        def checks(result):
+            return metric(b, f'ringside_app_probes_total{{result="{result}"}}')
+
+        a = self.add("a")
+        self.cluster.start()
+        b = self.cluster.add("b", flags=["--app-address", app.address, "--app-health-interval", "100ms", "--app-health-fail", "1"])
+        b.seeds = [a.peer]
+        b.start_daemon()
+        wait_until(lambda: b.answers("/v1/outboundz") == 204, 10, "b has joined", [b.daemon])
+        wait_until(lambda: checks("passed") + checks("failed") > 0, 20, "the app is checked", [b.daemon])
+        self.assertFalse(b.ready())
+        self.assertEqual({host.get(route(key))["Ringside-Served-By"] for key in KEYS for host in (a, b)}, {"a"})
+        status = 404
+        a.version_of_ring(size=2)
+        status, passed = 503, checks("passed")  # an app that is up may be overloaded
+        wait_until(lambda: checks("passed") > passed, 20, "the app passes another check", [b.daemon])
+        self.assertTrue(b.ready())
 
     def test_an_app_that_hangs_loses_its_keys_and_gets_them_back(self):
         for name in "ab":

@@ -32,7 +32,9 @@ class ClusterIds(ClusterTest):
     def test_the_address_of_a_member_that_has_ended_does_not_join_two_clusters_with_equal_names(self):
         for how in (signal.SIGTERM, signal.SIGKILL):
             with self.subTest(how.name):
-                a = self.start_host("a", "--observability-log-level", "debug", "--observability-log-format", "text")
+                # A member that has said goodbye gets only one ping, before it becomes a tombstone.
+                reap = ["--gossip-reap-faulty", "5s"] if how == signal.SIGTERM else []
+                a = self.start_host("a", "--observability-log-level", "debug", "--observability-log-format", "text", *reap)
                 b = self.start_host("b", seeds=[a.peer])
                 self.cluster.wait_agreed(hosts=[a, b])
                 if how == signal.SIGTERM:

@@ -1,4 +1,7 @@
 """Draining and leaving: over the API, by commands, by signals."""
+import concurrent.futures
+import contextlib
+import http.client
 import json
 import signal
 import socket
@@ -8,7 +11,8 @@ from urllib.parse import unquote
 
 import pytest
 
-from support import ClusterTest, ECHO, fetch, metric, receiver, route, run, wait_until
+from keyed import WAIT_SECONDS, App
+from support import ClusterTest, ECHO, fetch, free_port, metric, receiver, route, run, wait_until
 
 pytestmark = pytest.mark.data_plane
 
@@ -54,7 +58,7 @@ class Drain(ClusterTest):
         self.assertEqual([m["name"] for m in a.ring()["members"]], ["a"])
         for entry in (a, b):
             answer = entry.get(route(key, "/echo"))
-            self.assertEqual((answer.status, answer["Ringside-Served-By"], answer["Connection"]), (200, "a", None))
+            self.assertEqual((answer.status, answer["Ringside-Served-By"], answer["Connection"]), (200, "a", "close" if entry is b else None))
         self.assertTrue(b.daemon.running())
         self.assertEqual(metric(b, "ringside_draining"), 1)
         self.assertEqual(b.get("/v1/drain", method="DELETE").status, 204)
@@ -64,6 +68,30 @@ class Drain(ClusterTest):
         self.assertEqual(metric(b, "ringside_draining"), 0)
         again = b.get("/v1/drain", method="DELETE")
         self.assertEqual((again.status, again["Ringside-Error"]), (409, "conflict"))
+
+    def test_kept_connections_are_told_to_close_from_the_start_of_a_drain_until_it_is_cancelled(self):
+        a, b = (self.cluster.add(name, app_command=ECHO, flags=["--workers", "1"]) for name in "ab")
+        port = free_port()
+        b.flags += ["--listen-ingress", f"127.0.0.1:{port}"]
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        self.assertEqual([host.get("/v1/config").json()["drain"]["notice"] for host in (a, b)], ["1s", "5s"])
+        clients = [self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", each, timeout=WAIT_SECONDS)))
+                   for each in (port, b.api_port)]
+
+        def closes(client):
+            client.request("POST", "/echo", headers={"Ringside-Key": "k"})
+            response = client.getresponse()
+            self.assertEqual(response.status, 200, response.read())
+            return response.will_close
+
+        self.assertEqual(list(map(closes, clients)), [False, False])
+        b.get("/v1/drain", method="POST")
+        wait_until(lambda: not b.ready(), WAIT_SECONDS, "b is being drained", [b.daemon])
+        self.assertEqual(list(map(closes, clients)), [True, True])
+        self.assertEqual(run("drain", "--addr", b.api_address, "--cancel")[0], 0)
+        wait_until(b.ready, WAIT_SECONDS, "b is ready again", [b.daemon])
+        self.assertEqual(list(map(closes, clients)), [False, False])
 
     def test_a_drain_waits_only_for_requests_at_the_app(self):
         a, b = self.app_of_last(self.two())
@@ -224,3 +252,57 @@ class Drain(ClusterTest):
             except ConnectionRefusedError:
                 refused += 1
         self.assertEqual(a.daemon.wait(10), 0)
+
+
+class Drained(ClusterTest):
+    """GET /v1/drained, the preStop hook of an app. The app of b has one request until `go_on` is set."""
+
+    def setUp(self):
+        super().setUp()
+        busy, self.go_on, self.telemetry = threading.Event(), threading.Event(), free_port()
+
+        def answer(*_):
+            busy.set()
+            self.go_on.wait(3 * WAIT_SECONDS)
+            return {}, b"done"
+
+        self.b = self.cluster.add("b", app_address=App(self, answer).address,
+                                  flags=["--listen-telemetry", f"127.0.0.1:{self.telemetry}", "--drain-notice", "0s"])
+        self.cluster.start()
+        self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(4))
+        self.addCleanup(self.b.kill)
+        self.addCleanup(self.go_on.set)
+        self.request = self.pool.submit(self.b.get, route("k"), method="POST", timeout=3 * WAIT_SECONDS)
+        self.assertTrue(busy.wait(WAIT_SECONDS))
+
+    def hooks(self):
+        return [self.pool.submit(fetch, port, "/v1/drained", timeout=2 * WAIT_SECONDS) for port in (self.telemetry, self.b.api_port)]
+
+    def check_waiting(self, hooks):
+        self.assertFalse(concurrent.futures.wait(hooks, timeout=0.5).done)
+
+    def check_answered_after_the_request(self, begin_drain):
+        hooks = self.hooks()
+        self.check_waiting(hooks)  # Kubernetes starts the hooks of the app and of the sidecar at the same moment
+        begin_drain()
+        self.check_waiting(hooks)
+        self.go_on.set()
+        self.assertEqual([each.result().status for each in (self.request, *hooks)], [200, 204, 204])
+
+    def test_it_returns_when_the_drain_is_over_and_at_once_afterwards(self):
+        self.check_answered_after_the_request(lambda: self.b.get("/v1/drain", method="POST"))
+        self.assertEqual([hook.result().status for hook in self.hooks()], [204, 204])
+
+    def test_it_returns_before_a_stopping_member_exits(self):
+        self.check_answered_after_the_request(lambda: self.b.daemon.kill(signal.SIGTERM))
+        self.assertEqual(self.b.daemon.wait(WAIT_SECONDS), 0)
+
+    def test_it_is_refused_when_the_drain_is_cancelled_and_starts_none_itself(self):
+        idle = self.start_host("idle")  # one test for both, because each refusal takes 10 s
+        self.cluster.wait_ready(idle)
+        self.b.get("/v1/drain", method="POST")
+        hooks = [*self.hooks(), self.pool.submit(idle.get, "/v1/drained", timeout=2 * WAIT_SECONDS)]
+        self.check_waiting(hooks)
+        self.b.get("/v1/drain", method="DELETE")
+        self.assertEqual([hook.result().status for hook in hooks], [409] * 3)
+        self.assertEqual((idle.ready(), metric(idle, "ringside_draining")), (True, 0))

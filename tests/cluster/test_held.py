@@ -91,7 +91,7 @@ class Held(ClusterTest):
             app = App()
             host = self.cluster.add(name, app_address=app.address)
             host.held_by, host.ingress_port = app, free_port()
-            host.flags += ["-c", settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2"]
+            host.flags += ["-c", settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2", "--drain-notice", "1s"]
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts

@@ -174,8 +174,7 @@ class Https(CertificateTest):
         before.close()
         (self.pki / "localhost.pem").write_text("broken", encoding="utf-8")
         a.daemon.kill(signal.SIGHUP)
-        wait_until(lambda: "listen.tls" in a.daemon.log() or "localhost.pem holds no certificate" in a.daemon.log(), 10,
-                   "a broken one is refused", [a.daemon])
+        self.told(a, "not_reloaded", "SIGHUP", "localhost.pem holds no certificate")
         self.assertEqual(self.ask(a, "/v1/livez")[0], 204)
 
     def test_without_its_files_the_daemon_says_what_is_missing(self):

@@ -13,8 +13,13 @@ import unittest
 from support import BINARY, ROOT, clean_environment, run, wait_until
 from processes import Process
 
-ADDRESS = "10.76.9.9"
+NETWORK = "10.76.9"  # an address that nobody has is silent
+ADDRESS = f"{NETWORK}.9"
 KEYS = [f"user:{i}" for i in range(10)]
+
+
+def addresses(*numbers):
+    return {"A": [f"{NETWORK}.{number}" for number in numbers]}
 
 
 @functools.cache
@@ -119,6 +124,46 @@ class Names(unittest.TestCase):
         self.app("127.0.0.3")  # like a restarted container
         self.say(app_a={"A": ["127.0.0.3"]})
         wait_until(lambda: self.answers() == len(KEYS), 15, "it is found again", [daemon])
+
+    def pod(self, number, name):
+        """Starts a member at the address `number`, whose seeds are the addresses of `name`."""
+        self.assertEqual(self.inside("ip", "addr", "add", f"{NETWORK}.{number}/32", "dev", "lo").wait(), 0)
+        daemon = self.inside(BINARY, "agent", "--name", f"pod-{number}", "--listen-api", f"unix:{self.folder}/{number}.sock", "--insecure",
+                             "--listen-peer", f"{NETWORK}.{number}:7601", "--join", f"dns://{name}:7601", "--workers", "1")
+        daemon.api = f"unix:{self.folder}/{number}.sock"
+        return daemon
+
+    def wait_together(self, pods):
+        """The bound is less than join.refresh and gossip.heal.period."""
+        def sees_all(pod):
+            return run("status", "--ready", "--addr", pod.api)[0] == 0 and run("members", "--addr", pod.api)[1].count("alive") == len(pods)
+
+        wait_until(lambda: all(map(sees_all, pods)), 20, "they are ready and know each other", pods)
+
+    def test_members_join_although_their_first_answer_had_only_deleted_pods(self):
+        self.say(pods=addresses(101, 102, 103))
+        names = self.serve_names()
+        pods = [self.pod(number, "pods") for number in (1, 2)]
+        wait_until(lambda: names.log().count("pods A\n") >= 2, 10, "the name is looked up", [names, *pods])
+        self.say(pods=addresses(101, 102, 103, 1, 2))
+        self.wait_together(pods)
+
+    def test_a_single_member_is_ready_when_the_deleted_pods_have_left_the_answer(self):
+        self.say(pods=addresses(101, 102, 1))
+        names = self.serve_names()
+        pod = self.pod(1, "pods")
+        wait_until(lambda: "pods A\n" in names.log(), 10, "the name is looked up", [names, pod])
+        self.say(pods=addresses(1))
+        self.wait_together([pod])
+
+    def test_two_groups_that_formed_from_partial_answers_merge(self):
+        self.say(left=addresses(1, 2), right=addresses(3, 4))  # two names stand for two caches of one name
+        self.serve_names()
+        left, right = [self.pod(number, "left") for number in (1, 2)], [self.pod(number, "right") for number in (3, 4)]
+        self.wait_together(left)
+        self.wait_together(right)
+        self.say(left=addresses(1, 2, 3, 4), right=addresses(1, 2, 3, 4))
+        self.wait_together(left + right)
 
     def test_the_wildcard_of_ipv6_takes_ipv4_where_there_is_nothing_else(self):
         daemon = self.daemon("--listen-peer", "[::]:7601", "--insecure")

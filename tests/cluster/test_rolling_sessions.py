@@ -67,7 +67,7 @@ class RollingRestart(ClusterTest):
             host.ingress_port = free_port()
             # A key counts as used for a minute after a game: the drain ends at its time limit.
             host.flags += ["-c", settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}",
-                           "--drain-timeout", f"{LIFE + 2}s"]
+                           "--drain-timeout", f"{LIFE + 2}s", "--drain-notice", "1s"]
             self.hosts.append(host)
         self.cluster.start()
         self.cluster.wait_agreed()

@@ -245,12 +245,21 @@ class Run(unittest.TestCase):
             self.assertEqual(a.wait(15), code, a.tail())
             self.assertIn("cannot be started", a.log())
 
-    def test_a_daemon_that_dies_takes_the_app_with_it_after_the_grace(self):
-        a = self.start(app("def end(*_):", "    say('heard TERM'); os._exit(0)", "signal.signal(signal.SIGTERM, end)", "serve()"),
-                       "--app-grace", "300ms")
+    def test_a_daemon_that_crashes_is_started_again_beside_the_same_app(self):
+        a = self.start(ECHO)
         self.ready(a)
         daemon, app_pid = self.daemon_and_app(a)
         os.kill(daemon, signal.SIGKILL)
+        wait_until(lambda: len(now := children(a.pid)) == 2 and daemon not in now, 10, "it is there again", [a])
+        self.ready(a)
+        self.assertEqual((fetch(a.api, route("k", "/x")).status, self.daemon_and_app(a)[1]), (200, app_pid))
+
+    def test_a_daemon_that_exits_takes_the_app_with_it_after_the_grace(self):
+        a = self.start(app("def end(*_):", "    say('heard TERM'); os._exit(0)", "signal.signal(signal.SIGTERM, end)", "serve()"),
+                       "--app-grace", "300ms")
+        self.ready(a)
+        app_pid = self.daemon_and_app(a)[1]
+        self.assertEqual(fetch(a.api, "/v1/leave", method="POST").status, 202)
         self.assertEqual(a.wait(15), 125, a.tail())
         self.assertIn("heard TERM", a.log())
         self.assertFalse(alive(app_pid))
@@ -272,6 +281,26 @@ class Run(unittest.TestCase):
         a.kill(signal.SIGKILL)
         a.wait()
         wait_until(lambda: not any(map(alive, pids)), 10, "the kernel has told both to end")
+
+    def test_the_same_command_starts_at_once_after_a_run_was_killed(self):
+        fixed = ["--listen-api", f"127.0.0.1:{free_port()}", "--listen-peer", f"127.0.0.1:{free_port()}", "--node-data-dir", self.folder / "own"]
+        for flags in (["--app-id", "free"], ["--app-id", "fixed", *fixed]):
+            with self.subTest(flags[1]):
+                flags += ["--drain-notice", "30s"]  # a daemon that left in good order would keep its folder for this time
+                a = self.start(ECHO, *flags)
+                self.ready(a)
+                daemon = self.daemon_and_app(a)[0]
+                a.stop()
+                b = self.start(ECHO, *flags)
+                self.addCleanup(b.stop)
+                wait_until(lambda: not alive(daemon), 10, "the former daemon has ended", [b])
+                self.ready(b)
+                self.assertNotIn("another ringside", b.log())
+
+    def test_the_banner_has_the_peer_address_of_the_configuration_file(self):
+        address, file = f"0.0.0.0:{free_port()}", self.folder / "ringside.yaml"
+        file.write_text(f'listen: {{peer: "{address}"}}')
+        self.said(self.start(ECHO, "-c", file, "--insecure"), f"peers {address}")
 
     def test_what_the_app_has_started_ends_with_it(self):
         # A shell that gets a signal to end does not wait for the program it runs.
@@ -359,13 +388,12 @@ class Run(unittest.TestCase):
         self.assertFalse((self.folder / "state").exists())
 
     def test_other_signals_reach_the_app(self):
-        a = self.start(app("signal.signal(signal.SIGUSR1, lambda *_: say('heard USR1'))",
-                           "signal.signal(signal.SIGHUP, lambda *_: say('heard HUP'))", "serve()"))
+        names = ("SIGUSR1", "SIGTTIN", "SIGTTOU", "SIGHUP")
+        a = self.start(app(*(f"signal.signal(signal.{name}, lambda *_: say('heard {name}'))" for name in names), "serve()"))
         self.ready(a)
-        a.kill(signal.SIGUSR1)
-        self.said(a, "heard USR1")
-        a.kill(signal.SIGHUP)
-        self.said(a, "heard HUP")
+        for name in names:
+            a.kill(signal.Signals[name])
+            self.said(a, f"heard {name}")
         self.said(a, "logs_reopened")  # the daemon got the signal too
 
     def test_the_echo_app_serves_512_connections_and_one_more_when_one_has_gone(self):

@@ -132,7 +132,7 @@ class Tls(SecurityTest):
                 for host in self.cluster.hosts:
                     files[host.name].write_text(text, encoding="utf-8")
                     host.daemon.kill(signal.SIGHUP)
-                    wait_until(lambda: host.daemon.log().count("secrets_reloaded") == times, 5, "reloaded", [host.daemon])
+                    wait_until(lambda: host.daemon.log().count("secrets_reloaded by=SIGHUP") == times, 5, "reloaded", [host.daemon])
             # A member that starts now has the new key only, and gets in.
             late = self.cluster.add("late", app_command=ECHO, flags=["--cluster-key-file", self.secret("key-late", new)])
             late.seeds = [self.cluster.hosts[0].peer]
@@ -149,7 +149,7 @@ class Tls(SecurityTest):
         self.cluster.start()
         key.write_text("nonsense\n", encoding="utf-8")
         a.daemon.kill(signal.SIGHUP)
-        self.told(a, "secrets_not_reloaded", "line 1", "ringside keygen")
+        self.told(a, "secrets_not_reloaded", "SIGHUP", "line 1", "ringside keygen")
         self.assertTrue(a.ready())
 
     def test_a_cluster_moves_to_tls_member_by_member_without_a_failed_request(self):
@@ -193,7 +193,7 @@ class Tls(SecurityTest):
                 for host in self.cluster.hosts:
                     files[host.name].write_text(f"security: {{cluster_key_file: {key}, tls: {{plain: {plain}}}}}\n", encoding="utf-8")
                     host.daemon.kill(signal.SIGHUP)
-                    wait_until(lambda: host.daemon.log().count(" reloaded ") == times, 5, "reloaded", [host.daemon])
+                    wait_until(lambda: host.daemon.log().count(" reloaded by=SIGHUP") == times, 5, "reloaded", [host.daemon])
             wait_until(lambda: all(metric(h, handshakes("accepted")) >= 2 for h in self.cluster.hosts), 10,
                        "requests of both others come in TLS", [h.daemon for h in self.cluster.hosts])
             wait_until(lambda: len(load.results) > 300, 30, "300 requests")
@@ -357,7 +357,7 @@ class Tokens(SecurityTest):
     def test_a_token_is_changed_by_its_file(self):
         self.secret("ring_token", f"app {OLD}\n")
         self.host.daemon.kill(signal.SIGHUP)
-        wait_until(lambda: "secrets_reloaded" in self.host.daemon.log(), 5, "reloaded", [self.host.daemon])
+        wait_until(lambda: "secrets_reloaded by=SIGHUP" in self.host.daemon.log(), 5, "reloaded", [self.host.daemon])
         self.assertEqual(self.host.get("/v1/ring", headers={"Ringside-Token": APP}).status, 401)
         self.assertEqual(self.host.get("/v1/ring", headers={"Ringside-Token": OLD}).status, 200)
 

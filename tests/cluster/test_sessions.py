@@ -124,7 +124,7 @@ class Sessions(ClusterTest):
         host = self.cluster.add(name, app_address=self.apps[name].address)
         host.ingress_port = free_port()
         host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "1",
-                       "--forward-queue-per-key", "1", "--dev"]
+                       "--forward-queue-per-key", "1", "--dev", "--drain-notice", "1s"]
         return host
 
     def restart_without_grace(self, host):

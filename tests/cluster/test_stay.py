@@ -86,7 +86,7 @@ class Stay(ClusterTest):
     def add(self, name):
         host = self.cluster.add(name, app_address=App(self, name).address)
         host.ingress_port = free_port()
-        host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2"]
+        host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2", "--drain-notice", "1s"]
         return host
 
     def test_rooms_in_use_have_one_host_while_others_join_drain_and_return(self):
@@ -215,7 +215,7 @@ class StayWithState(ClusterTest):
         host = self.cluster.add(name, app_address=Counter(self, name, self.alarms).address)
         host.ingress_port = free_port()
         host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2",
-                       "--state-store", store_of(self.folder), "--drain-timeout", "1s", "--dev"]
+                       "--state-store", store_of(self.folder), "--drain-timeout", "1s", "--dev", "--drain-notice", "1s"]
         return host
 
     def ask(self, host, path, method="GET"):

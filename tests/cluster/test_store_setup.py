@@ -9,6 +9,7 @@ from keyed import WAIT_SECONDS, state
 from store_case import FileTest, ServerTest, StoreTest, keys_of, needs_postgres
 from postgres import Postgres
 from test_state import count
+from volume import Volume
 
 pytestmark = pytest.mark.keyed
 
@@ -91,6 +92,30 @@ class Server(Tables, ServerTest):
         self.assertIn(logins, range(1, 11))  # pauses that double from 0.1 s allow 5, and three connections can begin at once
         self.execute(f"ALTER ROLE member PASSWORD '{self.server.password}'")
         self.assertEqual(self.count_when_served(host, "k"), 1)
+
+    def test_a_password_file_may_change_before_the_password_of_the_server_does(self):
+        secret = Volume(self.folder / "secret")
+        secret.swap(password=self.server.password + "\n")
+        (secret / "password").chmod(0o440)  # the mode of a Secret with fsGroup, which libpq refuses for a passfile
+        host = self.add("a", self.role(self.server, "rotated").partition("?")[0], "--state-password-file", secret / "password")
+        self.start()
+        self.assertEqual(count(host, "k"), 1)
+        secret.swap(password="it's: new\\")
+        self.wait_logged(host, " reloaded", "file change")
+        self.check_connects_again(host, "before")
+        self.wait_logged(host, "warn", "store_warning")
+        self.execute("ALTER ROLE rotated PASSWORD 'it''s: new\\'")
+        self.check_connects_again(host, "after")
+        self.assertNotIn("s: new", host.daemon.log() + host.get("/v1/config").body.decode())
+
+    def check_connects_again(self, host, key):
+        self.execute("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'rotated'")
+        self.assertEqual(self.count_when_served(host, key), 1)
+
+    def test_the_error_for_a_passfile_that_others_can_read_names_the_password_file(self):
+        store = self.role(self.server, "shared")
+        (self.folder / "passfile-shared").chmod(0o440)
+        self.check_start_fails(self.add("a", store), "state.password_file")
 
     def test_a_member_that_loses_its_connections_to_a_limit_owns_no_keys_until_it_has_them_again(self):
         other, limited = self.add("other"), self.add("limited", self.role(self.server, "limited"))

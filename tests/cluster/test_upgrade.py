@@ -1,13 +1,16 @@
 """WebSockets through real daemons: they stay at the owner where they were opened, and are closed with 1012 when it leaves."""
 import base64
 import hashlib
+import select
 import signal
+import time
 import unittest
 
 from http_cases import WAIT_SECONDS, Client, Recorder
-from support import ClusterTest, metric, wait_until
+from support import ClusterTest, free_port, metric, wait_until
 
 KEY = base64.b64encode(b"sixteen bytes!!!").decode()
+RESTARTING = (1012).to_bytes(2, "big")  # the code of a close frame
 
 
 def accept_of(key):
@@ -94,10 +97,10 @@ class Upgrades(ClusterTest):
             self.assertEqual(metric(self.a, "ringside_upgraded_connections"), 2)
             self.b.daemon.kill(signal.SIGTERM)
             opcode, payload = client.next()
-            self.assertEqual((opcode, payload[:2]), (8, (1012).to_bytes(2, "big")), payload)
+            self.assertEqual((opcode, payload[:2]), (8, RESTARTING), payload)
             self.assertEqual(client.rest(), b"")
             wait_until(lambda: self.apps["b"].closed, WAIT_SECONDS, "the app hears that it is over", [self.a.daemon])
-            self.assertEqual(self.apps["b"].closed[0][:2], (1012).to_bytes(2, "big"))
+            self.assertEqual(self.apps["b"].closed[0][:2], RESTARTING)
             self.assertEqual(self.b.daemon.wait(), 0)
             with WebSocket(self.a.api_port, key) as again:
                 self.assertEqual(again.next(), (1, b"a"))
@@ -111,6 +114,50 @@ class Upgrades(ClusterTest):
             self.b.daemon.kill()
             self.assertEqual(client.rest(), b"")
             self.assertTrue(client.was_reset, "a broken tunnel looks like one that has ended")
+
+
+class PassingThrough(ClusterTest):
+    """WebSockets enter at a, which stops. They live on b, which stays."""
+
+    def open_websockets(self, timeout):
+        """Returns a, and one WebSocket each of a key, of a key that stays and of a session."""
+        routes = ('[{match: "/keys/{key}", key: "{key}", upgrade: true}, {match: "/games/{room}", key: "room:{room}", stay: true}, '
+                  '{match: "/**", session: cookie}]')
+        app, port = Echo("b"), free_port()
+        self.addCleanup(app.recorder.close)
+        a = self.cluster.add("a", flags=["--routes", routes, "--listen-ingress", f"127.0.0.1:{port}", "--drain-notice", "0s",
+                                         "--drain-timeout", timeout])
+        self.cluster.add("b", app_address=f"127.0.0.1:{app.recorder.port}", flags=["--routes", routes, "--listen-ingress", "127.0.0.1:0"])
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        clients = [self.enterContext(WebSocket(port, "", path)) for path in ("/keys/1", "/games/1", "/session")]
+        self.assertEqual([client.status for client in clients], [101] * 3)
+        self.assertEqual({client.next() for client in clients}, {(1, b"b")})
+        return a, clients
+
+    def test_they_get_the_whole_drain_timeout_and_then_1012(self):
+        a, clients = self.open_websockets("2s")
+        began = time.monotonic()
+        a.daemon.kill(signal.SIGTERM)
+        select.select([client.socket for client in clients], [], [], WAIT_SECONDS)
+        self.assertGreaterEqual(time.monotonic() - began, 2)
+        for client in clients:
+            opcode, payload = client.next()
+            self.assertEqual((opcode, payload[:2], client.rest()), (8, RESTARTING, b""))
+            client.socket.close()
+        self.assertEqual(a.daemon.wait(WAIT_SECONDS), 0)
+
+    def test_they_carry_messages_and_the_host_exits_with_the_last_of_them(self):
+        a, clients = self.open_websockets("10m")
+        a.daemon.kill(signal.SIGTERM)
+        for client in clients:
+            time.sleep(0.7)  # a must not close anything meanwhile
+            client.say(b"still here")
+            self.assertEqual(client.next(), (1, b"still here"))
+            client.send(frame(8, b"", masked=True))
+            client.rest()
+            client.socket.close()
+        self.assertEqual(a.daemon.wait(WAIT_SECONDS), 0)
 
 
 if __name__ == "__main__":

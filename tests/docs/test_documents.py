@@ -15,10 +15,10 @@ from documents import PROGRAMS, ROOT, Shell, blocks, commands, pattern, scenes, 
 BINARY = pathlib.Path(os.environ.get("RINGSIDE_BINARY", ROOT / "build" / "release" / "ringside")).resolve()
 DOCUMENTS = sorted(str(file.relative_to(ROOT)) for file in
                    [ROOT / "README.md", *ROOT.glob("*/README.md"), ROOT / "config" / "reference.md", ROOT / "config" / "store.md",
-                    *ROOT.glob("proto/spec/*.md"), *ROOT.glob("daemon/*/*.md"),
+                    ROOT / "config" / "kubernetes" / "README.md", *ROOT.glob("proto/spec/*.md"), *ROOT.glob("daemon/*/*.md"),
                     *ROOT.glob(".github/*.md")])
 PLAYED = ["README.md", "config/README.md"]
-FOR_USERS = [*PLAYED, "config/reference.md", "config/store.md"]
+FOR_USERS = [*PLAYED, "config/reference.md", "config/store.md", "config/kubernetes/README.md"]
 NOT_RUN_AT_MOST = 4
 SETTLED = 10  # seconds: until gossip has reached all members
 

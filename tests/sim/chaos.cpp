@@ -187,6 +187,10 @@ class Chaos {
       case FaultKind::churn:
         world.start(add_host(), seeds());
         if (world.is_running(who)) world.leave(who);
+        // Every second member says goodbye, unless another fault has restarted it. The others are killed first.
+        later(fault, fault.lasts / 2, [this, who] {
+          if (who.value % 2 == 0 && world.is_running(who) && world.node(who).left()) world.say_goodbye(who);
+        });
         return later(fault, fault.lasts, [this, who] {
           stop(who);
           gone_[who] = true;

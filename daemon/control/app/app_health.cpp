@@ -38,12 +38,15 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
   const auto probe = std::exchange(probe_, {});
   const bool asked = asked_ && !again_;
   const bool up = app_.state == AppState::up;
-  const bool passed = probed.result == Probed::Result::passed;
+  // An app that has served may be overloaded. Moving its keys would pass the load on to the next one.
+  const bool is_loading = probed.result == Probed::Result::unavailable && (!up || refuses_);
+  const bool passed = probed.result == Probed::Result::passed ||
+                      (probed.result == Probed::Result::unavailable && !is_loading);
   const Millis interval = settings_.health.interval;
   next_probe_ = now.steady + (up && passed ? interval : std::min<Millis>(interval, limits::app_probe_fast));
   if (std::exchange(again_, false)) next_probe_ = now.steady;
 
-  refuses_ = probed.result == Probed::Result::refused;
+  refuses_ = probed.result == Probed::Result::refused || is_loading;
   if (!passed) {
     if (refuses_) {  // another process may listen next, so forget what is known about the app's concurrency
       serves_several_ = false;

@@ -39,7 +39,8 @@ struct Probed {
   enum class Result : std::uint8_t {
     passed,
     failed,
-    refused,  // nothing listens: there is no need to wait for a timeout
+    unavailable,  // 503 without app.health.path: the app is still loading, unless it was up all the time
+    refused,      // nothing listens: there is no need to wait for a timeout
   };
   Result result = Result::passed;
   bool serves_several = false;  // the app responded while another connection was open
@@ -97,7 +98,7 @@ class AppHealth {
   config::AppSettings settings_;
   api::AppView app_;
   int failed_ = 0, passed_ = 0;  // consecutive failed and passed probes
-  bool refuses_ = false;         // the last probe found that nothing listens
+  bool refuses_ = false;  // a probe found that nothing listens, and the app has at most been loading since
   Instant first_failure_{};
 
   struct {

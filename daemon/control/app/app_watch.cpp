@@ -78,7 +78,7 @@ Address address_of(const config::AppSettings& settings) {
 // One probe of the app: a connection, or a request that every app of its protocol answers.
 //
 //   http1     GET of app.health.path, else of /: any status proves that HTTP is spoken there, and so does an
-//             app that only closes the connection
+//             app that only closes the connection. 503 may mean that the app is still loading
 //   h2c       the preface; the app's SETTINGS are the answer (RFC 9113 section 3.4)
 //   tchannel  init req; init res is the answer
 //
@@ -134,6 +134,10 @@ class AppProbe {
       probed.result = Result::failed;
       probed.why = "GET " + path + " was answered " + std::to_string(answer.status) +
                    (answer.start.empty() ? "" : ": " + in_one_line(std::move(answer.start)));
+    } else if (answer.status == 503) {
+      probed.result = Result::unavailable;
+      probed.why =
+          "GET / was answered 503, so the app seems to be loading; if it is not, set app.health.path";
     }
     silent_.reset();
     on_done_(std::move(probed));
@@ -215,7 +219,7 @@ void AppWatch::on_probe(Probed probed) {
   finished_ = std::move(probe_);
   if (host_.addresses().empty()) probed.why = host_.trouble();
   bool moved = false;
-  if (probed.result == Probed::Result::passed) {
+  if (probed.result == Probed::Result::passed || probed.result == Probed::Result::unavailable) {
     moved = host_.put_first(probed.at);
   } else {
     host_.put_last(probed.at);

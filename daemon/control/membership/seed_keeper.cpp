@@ -9,7 +9,6 @@
 namespace ringside::control {
 namespace {
 
-constexpr Duration first_retry = std::chrono::seconds(1);
 constexpr std::string_view file_prefix = "file:";
 
 bool is_file(const std::string& seed) {
@@ -27,8 +26,7 @@ SeedKeeper::SeedKeeper(boost::asio::io_context& io, std::vector<std::string> see
       rng_(rng),
       self_(std::move(self)),
       refresh_(refresh),
-      found_(std::move(found)),
-      retry_(std::min(first_retry, refresh)) {
+      found_(std::move(found)) {
   std::erase(remembered_, self_);
   watch();
 }
@@ -37,9 +35,7 @@ void SeedKeeper::watch() {
   std::vector<std::string> paths;
   for (const std::string& seed : seeds_)
     if (is_file(seed)) paths.push_back(seed.substr(file_prefix.size()));
-  watch_.emplace(io_, std::move(paths), [this] {
-    if (looked_up_) look_up();
-  });
+  watch_.follow(net::stamps_of(paths));
 }
 
 void SeedKeeper::start() {
@@ -66,11 +62,15 @@ void SeedKeeper::look_up() {
 
 void SeedKeeper::on_resolved(const net::Resolved& resolved) {
   log_failures(resolved);
-  addresses_ = resolved.addresses;
   auto found = others(resolved);
+  added_ = found;
+  std::erase_if(added_, [this](const std::string& address) { return names(address); });
+  addresses_ = resolved.addresses;
   add_remembered(found);
-  // If no seed resolved, retry with backoff instead of waiting for refresh_. This node's own address counts.
-  timer_.after(resolved.addresses.empty() ? std::exchange(retry_, std::min(2 * retry_, refresh_)) : refresh_);
+  // The first answers are often stale or incomplete, as members start together and name servers cache. So the
+  // pause is a tenth of this node's age.
+  const Duration pause = std::max<Duration>((Clock::now() - started_) / 10, limits::seed_look_up_pause);
+  timer_.after(std::min(pause, refresh_));
   if (std::exchange(looked_up_, true) && found.empty()) return;
   found_(found);
 }

@@ -1,4 +1,4 @@
-// Keeps the seed list current. Resolves the seeds at startup, every join.refresh (sooner while none resolves)
+// Keeps the seed list current. Resolves the seeds at startup, every join.refresh (sooner in the first minutes)
 // and when a seed file changes. Logs each seed's error once. Passes the addresses on for joining, together
 // with a varying sample of the remembered members (members_keeper.hpp). Control thread.
 #pragma once
@@ -6,7 +6,6 @@
 #include <boost/asio/io_context.hpp>
 #include <functional>
 #include <map>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,6 +31,8 @@ class SeedKeeper {
   [[nodiscard]] bool looked_up() const { return looked_up_; }
   // The result of the last lookup: ip:port each, including this node's address.
   [[nodiscard]] const std::vector<std::string>& addresses() const { return addresses_; }
+  // The other members' addresses that the last lookup has found and the one before has not.
+  [[nodiscard]] const std::vector<std::string>& added() const { return added_; }
   [[nodiscard]] bool names(const std::string& address) const;
   [[nodiscard]] bool all_found() const { return complaints_.empty(); }  // no seed failed in the last lookup
   [[nodiscard]] std::string last_failure() const;  // "seed: error" of a failed seed; empty: none
@@ -58,7 +59,7 @@ class SeedKeeper {
   std::string self_;
   Duration refresh_;
   Found found_;
-  std::optional<net::FileWatch> watch_;
+  net::FileWatch watch_{io_, [this] { look_up(); }};
   net::SeedResolver resolver_{io_, limits::seed_look_up_time, self_};
   // A separate resolver for ask(), so that ask() and the scheduled lookup do not cancel each other.
   net::SeedResolver asked_resolver_{io_, limits::seed_look_up_time, self_};
@@ -68,9 +69,9 @@ class SeedKeeper {
   bool answering_ = false;
   net::Timers timers_{io_};
   net::Timer timer_{timers_, [this] { look_up(); }};
-  Duration retry_;
+  const Instant started_ = Clock::now();
   bool looked_up_ = false;
-  std::vector<std::string> addresses_;
+  std::vector<std::string> addresses_, added_;
   std::map<std::string, std::string> complaints_;  // seed -> its last logged error
 };
 

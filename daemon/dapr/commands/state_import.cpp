@@ -437,7 +437,7 @@ void import_actors(const Context& cli) {
     cli.err << "nothing was written; --write copies them\n";
     return;
   }
-  const auto target = open_store(words.back());
+  const auto target = open_store(cli, words.back());
   const auto versions = read_versions(*target, import, cli.has("--replace"));
   print_problems();
   if (!versions) throw stop(failed, "nothing was written");

@@ -39,7 +39,7 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
                                       .metrics = context.all_metrics,
                                       .now = net::wall_now(),
                                       .waited = since.waited,
-                                      .polls_full = context.watches->polls_full(),
+                                      .polls_full = !since.is_polling && context.watches->polls_full(),
                                       .streams_full = context.watches->streams_full(),
                                       .stats = since.stats,
                                       .logs_full = context.watches->logs_full(),
@@ -128,7 +128,7 @@ void Watch::answer(const api::Response& response) {
 void Watch::view_changed() {
   switch (kind_) {
     case api::Later::poll:
-      if (context_.view->index != index_) answer(request_.answer(context_, {.waited = true}));
+      if (std::exchange(index_, context_.view->index) != context_.view->index) poll_again(false);
       return;
     case api::Later::stream: return write_on();
     case api::Later::no:
@@ -139,7 +139,7 @@ void Watch::view_changed() {
 
 void Watch::end() {
   switch (kind_) {
-    case api::Later::poll: return answer(request_.answer(context_, {.waited = true}));
+    case api::Later::poll: return poll_again(true);
     case api::Later::stream:
     case api::Later::logs:
       write_on();
@@ -150,9 +150,16 @@ void Watch::end() {
   }
 }
 
+// A change that the read does not wait for leaves its timer running.
+void Watch::poll_again(bool waited) {
+  const api::Response response = request_.answer(context_, {.is_polling = true, .waited = waited});
+  if (response.later != api::Later::poll) return answer(response);
+  if (waited) timer_.after(response.wait);
+}
+
 void Watch::on_time() {
   switch (kind_) {
-    case api::Later::poll: return answer(request_.answer(context_, {.waited = true}));
+    case api::Later::poll: return poll_again(true);
     case api::Later::stream:
     case api::Later::logs: return look_after_stream();
     case api::Later::no:

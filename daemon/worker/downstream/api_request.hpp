@@ -28,6 +28,7 @@ class ApiRequest {
   [[nodiscard]] bool add(std::string_view body);
   // Tells answer() what a deferred request has already waited for, so that it is not deferred again.
   struct Since {
+    bool is_polling = false;  // the request counts in limits::long_polls already
     bool waited = false;
     const api::Stats* stats = nullptr;
   };
@@ -71,7 +72,7 @@ class Watch {
 
   // --- from the worker
   void view_changed();
-  void end();  // the worker is shutting down
+  void end();  // the worker is shutting down; only GET /v1/drained waits on
 
  private:
   void begin_stream(const api::Response& first);
@@ -81,6 +82,7 @@ class Watch {
   void gather();
   void write_on();
   void on_time();
+  void poll_again(bool waited);
   void look_after_stream();
   void answer(const api::Response&);
   void leave();

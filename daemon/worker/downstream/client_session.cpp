@@ -194,10 +194,7 @@ bool ClientSession::is_http1() {
 
 void ClientSession::begin(const http::RequestHead& head) {
   state_ = State::request;
-  asked_ = true;
-  // A leaving member turns keep-alive off. Its connections thus close gradually, at a time when it can still
-  // serve a client that reconnects at once.
-  keep_alive_ = head.keep_alive && !head.http10 && !context_.draining && !context_.view->drain.leaving;
+  keep_alive_ = head.keep_alive && !head.http10;
   http10_ = head.http10;
   expects_continue_ = head.expect_continue;
   body_left_ = head.framing.kind == http::BodyKind::chunked ||
@@ -279,6 +276,9 @@ void ClientSession::send_reply(const http::ResponseHead& reply, bool end) {
     head.framing.kind = http::BodyKind::chunked;
   // The connection closes after this response if the request was refused or its body is not fully read.
   keep_alive_ = keep_alive_ && !body_left_ && !request_.refused();
+  // A drain turns keep-alive off. Connections thus close gradually, at a time when this node can still serve a
+  // client that reconnects at once.
+  if (context_.draining || context_.view->drain.state != api::DrainState::none) keep_alive_ = false;
   head.keep_alive = keep_alive_;
   http1::write(stream_.out(), head, http10_);
   context_.batch.flush(*this);
@@ -367,7 +367,8 @@ void ClientSession::next_request() {
   timer_.after(context_.client_limits.idle_time);
   if (stream_.backlog() > limits::stream_window_bytes) return;
   state_ = State::head;
-  if (context_.draining && stream_.buffered().empty()) return end();
+  answered_at_ = Clock::now();
+  if (context_.draining) drain();
   process();
   if (state_ == State::head && stream_.half_closed()) return end();
   if (state_ != State::closed) stream_.read();
@@ -392,11 +393,10 @@ void ClientSession::end() {
   close();
 }
 
-// A connection that has had no request yet stays open for linger_time: a request is probably on its way.
+// A request is probably on its way if the connection is new, or if a response without `Connection: close` has
+// just ended. A close would fail that request, so such a connection stays open for linger_time.
 void ClientSession::drain() {
-  if (!idle()) return;
-  if (asked_) return end();
-  timer_.after(limits::linger_time);
+  if (idle()) timer_.at(std::min(answered_at_, Clock::now()) + limits::linger_time);
 }
 
 void ClientSession::cut(Cut what) {
@@ -463,7 +463,7 @@ void ClientSession::out_of_time() {
         return refuse_unread(
             {.code = api::Code::bad_request, .detail = "the request's head took too long", .status = 408});
       note_bad_handshake("it took too long");
-      return close();
+      return context_.draining ? end() : close();  // a drain's short wait must not cut the last response
     case State::request: return check_response();
     case State::answered:
     case State::lingering:

@@ -92,9 +92,9 @@ class ClientSession final : public Downstream,
   http1::RequestParser parser_;
   http1::BodyReader body_;
   State state_ = State::greeting;
-  bool head_timed_ = false;  // the timeout for reading the request head is running
-  bool secured_ = false;     // the TLS handshake has succeeded
-  bool asked_ = false;       // at least one request has begun on this connection
+  bool head_timed_ = false;      // the timeout for reading the request head is running
+  bool secured_ = false;         // the TLS handshake has succeeded
+  Instant answered_at_ = never;  // when the last response ended
 
   // --- state of the current request
   bool body_left_ = false;  // some of the request body is still buffered or not yet received

@@ -137,7 +137,9 @@ AccessLog::AccessLog(const config::Config& config, net::WriteBatch& turn) : conf
 std::unique_ptr<AccessRecord> AccessLog::begin(const http::RequestHead& head, const Client& client,
                                                Rng& rng) const {
   const auto& log = config_.observability.access_log;
-  if (log.file.empty() || !rng.chance(static_cast<std::uint64_t>(log.sample.value), 100)) return nullptr;
+  // Probes and scrapes would fill the log.
+  if (log.file.empty() || client.listener == Listener::telemetry) return nullptr;
+  if (!rng.chance(static_cast<std::uint64_t>(log.sample.value), 100)) return nullptr;
   return std::make_unique<AccessRecord>(head, client, Clock::now());
 }
 

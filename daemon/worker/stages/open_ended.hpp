@@ -1,5 +1,5 @@
-// Ends tunnels, event streams and long polls when their key moves, as they have no end of their own. The
-// client reconnects to the new owner. This stage also ends any response early when this node has to leave.
+// Ends tunnels, event streams of GETs and long polls when their key moves, as they have no end of their own.
+// The client reconnects to the new owner. This stage also ends any response early when this node has to leave.
 #pragma once
 
 #include "daemon/worker/request/grpc.hpp"
@@ -13,8 +13,11 @@ class OpenEndedStage final : public Stage {
   OpenEndedStage(HttpExchange& exchange, const AffinityStage& affinity, TunnelStage& tunnel)
       : Stage(exchange), affinity_(affinity), tunnel_(tunnel) {}
 
-  // The worker calls close_tunnel() and end_if_moved() for the stages in Context::open_ended.
-  void close_tunnel() { tunnel_.close(TunnelStage::Why::draining); }
+  // The worker calls depart() and end_if_moved() for the stages in Context::open_ended. A tunnel that only
+  // passes through this node does not need its app, and lasts until the drain's deadline.
+  void depart() {
+    if (forwarding_.at_app()) close_tunnel();
+  }
 
   void end_if_moved() {
     // A request for a specific app does not depend on the ring, and a generated key has no owner.
@@ -55,7 +58,9 @@ class OpenEndedStage final : public Stage {
     const bool events = type.starts_with("text/event-stream"), grpc = is_grpc_type(type);
     const bool measured = response.head.framing.kind == http::BodyKind::length;
     response.is_endless = events || grpc;
-    ending_ = grpc ? Ending::grpc_status : events && !measured ? Ending::anywhere : Ending::abort;
+    // A client repeats only a GET. The events that answer a POST, as in a chat API, are one finite response.
+    const bool is_repeated = events && !measured && request_.http().method == "GET";
+    ending_ = grpc ? Ending::grpc_status : is_repeated ? Ending::anywhere : Ending::abort;
     if (response.head.status == 101 || ending_ == Ending::anywhere) enlist();
     return Next::go;
   }
@@ -87,9 +92,11 @@ class OpenEndedStage final : public Stage {
   // How this node may end a response that is not complete.
   enum class Ending : std::uint8_t {
     abort,        // abort the response, so that the client does not take it for complete
-    anywhere,     // an event stream: its client drops a partial event and reconnects
+    anywhere,     // the event stream of a GET: its client drops a partial event and reconnects
     grpc_status,  // a gRPC call: it ends with an error status in the trailers
   };
+
+  void close_tunnel() { tunnel_.close(TunnelStage::Why::draining); }
 
   void enlist() {
     if (index_) return;

@@ -57,6 +57,14 @@ class TunnelStage final : public Stage {
     return half_ended(open_->to_client);
   }
 
+  // An app that closes its socket with unread input sends a reset. If a Close frame is on its way to the client,
+  // an abort would discard it.
+  Next on_response_broken() override {
+    const Direction& to_client = open_->to_client;
+    const bool has_close = to_client.frames.closed() || (open_->closing && to_client.ended);
+    return has_close ? end() : Next::go;
+  }
+
   void on_end() override {
     if (std::exchange(open_, nullptr)) context_.metrics.upgrades_open.add(-1);
   }
@@ -113,12 +121,15 @@ class TunnelStage final : public Stage {
 
   Next half_ended(Direction& direction) {
     send_end(direction);
-    if (exchange_.body_finished() && open_->app_ended) {
-      exchange_.finish();
-      exchange_.downstream().send_reply_end({});
-    } else if (!open_->closing) {
+    if (exchange_.body_finished() && open_->app_ended) return end();
+    if (!open_->closing)
       act(forwarding_.tunnel_half_closed(Clock::now(), exchange_.downstream().reply_backlog()));
-    }
+    return Next::stop;
+  }
+
+  Next end() {
+    exchange_.finish();
+    exchange_.downstream().send_reply_end({});
     return Next::stop;
   }
 

@@ -20,7 +20,7 @@ namespace {
 // The configuration of a daemon, from a file that the test rewrites, with a Ringpop node as a member or
 // without.
 struct Daemon final : app::ConfigUser {
-  std::string file, member;
+  std::string file, member, error;
   int applied = 0;
   boost::asio::io_context io;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> running{io.get_executor()};
@@ -30,6 +30,7 @@ struct Daemon final : app::ConfigUser {
       : file(std::move(text)), member(std::move(ringpop)), settings(io, sources(), *load(), *this) {}
   void use_secrets(const app::Secrets&) override { ++applied; }
   void show_config(const config::Config&) override {}
+  void show_reload_error(std::string text) override { error = std::move(text); }
   [[nodiscard]] std::string ringpop_member() const override { return member; }
   app::RunningConfig::Sources sources() {
     return {{"-c", "r.yaml"}, {}, [this](const std::string&) -> Result<std::string> { return file; }};
@@ -58,6 +59,7 @@ TEST_CASE("another number of points, or another weight, is refused while a Ringp
     CHECK(refused.status == 422);
     CHECK_THAT(refused.body, Contains(what) && Contains("10.0.0.9:3000"));
     CHECK(beside.applied == 0);
+    CHECK_THAT(beside.error, Contains(what));
     Daemon alone("cluster: c", "");
     alone.file = beside.file;
     CHECK(alone.reload().status == 200);

@@ -15,6 +15,7 @@ const Probed passed{.at = app};
 const Probed beside{.serves_several = true, .at = app};
 const Probed refused{.result = Result::refused, .why = "Connection refused"};
 const Probed broken{.result = Result::failed, .why = "GET /health was answered 500", .at = app};
+const Probed unavailable{.result = Result::unavailable, .why = "GET / was answered 503", .at = app};
 const Probed unreached{.result = Result::failed, .why = "Connection timed out"};
 
 struct Watched {
@@ -73,6 +74,24 @@ TEST_CASE("an app that has not started is probed often, and the reason is report
   w.to(w.next());
   CHECK(w.probe(passed));
   CHECK(w.health.app().reason.empty());
+}
+
+TEST_CASE("503 means loading after a start or a restart, but not from an app that has been up all the time") {
+  Watched w;
+  const auto next = [&w](const Probed& how) {
+    w.to(w.next());
+    w.probe(how);
+    return w.state();
+  };
+  for (int i = 0; i < 5; ++i) CHECK(next(unavailable) == AppState::starting);
+  CHECK(w.health.app().reason == unavailable.why);
+  CHECK(next(passed) == AppState::up);
+  for (int i = 0; i < 5; ++i) CHECK(next(unavailable) == AppState::up);
+  CHECK(next(refused) == AppState::up);  // the new process listens before the next probe
+  CHECK(next(unavailable) == AppState::up);
+  CHECK(next(unavailable) == AppState::restarting);
+  CHECK(next(unavailable) == AppState::restarting);
+  CHECK(next(passed) == AppState::up);
 }
 
 TEST_CASE("a refused request triggers a probe; three refusals mean restarting, and down after app.grace") {

@@ -95,8 +95,11 @@ TEST_CASE("a leaving node departs when the app is idle, and exits when no connec
   CHECK(drain.poll(instant(3s), {.announced = true}) == Step::show);
   CHECK(drain.poll(instant(3s), {.announced = true}) == Step::depart);
   CHECK(drain.view().state == DrainState::departing);
-  CHECK(drain.poll(instant(4s), {.announced = true}) == Step::none);
-  CHECK(drain.poll(instant(5s), {.announced = true, .workers_empty = true}) == Step::exit);
+  CHECK(drain.poll(instant(3s), {.announced = true}) == Step::say_goodbye);
+  CHECK(drain.poll(instant(4s), {.announced = true, .goodbye_said = true}) == Step::none);
+  CHECK(drain.poll(instant(4s), {.announced = true, .workers_empty = true}) == Step::none);
+  CHECK(drain.poll(instant(5s), {.announced = true, .goodbye_said = true, .workers_empty = true}) ==
+        Step::exit);
 }
 
 TEST_CASE("an app with a drain notification keeps its keys until it responds or times out") {
@@ -139,6 +142,8 @@ TEST_CASE("the last member to leave departs although requests go on coming") {
   CHECK(drain.poll(instant(999ms), busy) == Step::none);
   CHECK(drain.poll(instant(1s), busy) == Step::show);
   CHECK(drain.poll(instant(1s), busy) == Step::depart);
+  CHECK(drain.poll(instant(1s), busy) == Step::none);  // no goodbye while the app may still use keys
+  CHECK(drain.poll(instant(2s), {.announced = true, .last = true}) == Step::say_goodbye);
   Drain stays({.notice = 1s});  // a drain without a leave waits for its requests
   stays.start(at(0s), 30s);
   leaves_ring(stays);
@@ -154,6 +159,7 @@ TEST_CASE("at the deadline of a leave the app's requests are cut first, and forw
   CHECK(drain.poll(instant(10s), {.announced = true, .at_app = 1}) == Step::cut_at_app);
   CHECK(drain.poll(instant(10s), {.announced = true}) == Step::show);
   CHECK(drain.poll(instant(10s), {.announced = true}) == Step::depart);
+  CHECK(drain.poll(instant(10s), {.announced = true}) == Step::say_goodbye);
   CHECK(drain.poll(instant(10s), {.announced = true}) == Step::none);
   CHECK(drain.poll(instant(10s + grace), {.announced = true}) == Step::cut_all);
   CHECK(drain.poll(instant(10s + grace), {.announced = true}) == Step::none);

@@ -65,6 +65,8 @@ TEST_CASE("the phase follows from the seeds, the members and leaving, and each r
   unanswered.last_error = "10.0.0.9:7601: connection refused";
   alone = unanswered;
   alone.may_be_alone = true;
+  auto refused = unanswered, unlisted = unanswered;
+  refused.turned_away = unlisted.lacks_own_record = true;
   taken.was_ready = true;
   taken.address_taken_by = "ringside[7]";
   for (const auto& [input, phase, says] :
@@ -74,7 +76,9 @@ TEST_CASE("the phase follows from the seeds, the members and leaving, and each r
         Row{unanswered, Phase::joining, "none of the 2 configured seeds"},
         Row{unanswered, Phase::joining, "10.0.0.9:7601: connection refused; start one"},
         Row{unanswered, Phase::joining, "join.alone"}, Row{alone, Phase::ready, ""},
-        Row{taken, Phase::joining, "ringside[7]"}, Row{kept, Phase::ready, ""}}) {
+        Row{refused, Phase::joining, "cluster key"},
+        Row{unlisted, Phase::joining, "publishNotReadyAddresses"}, Row{taken, Phase::joining, "ringside[7]"},
+        Row{kept, Phase::ready, ""}}) {
     CHECK(judge_phase(input).phase == phase);
     CHECK_THAT(judge_phase(input).reason, Catch::Contains(says));
   }

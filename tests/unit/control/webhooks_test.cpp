@@ -42,6 +42,14 @@ struct World {
     config.events.webhooks = {{"http://" + server.address() + path, {"app-*"}, "", ""}};
     return config;
   }
+  void open(const config::Config& config) {
+    auto read = Webhooks::read_secrets(config);
+    REQUIRE(read.has_value());
+    secrets = std::move(*read);
+    auto opened = Webhooks::open(io, config, secrets, metrics);
+    REQUIRE(opened.has_value());
+    hooks = std::move(*opened);
+  }
   void happen(const std::string& data) {
     auto next = std::make_shared<api::View>(*view);
     next->events = view->events->with({{EventType::app_up, data}});
@@ -62,6 +70,7 @@ struct World {
   boost::asio::io_context io;
   obs::ControlMetrics metrics;
   api::ViewPtr view = std::make_shared<const api::View>(test::sample_view());
+  Webhooks::Secrets secrets;
   std::unique_ptr<Webhooks> hooks;
 };
 
@@ -81,9 +90,7 @@ TEST_CASE("events are posted in order and signed, and each is retried until it i
   const test::TempDir folder;
   auto config = world.config_for("/told?by=ringside");
   config.events.webhooks[0].secret_file = folder.write_secret("secret", "swordfish\n");
-  auto opened = Webhooks::open(world.io, config, world.metrics);
-  REQUIRE(opened.has_value());
-  world.hooks = std::move(*opened);
+  world.open(config);
   world.hooks->on_view(world.view);
   world.happen(R"({"n":1})");
   world.happen(R"({"n":2})");
@@ -112,13 +119,11 @@ TEST_CASE("events are posted in order and signed, and each is retried until it i
 }
 
 TEST_CASE("a secret that cannot be read, an empty one and a wrong address are errors at the start") {
-  boost::asio::io_context io;
-  obs::ControlMetrics metrics;
   const test::TempDir folder;
   config::Config config;
   const auto error = [&](const std::string& url, const std::string& secret_file) {
     config.events.webhooks = {{url, {}, secret_file, ""}};
-    const auto opened = Webhooks::open(io, config, metrics);
+    const auto opened = Webhooks::read_secrets(config);
     return opened ? std::string() : opened.error();
   };
   CHECK(error("http://127.0.0.1:1/x", "").empty());
@@ -131,16 +136,14 @@ TEST_CASE("a secret that cannot be read, an empty one and a wrong address are er
   CHECK(error("http://10.0.0.1:1/x", "").find("use https") != std::string::npos);
   CHECK(error("https://10.0.0.1:1/x", "").empty());
   config.events.webhooks = {{"https://10.0.0.1:1/x", {}, "", folder.write_secret("ca", "no certificate")}};
-  CHECK_FALSE(Webhooks::open(io, config, metrics).has_value());
+  CHECK_FALSE(Webhooks::read_secrets(config).has_value());
 }
 
 TEST_CASE("a webhook with only a path is posted to the app's current address") {
   World world({});
   config::Config config;
   config.events.webhooks = {{"/ring/events", {}, "", ""}};
-  auto opened = Webhooks::open(world.io, config, world.metrics);
-  REQUIRE(opened.has_value());
-  world.hooks = std::move(*opened);
+  world.open(config);
   auto view = std::make_shared<api::View>(*world.view);
   view->app_settings.address = "";
   world.hooks->on_view(view);

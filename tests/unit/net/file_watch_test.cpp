@@ -1,65 +1,66 @@
-// A watched file: written in place, replaced by renaming, created later. Other files are not reported.
+// A watched file: written in place, replaced by renaming or by a link, created later, removed.
 #include "daemon/net/file_watch.hpp"
 
 #include <catch2/catch.hpp>
 #include <filesystem>
 #include <fstream>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "tests/support/temp_dir.hpp"
+#include "tests/unit/net/tchannel_support.hpp"
 
 namespace file_watch_test {
 
 using namespace ringside;
+namespace fs = std::filesystem;
 
 namespace {
 
-void write(const std::filesystem::path& path, const std::string& text) {
+void write(const fs::path& path, const std::string& text) {
   std::ofstream(path) << text;
 }
 
 }  // namespace
 
-TEST_CASE("a file that is written, replaced or made is reported, other files of its folder are not") {
-  boost::asio::io_context io;
+TEST_CASE("the stamp of a file changes with each way to change it, and not with other files of its folder") {
   const test::TempDir folder;
-  const std::string hosts = folder.path("hosts.json");
-  const std::vector<std::string> paths{hosts};
-  int changes = 0;
-  const net::FileWatch watch(io, paths, [&] { ++changes; });
-  // What happened to the files is in the queue of the watch when the calls return: polling is enough.
-  const auto after = [&](const auto& act) {
-    const int before = changes;
+  const std::vector<std::string> paths{folder.path("hosts")};
+  const auto changes = [&](const auto& act) {
+    const auto before = net::stamps_of(paths);
     act();
-    io.restart();
-    io.poll();
-    return changes - before;
+    return net::stamps_of(paths) != before;
   };
-  CHECK(after([&] { write(folder.path("other.json"), "[]"); }) == 0);
-  CHECK(after([&] { write(hosts, "[]"); }) == 1);
-  CHECK(after([&] { write(hosts, "[1]"); }) == 1);
-  CHECK(after([&] { std::filesystem::rename(folder.path("other.json"), hosts); }) == 1);
-  CHECK(after([] {}) == 0);
+  CHECK_FALSE(changes([&] { write(folder.path("other"), "ab"); }));
+  CHECK(changes([&] { write(paths[0], "a"); }));
+  CHECK(changes([&] { write(paths[0], "ab"); }));
+  CHECK(changes([&] { fs::rename(folder.path("other"), paths[0]); }));
+  CHECK(changes([&] { fs::remove(paths[0]); }));
+  // The kubelet keeps the file's link, and replaces the link to the folder.
+  const auto publish = [&](const std::string& version) {
+    fs::create_directory(folder.path(version));
+    write(folder.path(version + "/hosts"), "ab");
+    fs::create_directory_symlink(version, folder.path("..data_tmp"));
+    fs::rename(folder.path("..data_tmp"), folder.path("..data"));
+  };
+  fs::create_symlink("..data/hosts", paths[0]);
+  CHECK(changes([&] { publish("..1"); }));
+  CHECK(changes([&] { publish("..2"); }));
 }
 
-TEST_CASE("a folder that does not exist is no error: nothing is reported") {
-  boost::asio::io_context io;
-  const std::vector<std::string> paths{"/nonexistent/folder/hosts.json"};
-  const net::FileWatch watch(io, paths, [] { FAIL("nothing can have changed"); });
-  io.poll();
-}
-
-TEST_CASE("a file watch may be destroyed from its own callback") {
+TEST_CASE("a watch reports a change since its stamps were taken, also in a folder that did not exist") {
   boost::asio::io_context io;
   const test::TempDir folder;
-  const std::vector<std::string> paths{folder.path("hosts.json")};
-  std::unique_ptr<net::FileWatch> watch;
-  watch = std::make_unique<net::FileWatch>(io, paths, [&] { watch.reset(); });
-  write(folder.path("hosts.json"), "[]");
-  io.poll();
-  CHECK(watch == nullptr);
+  const std::vector<std::string> paths{folder.path("later/hosts"), ""};
+  int changes = 0;
+  net::FileWatch watch(io, [&] { ++changes; });
+  const auto stamps = net::stamps_of(paths);
+  fs::create_directory(folder.path("later"));
+  write(paths[0], "a");
+  watch.follow(stamps);
+  REQUIRE(net::test::run_until(io, [&] { return changes == 1; }));
+  write(paths[0], "ab");
+  CHECK(net::test::run_until(io, [&] { return changes == 2; }));
 }
 
 }  // namespace file_watch_test

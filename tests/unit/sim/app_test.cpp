@@ -183,7 +183,7 @@ TEST_CASE("a member that left and then died is forgotten, and its app is not sho
   w.world.run_for(3s);
   CHECK(w.agree_on(without(hosts, hosts[1])));
   w.world.kill(hosts[1]);
-  w.world.run_for(45s);
+  w.world.run_for(config.left_remembered - 1s);
   CHECK(w.all_say(hosts[1], Status::leave));
   CHECK(w.world.run_until([&] { return w.all_say(hosts[1], std::nullopt); }, 120s));
 }

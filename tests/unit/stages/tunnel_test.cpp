@@ -53,6 +53,21 @@ TEST_CASE("a WebSocket whose key moves gets its Close frame after the current fr
   CHECK(rig.held() == "");
 }
 
+TEST_CASE("a reset by the app aborts a WebSocket, unless a Close frame is on its way to the client") {
+  const std::string closer = GENERATE("nobody", "app", "ringside");
+  CAPTURE(closer);
+  Rig rig(with_upgrades);
+  Caller& caller = open_tunnel(rig, "websocket");
+  Try& app = rig.at(0);
+  if (closer == "app")
+    app.exchange()->reply_body(websocket::close_frame(websocket::service_restart, "", false));
+  if (closer == "ringside") rig.set_ring("b");
+  app.exchange()->reply_broken();
+  CHECK(caller.aborted == (closer == "nobody"));
+  CHECK(caller.ended == (closer != "nobody"));
+  CHECK(rig.held() == "");
+}
+
 TEST_CASE("a tunnel of another protocol is aborted when its key moves") {
   Rig rig(with_upgrades);
   Caller& caller = open_tunnel(rig, "irc");

@@ -211,20 +211,4 @@ TEST_CASE("next() checks every member once and returns null if none is wanted") 
   CHECK(looked_at.size() == 6);
 }
 
-TEST_CASE("a member that has left is pinged after a pause, one that gossips or was met just now at once") {
-  const Instant now{};
-  const auto [gossips, look] = GENERATE(table<bool, bool>({{false, false}, {true, false}, {false, true}}));
-  swim::LeftMembers watch(10s, 1h);
-  watch.add(now, "a:1", gossips, 1, look);
-  CHECK(watch.wants_ping(now, "a:1") == (gossips || look));
-  CHECK(watch.wants_ping(now + 10s, "a:1"));
-  watch.answered(now, "a:1");
-  CHECK(watch.wants_ping(now + 1s, "a:1") == gossips);
-  watch.doubt(now + 1s, "a:1");
-  CHECK(watch.wants_ping(now + 1s, "a:1"));
-  CHECK_FALSE(watch.failed(now + 1s, "a:1"));
-  watch.doubt(now + 2s, "a:1");  // it is known to be silent
-  CHECK_FALSE(watch.wants_ping(now + 2s, "a:1"));
-}
-
 }  // namespace prober_test

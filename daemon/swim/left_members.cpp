@@ -1,0 +1,88 @@
+#include "daemon/swim/left_members.hpp"
+
+#include <algorithm>
+
+namespace ringside::swim {
+
+LeftMembers::LeftMembers(const Config& config)
+    : pause_(config.left_ping_pause),
+      gossips_limit_(config.reap.faulty),
+      left_limit_(std::min(config.left_remembered, config.reap.faulty)) {}
+
+void LeftMembers::add(Instant now, const ringpop::Change& change, bool ping_now) {
+  const Kind kind = lives(change.status, change.labels) ? Kind::gossips
+                    : is_gone(change.labels)            ? Kind::gone
+                                                        : Kind::left;
+  const auto [at, is_new] = left_.try_emplace(change.address);
+  Left& left = at->second;
+  if (!is_new && left.incarnation == change.incarnation && left.kind == kind) return;
+  left = {.incarnation = change.incarnation, .kind = kind};
+  restart(now, left);
+  if (ping_now && kind == Kind::left) left.next_ping = now;
+}
+
+// Sets the state of a member of which this node has just heard. A member that has said goodbye is pinged only
+// before it is forgotten: it may run on for connections that pass through it, and a tombstone would end them.
+void LeftMembers::restart(Instant now, Left& left) const {
+  const bool gone = left.kind == Kind::gone;
+  left.silent_since = gone ? std::optional(now) : std::nullopt;
+  left.next_ping = left.kind == Kind::gossips ? never : now + (gone ? left_limit_ : pause_);
+}
+
+void LeftMembers::remove(std::string_view address) {
+  const auto at = left_.find(address);
+  if (at != left_.end()) left_.erase(at);
+}
+
+bool LeftMembers::is_probed(std::string_view address) const {
+  const auto at = left_.find(address);
+  return at != left_.end() && at->second.kind == Kind::gossips && !at->second.silent_since;
+}
+
+Instant LeftMembers::next_deadline() const {
+  Instant first = never;
+  if (in_flight_ < limits::left_pings)
+    for (const auto& [address, left] : left_) first = std::min(first, left.next_ping);
+  return first;
+}
+
+// The longest overdue goes first, so that every member gets its ping however many are silent.
+std::optional<std::string> LeftMembers::take_ping(Instant now) {
+  if (next_deadline() > now) return std::nullopt;
+  const auto due =
+      std::ranges::min_element(left_, {}, [](const auto& each) { return each.second.next_ping; });
+  due->second.next_ping = never;
+  ++in_flight_;
+  return due->first;
+}
+
+void LeftMembers::answered(Instant now, std::string_view address) {
+  const auto at = left_.find(address);
+  if (at != left_.end()) restart(now, at->second);
+}
+
+bool LeftMembers::failed(Instant now, std::string_view address) {
+  const auto at = left_.find(address);
+  if (at == left_.end()) return false;
+  Left& left = at->second;
+  left.next_ping = now + pause_;
+  if (!left.silent_since) left.silent_since = now;
+  return now - *left.silent_since >= (left.kind == Kind::gossips ? gossips_limit_ : left_limit_);
+}
+
+void LeftMembers::doubt(Instant now, std::string_view address) {
+  const auto at = left_.find(address);
+  if (at == left_.end() || at->second.silent_since || at->second.next_ping == never) return;
+  at->second.next_ping = std::min(at->second.next_ping, now);
+}
+
+void LeftMembers::doubt_all(Instant now) {
+  for (const auto& [address, left] : left_) doubt(now, address);
+}
+
+bool LeftMembers::silent(std::string_view address) const {
+  const auto at = left_.find(address);
+  return at != left_.end() && at->second.silent_since.has_value();
+}
+
+}  // namespace ringside::swim
