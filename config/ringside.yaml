@@ -115,7 +115,7 @@ gossip:
   checksum: go
 
   reap:
-    # Time after which a faulty member becomes a tombstone.
+    # Time after which a faulty member becomes a tombstone. One that has left gets at most 30s.
     # DURATION, 1s to 168h. Default 1h: members are still known when a network recovers within an
     # hour.
     faulty: 1h

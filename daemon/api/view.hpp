@@ -43,11 +43,11 @@ enum class DrainState : std::uint8_t {
 [[nodiscard]] std::string_view to_string(DrainState) noexcept;
 struct DrainView {
   DrainState state = DrainState::none;
-  bool leaving = false;      // the process ends when it is drained
-  bool overdue = false;      // the deadline has passed: open requests are aborted, the app gets no new ones
-  bool app_is_free = false;  // the node departs, and no request is at its app any more
+  bool leaving = false;  // the process ends when it is drained
+  bool overdue = false;  // the deadline has passed: open requests are aborted, the app gets no new ones
   WallTime since{}, deadline{};
-  std::int64_t cut = 0;  // requests still in flight at the deadline
+  std::int64_t cut = 0;      // requests still in flight at the deadline
+  bool app_is_free = false;  // the node departs, and no request is at its app any more
   friend bool operator==(const DrainView&, const DrainView&) = default;
 };
 // True once the drain is complete or overdue. The app then gets no requests for its sessions or held keys.

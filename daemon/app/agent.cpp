@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -111,10 +112,10 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   ~Agent() { stop_threads(); }
 
   // Opens the data folder, the secrets, the store and the listeners. The error is one sentence.
-  Result<void, std::string> open() {
+  Result<void, std::string> open(net::FileStamps config_file) {
     if (const auto& folder = config_.node.data_dir; !folder.empty())
       if (auto opened = data_folder_.open(folder); !opened) return opened;
-    if (auto read = settings_.open_secrets(); !read) return read;
+    if (auto read = settings_.open_secrets(std::move(config_file)); !read) return read;
     if (config_.security.insecure) {
       metrics_.control.insecure.set(1);
       obs::log(obs::Level::warn, "insecure",
@@ -441,6 +442,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 
 int run_agent(std::span<const char* const> args) {
   const std::vector<std::string> arguments(args.begin(), args.end());
+  const auto config_file = net::stamps_of(std::array{config::file_of(arguments)});
   auto loaded = config::load(arguments, config::environment(::environ), config::read_file);
   if (!loaded) {
     std::fputs(config::render_problems(loaded.error()).c_str(), stderr);
@@ -459,7 +461,7 @@ int run_agent(std::span<const char* const> args) {
     exit_code = 1;
   } else {
     Agent agent({arguments, config::environment(::environ), config::read_file}, std::move(*loaded));
-    if (auto opened = agent.open(); !opened) {
+    if (auto opened = agent.open(config_file); !opened) {
       obs::log(obs::Level::error, "cannot_start", {{"cause", opened.error()}});
       exit_code = 1;
     } else if (!agent.serve()) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <utility>
 
 #include "daemon/base/joined.hpp"
@@ -53,6 +52,10 @@ std::string check_ringpop_members(const config::Config& present, const config::C
          " as long as Ringpop nodes are members";
 }
 
+bool has_settings_of_file(const config::Loaded& loaded) {
+  return std::ranges::count(loaded.origins, config::Source::file, &config::Origin::source) > 0;
+}
+
 // Returns an error if the new cluster keys share none with those in force; else "". Members notice a changed
 // file at different times, up to a minute apart in Kubernetes, and could not reach each other meanwhile.
 std::string check_common_key(const std::vector<std::string>& in_force, const Secrets& wanted) {
@@ -81,10 +84,9 @@ RunningConfig::RunningConfig(boost::asio::io_context& io, Sources sources, confi
   name_node(in_force_.config);
 }
 
-Result<void, std::string> RunningConfig::open_secrets() {
-  auto files = secret_files(in_force_.config);
-  files.push_back(config::file_of(sources_.arguments));
-  watch_.follow(net::stamps_of(files));
+Result<void, std::string> RunningConfig::open_secrets(net::FileStamps files) {
+  files.merge(net::stamps_of(secret_files(in_force_.config)));
+  watch_.follow(std::move(files));
   auto secrets = read_secrets(in_force_.config);
   if (!secrets) return std::move(secrets).error();
   use(std::move(*secrets));
@@ -121,16 +123,13 @@ Result<RunningConfig::Read, RunningConfig::Errors> RunningConfig::read(const Sou
                                                                        net::FileStamps& files) {
   const std::string file = config::file_of(sources.arguments);
   files = net::stamps_of(std::span(&file, 1));
+  files.merge(net::stamps_of(secret_files(now.in_force.config)));
   const bool is_automatic = by == by_file_change;
-  const auto read_file = [&](const std::string& path) -> Result<std::string> {
-    auto text = sources.read_file(path);
-    // An empty file is a valid configuration, but `generate > file` also leaves one until it has finished.
-    if (is_automatic && text && text->empty())
-      return boost::system::error_code(ENODATA, boost::system::system_category());
-    return text;
-  };
-  auto wanted = config::load(sources.arguments, sources.environment, read_file);
+  auto wanted = config::load(sources.arguments, sources.environment, sources.read_file);
   if (!wanted) return lines(wanted.error());
+  // A file without settings is valid, but `generate > file` also leaves one until it has finished.
+  if (is_automatic && has_settings_of_file(now.in_force) && !has_settings_of_file(*wanted))
+    return Errors{file + " has no settings; if that is meant, force the change with `ringside reload`"};
   name_node(wanted->config);
   if (auto wrong = check_ringpop_members(now.in_force.config, wanted->config, now.ringpop_member);
       !wrong.empty())

@@ -46,8 +46,9 @@ class RunningConfig final : public api::Configuration {
   // If `at_start` has no node.name, the host name is used.
   RunningConfig(boost::asio::io_context&, Sources, config::Loaded at_start, ConfigUser&);
 
-  // Reads the secrets at startup, and begins to watch the files; blocks. The error is one sentence.
-  [[nodiscard]] Result<void, std::string> open_secrets();
+  // Reads the secrets at startup, and begins to watch them; blocks. `files` has the stamp that the
+  // configuration file had before it was loaded. The error is one sentence.
+  [[nodiscard]] Result<void, std::string> open_secrets(net::FileStamps files);
 
   // Reloads the configuration. Also reopens the log files, which may have been rotated.
   void reload(std::string by, api::Reply) override;

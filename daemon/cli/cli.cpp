@@ -49,7 +49,7 @@ Exit code: that of the app, 128+N if signal N ended it, 126 or 127 if it cannot 
   ringside run --dapr --state -- python3 counter.py
 
       --app-id ID             name of the app; by default that of the current folder
-      --restart               restart the app or the daemon when it exits (a crashed daemon always is)
+      --restart               restart the app or the daemon when it exits (not needed for a crash of the daemon)
 )",
             .common = Common::help,
             .settings = true,

@@ -8,6 +8,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/cli/cli.hpp"
+#include "daemon/run/group_guard.hpp"
 #include "daemon/run/process.hpp"
 #include "daemon/run/slots.hpp"
 #include "daemon/security/secret.hpp"
@@ -39,6 +40,8 @@ class Runner {
     const run::Descriptor signals = run::take_signals(supervised_signals);
     // Adopts the app's orphaned processes, so that this process can end them with the app and reap them.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+    // The daemon inherits the slot's lock, if there is one. All processes of a container end with its first.
+    if (daemon_command_.inherited >= 0 && ::getpid() != 1) guard_.emplace(daemon_command_.inherited);
     step(&run::Supervisor::start);
     while (!code_) wait(signals);
     if (app_ != 0) run::signal_group(app_, SIGKILL);
@@ -86,6 +89,7 @@ class Runner {
 
   void app_is_gone() {
     app_ = 0;
+    if (guard_) guard_->watch(0);
     group_deadline_ = never;
     step(&run::Supervisor::on_ended, Child::app, *std::exchange(app_end_, std::nullopt));
   }
@@ -107,7 +111,9 @@ class Runner {
       return step(&run::Supervisor::on_ended, start.child, run::End{run::code_of(started.error()), false});
     }
     (is_daemon ? daemon_ : app_) = *started;
-    if (!is_daemon) app_stopping_ = app_killed_ = false;
+    if (is_daemon) return;
+    app_stopping_ = app_killed_ = false;
+    if (guard_) guard_->watch(app_);
   }
 
   void perform(const run::Signal& signal) {
@@ -131,6 +137,7 @@ class Runner {
   run::Supervisor supervisor_;
   run::Slot* slot_;
   std::ostream& err_;
+  std::optional<run::GroupGuard> guard_;
   pid_t daemon_ = 0, app_ = 0;
   bool app_stopping_ = false;  // the app was told to exit
   bool app_killed_ = false;

@@ -32,6 +32,7 @@ void Drain::cancel() {
 }
 
 void Drain::hurry(Now now) {
+  is_hurried_ = true;
   if (now.steady < deadline_) set_deadline(now, Millis{0});
 }
 
@@ -92,9 +93,9 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   return begin_to_depart(now);
 }
 
-// Enters `departing`. Requests that this node forwards get at least limits::drain_close_time to complete.
+// Enters `departing`. Requests that this node forwards get limits::drain_close_time more, unless in a hurry.
 Drain::Step Drain::begin_to_depart(Instant now) {
-  deadline_ = std::max<Instant>(deadline_, now + limits::drain_close_time);
+  if (!is_hurried_) deadline_ = std::max<Instant>(deadline_, now + limits::drain_close_time);
   gone_until_ = never;
   return go(DrainState::departing, Step::depart);
 }

@@ -86,6 +86,7 @@ class Drain {
 
   Options options_;
   api::DrainView view_;
+  bool is_hurried_ = false;
   bool app_asked_ = false;                     // Step::tell_app was returned, or is not needed
   Instant prepare_until_{};                    // latest end of the state `preparing`
   Instant notice_until_{}, announce_until_{};  // earliest and latest end of the announcement

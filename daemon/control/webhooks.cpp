@@ -1,6 +1,7 @@
 #include "daemon/control/webhooks.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "daemon/api/subscription.hpp"
@@ -151,6 +152,7 @@ Result<std::unique_ptr<Webhooks>, std::string> Webhooks::open(boost::asio::io_co
                                                               const config::Config& config,
                                                               const Secrets& secrets,
                                                               obs::ControlMetrics& metrics) {
+  assert(secrets.size() == config.events.webhooks.size());
   std::unique_ptr<Webhooks> webhooks(new Webhooks(io, secrets, metrics));
   for (const auto& wanted : config.events.webhooks) {
     auto url = config::parse_webhook_url(wanted.url);

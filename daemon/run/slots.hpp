@@ -31,7 +31,7 @@ class Slot {
  public:
   // Locks the lowest free slot in the folder $XDG_RUNTIME_DIR/ringside/GROUP or, without that variable,
   // /tmp/ringside-UID/GROUP. Missing folders are created; they must belong to this user and be closed to
-  // others. If the slot's last instance was killed, waits up to limits::slot_wait for its daemon to exit. The
+  // others. If the slot's last instance was killed, waits up to limits::slot_wait for its processes to exit. The
   // error is one sentence.
   [[nodiscard]] static Result<Slot, std::string> take(const config::Environment&, const std::string& group);
 

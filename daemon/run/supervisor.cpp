@@ -59,7 +59,8 @@ void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
     case Phase::draining:
       if (end.code != 0) out.emplace_back(Say{describe(Child::daemon, end) + " instead of leaving"});
       return end_app(now, out);
-    case Phase::leaving: return finish(out);
+    case Phase::leaving:
+    case Phase::hurried: return finish(out);
     case Phase::orphaned:
     case Phase::stopping:
     case Phase::over: return;
@@ -79,6 +80,7 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
       if (!code_) code_ = end.code;
       return finish(out);
     case Phase::leaving:
+    case Phase::hurried:
     case Phase::over: return;
   }
 }
@@ -86,10 +88,11 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
 // Schedules a restart with backoff. Returns false if there is none. A daemon that has crashed or was killed
 // needs no --restart: the app has lost nothing, and the clients of this host wait for the port.
 bool Supervisor::schedule_restart(Instant now, Child child, End end, Outbox& out) {
-  const bool has_crashed = child == Child::daemon && end.code > 128;
-  if (!(settings_.restart || has_crashed) || !end.started) return false;
   Process& which = process(child);
   const bool calm = now - which.started >= limits::restart_calm;
+  const bool has_crashed = child == Child::daemon && end.code > 128;
+  const bool keeps_crashing = !calm && 2 * which.pause > limits::restart_pause_max;
+  if (!end.started || (!settings_.restart && (!has_crashed || keeps_crashing))) return false;
   which.pause = calm || which.pause == Millis{0}
                     ? Millis(limits::restart_pause)
                     : std::min<Millis>(2 * which.pause, limits::restart_pause_max);
@@ -102,7 +105,8 @@ void Supervisor::end_daemon(Instant now, Phase phase, Outbox& out) {
   for (Process& each : processes_) each.restart_at = never;
   if (!process(Child::daemon).up) return end_app(now, out);
   phase_ = phase;
-  deadline_ = now + settings_.drain_timeout + limits::daemon_end_time;
+  deadline_ =
+      now + (phase == Phase::draining ? settings_.drain_timeout : Millis{0}) + limits::daemon_end_time;
   out.emplace_back(Signal{Child::daemon, SIGTERM});
   if (phase == Phase::draining) out.emplace_back(Say{"draining; then the app is told to end"});
 }
@@ -119,8 +123,13 @@ void Supervisor::end_wait(Instant now, Outbox& out) {
   deadline_ = never;
   switch (phase_) {
     case Phase::orphaned: return end_app(now, out);
-    case Phase::draining:
     case Phase::leaving:
+      phase_ = Phase::hurried;
+      deadline_ = now + limits::daemon_end_time;
+      out.emplace_back(Signal{Child::daemon, SIGQUIT});
+      return;
+    case Phase::draining:
+    case Phase::hurried:
       out.emplace_back(Say{"the daemon is killed: it has not left"});
       out.emplace_back(Signal{Child::daemon, SIGKILL});
       return;

@@ -7,6 +7,7 @@
 //   orphaned  the daemon has failed, so no requests reach the app: the app is told to end after `grace`
 //   draining  after SIGTERM or SIGINT: the daemon leaves the ring and finishes its requests; the app runs on
 //   leaving   the app has ended by itself: the daemon leaves the cluster
+//   hurried   the daemon has not left soon, as with open WebSockets, which delays the restart: it got SIGQUIT
 //   stopping  the daemon has ended: the app was told to end
 //   over
 //
@@ -58,7 +59,7 @@ inline constexpr int daemon_failed = 125;
 class Supervisor {
  public:
   struct Settings {
-    bool restart = false;          // restart a process that ends by itself; a crashed daemon always is
+    bool restart = false;  // restart a process that ends by itself; a daemon that has crashed needs none
     Millis drain_timeout{30'000};  // time limit for the daemon's drain, then again for the app's exit
     Millis grace{5000};            // how long the app keeps running after its daemon has failed
   };
@@ -73,7 +74,7 @@ class Supervisor {
   [[nodiscard]] Instant next_deadline() const;  // `never` if there is none
 
  private:
-  enum class Phase : std::uint8_t { running, orphaned, draining, leaving, stopping, over };
+  enum class Phase : std::uint8_t { running, orphaned, draining, leaving, hurried, stopping, over };
   struct Process {
     bool up = false;
     Instant started{};

@@ -17,7 +17,7 @@ namespace ringside::store {
   F(sqlite3_finalize) F(sqlite3_open_v2) F(sqlite3_prepare_v3) F(sqlite3_reset) F(sqlite3_step)
 
 #define RINGSIDE_LIBPQ_FUNCTIONS(F) \
-  F(PQbackendPID) F(PQenterPipelineMode) F(PQpipelineSync) F(PQport) F(PQtransactionStatus) \
+  F(PQbackendPID) F(PQconnectionUsedPassword) F(PQenterPipelineMode) F(PQpipelineSync) F(PQport) F(PQtransactionStatus) \
   F(PQclear) F(PQconnectdbParams) F(PQconninfoFree) F(PQconninfoParse) F(PQconsumeInput) F(PQdb) \
   F(PQerrorMessage) F(PQfinish) F(PQflush) F(PQfreemem) F(PQgetResult) F(PQgetisnull) F(PQgetlength) \
   F(PQgetvalue) F(PQhost) F(PQisBusy) F(PQntuples) F(PQparameterStatus) F(PQresultErrorField) \

@@ -31,7 +31,6 @@ constexpr std::string_view more_connections =
     "a member needs 3 connections to each server, so raise max_connections of the server, or use a pool";
 constexpr std::string_view unknown_pool =
     "a pool seems to mix prepared statements of its clients; use its session mode, or PgBouncer";
-constexpr std::string_view wrong_password = "authentication failed";
 static_assert(connections_per_server == 3);
 constexpr Cause causes[] = {
     {"53300", "too many", more_connections, false, true},
@@ -43,7 +42,7 @@ constexpr Cause causes[] = {
     {"26000", "", unknown_pool, false},
     {"42P05", "", unknown_pool, false},
     {"42P01", "", "the table was dropped or renamed, so bring it back", false},
-    {"28P01", wrong_password,
+    {"28P01", "authentication failed",
      "correct the user in state.store, or the password in state.password_file or the passfile", true},
     {"", "no password supplied",
      "put the password into a file and name it in state.password_file; a passfile of state.store counts only "
@@ -188,9 +187,7 @@ bool PgConnection::connect() {
       endpoint_->password()->has_worked(password);
       break;
     }
-    if (std::string_view(libpq()->PQerrorMessage(connection_.get())).find(wrong_password) ==
-        std::string::npos)
-      break;
+    if (libpq()->PQconnectionUsedPassword(connection_.get()) == 0) break;
   }
   PGconn* const to = connection_.get();
   if (libpq()->PQstatus(to) != CONNECTION_OK) {

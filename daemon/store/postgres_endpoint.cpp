@@ -67,7 +67,7 @@ Answer<PgSettings> parse_url(const std::string& url) {
 
 void Password::set(std::string text) {
   const std::lock_guard lock(mutex_);
-  if (text != present_) is_refused_ = false;
+  if (text != present_) tried_at_.reset();
   present_ = std::move(text);
 }
 
@@ -79,13 +79,19 @@ std::vector<std::string> Password::candidates() const {
 
 void Password::has_worked(const std::string& text) {
   const std::lock_guard lock(mutex_);
-  is_refused_ = text == working_ && text != present_;
   working_ = text;
+}
+
+bool Password::take_trial(Instant now) {
+  const std::lock_guard lock(mutex_);
+  if (present_ == working_ || (tried_at_ && now < *tried_at_ + longest_pause)) return false;
+  tried_at_ = now;
+  return true;
 }
 
 bool Password::is_refused() const {
   const std::lock_guard lock(mutex_);
-  return is_refused_;
+  return tried_at_ && present_ != working_;
 }
 
 Answer<PgSettings> PgEndpoint::next_login() const {

@@ -262,7 +262,11 @@ Answer<Status> PgSession::status() {
     status.warning =
         "the index ringside_answers_key is missing or invalid, so requests with an Idempotency-Key are "
         "slower; unless it is being built, see `ringside state check`";
-  if (database_->options.password->is_refused())
+  // Open connections do not notice a wrong password, so the operator would learn of it only at a restart.
+  Password& password = *database_->options.password;
+  if (!worker_ && password.take_trial(Clock::now()))
+    static_cast<void>(PgConnection(database_->endpoint).connect());
+  if (!worker_ && password.is_refused())
     status.warning =
         "the server refuses the password in state.password_file, so the earlier one is used; correct the "
         "file "

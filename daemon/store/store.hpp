@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -111,12 +112,14 @@ class Password {
   // Returns the passwords to try in turn: the present one, and the last one that has worked if that differs.
   [[nodiscard]] std::vector<std::string> candidates() const;
   void has_worked(const std::string& text);
-  [[nodiscard]] bool is_refused() const;  // a login has needed the earlier password
+  // Returns whether to log in only to try the present password: once it is new, and now and then until it works.
+  [[nodiscard]] bool take_trial(Instant now);
+  [[nodiscard]] bool is_refused() const;  // the present password has had a trial, and has not worked
 
  private:
   mutable std::mutex mutex_;
   std::string present_, working_;
-  bool is_refused_ = false;
+  std::optional<Instant> tried_at_;  // the last trial of present_
 };
 
 struct Options {

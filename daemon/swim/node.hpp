@@ -108,7 +108,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] std::size_t member_count() const { return members_.rows().size(); }
   [[nodiscard]] bool has_peers() const {
     return ready_ && members_.living_count() > 0;
-  }  // it has joined some
+  }  // joined, and not alone
   [[nodiscard]] bool is_living(const std::string& address) const;  // a known member that gossips; see lives()
   // Whether the member owns keys in this node's ring. If several share a name, ring_servers() picks one.
   [[nodiscard]] bool is_in_ring(const std::string& address) const;

@@ -202,13 +202,18 @@ void Node::ping_left_members(Now now, Outbox& out) {
 }
 
 void Node::on_left_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
-  left_members_.end_ping();
-  // A ping that ended while this process was paused proves nothing, so the member is pinged again later.
-  if (take_pong(now, call, answer, out) ||
-      (pauses_.paused_since(call.sent) && !left_members_.silent(call.to)))
-    return left_members_.answered(now.steady, call.to);
+  const bool answered = take_pong(now, call, answer, out);
   const Member* member = members_.find(call.to);
-  if (member == nullptr || std::cmp_not_equal(member->incarnation, call.number)) return;  // it has returned
+  const bool has_changed = member == nullptr || std::cmp_not_equal(member->incarnation, call.number);
+  // A draining member loses its sessions and held keys if it counts as silent, so one late answer is not enough.
+  if (!answered && !has_changed && !left_members_.silent(call.to) &&
+      result_of(call, answer) != DeathProbe::PingResult::refused &&
+      (!call.requester.again || pauses_.paused_since(call.sent)))
+    return send_ping(now, {.on_answer = call.on_answer, .number = call.number, .requester = {.again = true}},
+                     call.to, health_.stretch(config_.ping_timeout), out);
+  left_members_.end_ping();
+  if (answered) return left_members_.answered(now.steady, call.to);
+  if (has_changed) return;
   out.notices.emplace_back(ProbeFailed{call.to});
   on_left_silent(now, call.to, out);
 }

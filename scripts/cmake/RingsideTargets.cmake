@@ -28,7 +28,7 @@ function(ringside_library name)
     target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name} PUBLIC ${ARG_LINK} PRIVATE ringside_warnings)
     set_target_properties(${name} PROPERTIES UNITY_BUILD ${RINGSIDE_UNITY} UNITY_BUILD_BATCH_SIZE 16)
-    if(ARG_SMALL) # runs once, or for one person: its code is to take little memory beside the daemon's
+    if(ARG_SMALL) # runs seldom, or for one person: its code is to take little memory beside the daemon's
       target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Os>)
     endif()
   else()

@@ -47,7 +47,7 @@ class ChangedFiles(CertificateTest):
         self.wait(lambda: fetch(port, "/second/x").status == 200, "the route is served")
         self.told(a, " reloaded", 'by="file change"')
         self.assertEqual((fetch(port, "/first/x").status, metric(a, "ringside_reload_failed")), (404, 0))
-        for text in ("", routes("third") + "forward: {timeuot: 1s}\n"):
+        for text in ("", "# generated\n", routes("third") + "forward: {timeuot: 1s}\n"):
             self.refuse(a, config=text)
             self.wait(lambda: metric(a, "ringside_reload_failed") == 1, "the gauge is set")
             self.assertEqual(fetch(port, "/second/x").status, 200)

@@ -176,6 +176,19 @@ class Departed(ReplacementTest):
         self.assertEqual((listed(), len(stays.members())), ({stays.name}, 3))
 
 
+class MissingLocal(ReplacementTest):
+    def test_a_route_for_the_local_app_goes_to_another_one_once_the_drain_is_over(self):
+        stays, = self.start(1)
+        port = free_port()
+        drains, = self.start(1, [stays], ["--routes", '[{match: "/**", missing: local}]', "--listen-ingress", f"127.0.0.1:{port}",
+                                          "--drain-notice", "0s"])
+        self.cluster.wait_agreed()
+        self.assertEqual(fetch(port, "/page")["Ringside-Served-By"], drains.name)
+        drains.get("/v1/drain", method="POST")
+        self.assertEqual(drains.get("/v1/drained", timeout=WAIT_SECONDS).status, 204)
+        wait_until(lambda: fetch(port, "/page")["Ringside-Served-By"] == stays.name, WAIT_SECONDS, "the other app serves the page")
+
+
 class Rollout(ReplacementTest):
     """The members have no store, because a hundred processes on few cores would wait for the lock of its file."""
 

@@ -5,6 +5,7 @@ import itertools
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -44,8 +45,12 @@ def alive(pid):
 
 
 def children(pid):
+    """The daemon and the app of a `ringside run`. Its guard is a fork, so it has the same command line."""
     with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as file:
-        return [int(child) for child in file.read().split()]
+        found = [int(child) for child in file.read().split()]
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a child has just ended
+        return [child for child in found if command_line(child) != command_line(pid)]
+    return []
 
 
 def command_line(pid):
@@ -296,6 +301,21 @@ class Run(unittest.TestCase):
                 wait_until(lambda: not alive(daemon), 10, "the former daemon has ended", [b])
                 self.ready(b)
                 self.assertNotIn("another ringside", b.log())
+
+    def test_a_killed_run_ends_what_its_start_script_has_started_so_the_port_is_free_again(self):
+        server = shlex.join(app("signal.signal(signal.SIGTERM, signal.SIG_IGN)", "say(f'server {os.getpid()}')", "serve()"))
+        command = (["sh", "-c", f"{server} & wait"], "--app-port", str(free_port()))
+        a = self.start(*command)
+        self.ready(a)
+        old = int(re.search(r"server (\d+)", a.log())[1])
+        a.kill(signal.SIGKILL)
+        a.wait()
+        b = self.start(*command)
+        self.assertFalse(alive(old))
+        self.ready(b)
+        b.kill(signal.SIGKILL)  # its server would ignore SIGTERM for drain.timeout
+        new = int(re.search(r"server (\d+)", b.log())[1])
+        wait_until(lambda: not alive(new), 10, "the second server has ended")
 
     def test_the_banner_has_the_peer_address_of_the_configuration_file(self):
         address, file = f"0.0.0.0:{free_port()}", self.folder / "ringside.yaml"

@@ -35,17 +35,18 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
   const auto served_by = [&context](std::string_view key) {
     return std::string(place_of(context, key).member.name);
   };
-  api::Response answer = api::handle({.view = *context.view,
-                                      .metrics = context.all_metrics,
-                                      .now = net::wall_now(),
-                                      .waited = since.waited,
-                                      .polls_full = !since.is_polling && context.watches->polls_full(),
-                                      .streams_full = context.watches->streams_full(),
-                                      .stats = since.stats,
-                                      .logs_full = context.watches->logs_full(),
-                                      .recent_log = obs::recent_log,
-                                      .served_by = served_by},
-                                     request);
+  api::Response answer =
+      api::handle({.view = *context.view,
+                   .metrics = context.all_metrics,
+                   .now = net::wall_now(),
+                   .waited = since.waited,
+                   .polls_full = !since.is_polling && context.watches->polls_full(*client_),
+                   .streams_full = context.watches->streams_full(),
+                   .stats = since.stats,
+                   .logs_full = context.watches->logs_full(),
+                   .recent_log = obs::recent_log,
+                   .served_by = served_by},
+                  request);
   if (answer.full == api::Later::poll) context.metrics.full_long_polls.add();
   if (answer.full == api::Later::stream) context.metrics.full_event_streams.add();
   if (answer.full == api::Later::logs) context.metrics.full_log_streams.add();
@@ -63,6 +64,7 @@ Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::
       request_(std::move(request)),
       kind_(first.later),
       to_head_(to_head),
+      pool_(Watches::pool_of(request_.client())),
       subscription_(first.subscription),
       index_(context.view->index),
       timer_(context.timers, [this] { on_time(); }) {
@@ -70,7 +72,7 @@ Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::
   switch (kind_) {
     case api::Later::no: break;
     case api::Later::poll:
-      ++context_.watches->polls_;
+      ++context_.watches->polls_[pool_];
       context_.metrics.long_polls.add(1);
       timer_.after(first.wait);
       break;
@@ -97,7 +99,7 @@ void Watch::leave() {
   switch (std::exchange(kind_, api::Later::no)) {
     case api::Later::no: return;
     case api::Later::poll:
-      --context_.watches->polls_;
+      --context_.watches->polls_[pool_];
       context_.metrics.long_polls.add(-1);
       break;
     case api::Later::stream:

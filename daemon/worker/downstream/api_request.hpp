@@ -2,6 +2,7 @@
 // view.
 #pragma once
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -26,7 +27,7 @@ class ApiRequest {
   // begin() and add() return false if the body is, or will be, larger than limits::api_body_bytes.
   [[nodiscard]] bool begin(const http::RequestHead&, const Client&);
   [[nodiscard]] bool add(std::string_view body);
-  // Tells answer() what a deferred request has already waited for, so that it is not deferred again.
+  // Tells answer() what a deferred request has already waited for.
   struct Since {
     bool is_polling = false;  // the request counts in limits::long_polls already
     bool waited = false;
@@ -92,6 +93,7 @@ class Watch {
   ApiRequest request_;
   api::Later kind_;  // what the request waits for or streams; `no`: finished
   bool to_head_;
+  std::size_t pool_;  // index in Watches::polls_
   std::optional<api::Subscription> subscription_;
   std::optional<obs::LogTap> log_;
   std::uint64_t index_;          // index of the view that a long poll's client already has
@@ -105,7 +107,9 @@ class Watch {
 // All watches of one worker.
 class Watches {
  public:
-  [[nodiscard]] bool polls_full() const noexcept { return polls_ >= limits::long_polls; }
+  [[nodiscard]] bool polls_full(const Client& client) const noexcept {
+    return polls_[pool_of(client)] >= limits::long_polls;
+  }
   [[nodiscard]] bool streams_full() const noexcept { return streams_ >= limits::event_streams; }
   [[nodiscard]] bool logs_full() const noexcept { return logs_ >= limits::log_streams; }
   void on_view();
@@ -113,8 +117,13 @@ class Watches {
 
  private:
   friend class Watch;
+  // listen.telemetry needs no token, so its polls must not use up the room of the others.
+  [[nodiscard]] static std::size_t pool_of(const Client& client) {
+    return client.listener == Listener::telemetry ? 1 : 0;
+  }
   std::vector<Watch*> all_;
-  std::size_t polls_ = 0, streams_ = 0, logs_ = 0;
+  std::array<std::size_t, 2> polls_{};
+  std::size_t streams_ = 0, logs_ = 0;
 };
 
 }  // namespace ringside::worker

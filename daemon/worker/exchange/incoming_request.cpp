@@ -43,7 +43,10 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
                                   const Client& client) {
   clear();
   key = wanted.key;
-  here_only = wanted.kind == Route::Kind::local;
+  // The app may be stopped once the drain is over, so a route's `missing: local` then means any app.
+  const bool is_redirected = wanted.kind == Route::Kind::local && wanted.entry != nullptr &&
+                             api::has_drained(context.view->drain) && !context.view->ring->servers().empty();
+  here_only = wanted.kind == Route::Kind::local && !is_redirected;
   other_app = wanted.other_app;
   head.assign(from);
   http::RequestHead& request = head.get();
@@ -73,7 +76,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   if (wanted.of_state) take_state_call();
   metadata.held = is_held();
   if (metadata.held) metadata.response_timeout = Millis::zero();
-  if (wanted.kind == Route::Kind::any) {  // a unique random key selects an arbitrary member of the ring
+  if (wanted.kind == Route::Kind::any || is_redirected) {  // a random key selects any member of the ring
     make_request_id(context.rng, key);
     metadata.keyless = true;
   }

@@ -63,6 +63,8 @@ std::vector<Sample> samples() {
   auto leaving = test::sample_view();
   leaving.drain = {api::DrainState::finishing, true, false, leaving.started,
                    leaving.started + Millis{30'000}};
+  auto drained = leaving;
+  drained.drain.state = api::DrainState::drained;
   const obs::Metrics metrics;
   obs::Metrics traffic;
   traffic.workers.push_back(std::make_unique<obs::WorkerMetrics>());
@@ -212,6 +214,9 @@ std::vector<Sample> samples() {
       {"/v1/drain", "POST", "/v1/drain", 413, too_much},
       {"/v1/drain", "DELETE", "/v1/drain", 204, "", leaving, {}, api::no_content()},
       {"/v1/drain", "DELETE", "/v1/drain", 409, "", leaving, {}, unfit},
+      {"/v1/drained", "GET", "/v1/drained", 204, "", drained},
+      {"/v1/drained", "GET", "/v1/drained", 409, "", usual, {.waited = true}},
+      {"/v1/drained", "GET", "/v1/drained", 503, "", leaving, full},
       {"/v1/leave", "POST", "/v1/leave?wait=5s", 202, "", leaving, {}, going},
       {"/v1/leave", "POST", "/v1/leave?wait=5", 400},
       {"/v1/members/{name}",

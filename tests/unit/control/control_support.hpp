@@ -46,6 +46,7 @@ struct TestNode : Workers {
       : io(context), config(std::move(configuration)) {
     plane = std::make_unique<ControlPlane>(io, config, all_metrics, *this, admin,
                                            [this](const std::string&) { ++exits; });
+    plane->set_security({}, nullptr, Webhooks::Secrets(config.events.webhooks.size()));
     const auto bound = plane->listen();
     if (bound)
       address = bound->to_string();

@@ -174,6 +174,7 @@ const std::vector<Gauge ControlMetrics::*> control_gauges = {&ControlMetrics::me
                                                              &ControlMetrics::cluster_keys,
                                                              &ControlMetrics::ready,
                                                              &ControlMetrics::address_unreachable,
+                                                             &ControlMetrics::reload_failed,
                                                              &ControlMetrics::insecure,
                                                              &ControlMetrics::draining};
 

@@ -76,6 +76,30 @@ TEST_CASE("an app that ends by itself takes the daemon with it, in order") {
   CHECK(story.ends(Child::daemon) == "exit 3");
 }
 
+TEST_CASE("after the app has ended by itself, the daemon is hurried after 5 s and killed after 5 s more") {
+  Story story;
+  (void)story.start();
+  (void)story.ends(Child::app, 3);
+  CHECK(story.after(5s) == "daemon " + std::to_string(SIGQUIT));
+  CHECK(story.after(5s) == "daemon 9");
+  CHECK(story.ends(Child::daemon, 137) == "exit 3");
+}
+
+TEST_CASE("a daemon that crashes is started again without --restart, unless it keeps crashing") {
+  Story story;
+  (void)story.start();
+  for (int crash = 1; crash < 7; ++crash) {
+    CHECK(story.ends(Child::daemon, 128 + SIGSEGV).empty());
+    CHECK(story.after(story.next()) == "start daemon");
+  }
+  Story calmed = story;
+  (void)story.ends(Child::daemon, 128 + SIGSEGV);
+  CHECK(story.after(story.next()) == "app 15");
+  (void)calmed.after(10s);
+  (void)calmed.ends(Child::daemon, 128 + SIGSEGV);
+  CHECK(calmed.after(calmed.next()) == "start daemon");
+}
+
 TEST_CASE("an app that ends while the daemon drains is not told to") {
   Story story;
   (void)story.start();
@@ -110,10 +134,10 @@ TEST_CASE("a second SIGTERM changes nothing, a second SIGINT ends the wait") {
 }
 
 TEST_CASE(
-    "a daemon that dies: the app is told to end after the grace, and the code says whose fault it was") {
+    "a daemon that exits: the app is told to end after the grace, and the code says whose fault it was") {
   Story story;
   (void)story.start();
-  CHECK(story.ends(Child::daemon, 139).empty());
+  CHECK(story.ends(Child::daemon, 1).empty());
   CHECK(story.next() == 5s);
   CHECK(story.after(5s) == "app 15");
   CHECK(story.ends(Child::app, 0) == "exit 125");

@@ -95,6 +95,25 @@ TEST_CASE("after its goodbye a member is not waited for, and is a tombstone only
   CHECK(deployment.all_within(swim::Config().left_remembered + 3s, old, is_tombstone));
 }
 
+TEST_CASE("a draining member that answers late is not silent; one that is powered off is", "[sim]") {
+  Deployment deployment(6, 3);
+  sim::World& world = deployment.world;
+  HostId old{};
+  deployment.drain(old);
+  bool was_silent = false;
+  for (int second = 0; second < 30; ++second) {
+    world.freeze(old, 900ms);
+    for (int tenth = 0; tenth < 10; ++tenth) {
+      world.run_for(100ms);
+      for (const HostId pod : deployment.pods)
+        was_silent = was_silent || std::ranges::any_of(world.node(pod).members(), &swim::MemberRow::silent);
+    }
+  }
+  CHECK_FALSE(was_silent);
+  world.power_off(old);
+  CHECK(deployment.all_within(15s, old, is_silent));
+}
+
 TEST_CASE("a member that returns after a planned stop gets no flap score for its tombstone", "[sim]") {
   Deployment deployment(5, 3);
   sim::World& world = deployment.world;

@@ -6,7 +6,7 @@ using namespace stages_rig;
 
 TEST_CASE("event streams end cleanly when their key moves, and only then") {
   Rig rig;
-  const Ask ask{.key = Rig::key_that_remains()};
+  const Ask ask{.key = Rig::key_that_remains(), .method = "GET"};
   Caller &first = rig.send(ask), &second = rig.send(ask), &third = rig.send(ask), &download = rig.send(ask);
   for (std::size_t i = 0; i < 3; ++i) rig.at(i).begin(200, {{"Content-Type", "text/event-stream"}});
   rig.at(3).begin();
@@ -17,6 +17,17 @@ TEST_CASE("event streams end cleanly when their key moves, and only then") {
   CHECK((second.ended && third.ended));
   CHECK_FALSE((download.ended || download.aborted));
   CHECK(rig.held() == "requests=1 at_app=1");
+}
+
+TEST_CASE(
+    "events that answer a POST go on when their key moves, and are aborted if the member has to leave") {
+  Rig rig;
+  Caller& chat = rig.send({.method = "POST"});
+  rig.at(0).begin(200, {{"Content-Type", "text/event-stream"}});
+  rig.set_ring("b");
+  CHECK_FALSE((chat.ended || chat.aborted));
+  chat.exchange->cut(worker::Cut::at_app);
+  CHECK((chat.aborted && !chat.ended));
 }
 
 TEST_CASE("when the key moves before the response, a long poll fails and an event stream starts again") {

@@ -409,7 +409,8 @@ TEST_CASE("with forward.upgrade_on_move: keep a tunnel stays where it was opened
   CHECK(host.counters().upgrades_moved.value() == 0);
 }
 
-TEST_CASE("a member that leaves closes the tunnels through it", "[upgrade]") {
+TEST_CASE("a member that leaves closes its own tunnels at once, and those that pass through at the deadline",
+          "[upgrade]") {
   const bool entry = GENERATE(false, true);
   ScriptedApp app(switching_app(echo));
   Pair pair("127.0.0.1:1", app.address());
@@ -420,6 +421,11 @@ TEST_CASE("a member that leaves closes the tunnels through it", "[upgrade]") {
   std::promise<void> drained;
   Host& leaving = entry ? pair.a : pair.b;
   leaving.drain([&] { drained.set_value(); });
+  if (entry) {
+    client.send(masked("hello"));
+    CHECK(client.read_bytes(masked("hello").size()) == masked("hello"));
+    leaving.cut(true);
+  }
   CHECK(client.read_all() ==
         websocket::close_frame(websocket::service_restart, "this member is leaving", false));
   client.end_output();

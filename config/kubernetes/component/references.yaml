@@ -1,0 +1,10 @@
+# The label ringside-cluster is the name of the headless Service, also after a namePrefix or nameSuffix has changed that name.
+nameReference:
+  - kind: Service
+    version: v1
+    fieldSpecs:
+      - {group: apps, path: spec/template/metadata/labels/ringside-cluster}
+      - {kind: Service, path: spec/selector/ringside-cluster}
+      - {kind: PodDisruptionBudget, path: spec/selector/matchLabels/ringside-cluster}
+      - {kind: NetworkPolicy, path: spec/podSelector/matchLabels/ringside-cluster}
+      - {kind: NetworkPolicy, path: spec/ingress/from/podSelector/matchLabels/ringside-cluster}

@@ -1,0 +1,3 @@
+# The same as ../run, as a StatefulSet.
+resources: [../run]
+components: [../statefulset]

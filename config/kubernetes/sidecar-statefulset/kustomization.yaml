@@ -1,0 +1,3 @@
+# The same as ../sidecar, as a StatefulSet.
+resources: [../sidecar]
+components: [../statefulset]

@@ -1,0 +1,3 @@
+module ringside/shop
+
+go 1.19

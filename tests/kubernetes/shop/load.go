@@ -1,0 +1,191 @@
+// The clients: 100 counting POSTs a second, 20 WebSockets and 10 streamed answers. None of them repeats a request.
+// The test controls them on port 8000:
+//
+//	/more?counts=N   answers when N more POSTs have ended
+//	/stop            ends the POSTs, and answers with all records and the stored counts
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	keys       = 100
+	webSockets = 20
+	answers    = 10
+	timeout    = 30 * time.Second
+)
+
+// record has the fields of tests/support/counts.py, and the pods that the app has named.
+type record struct {
+	Key      string  `json:"key"`
+	Kept     bool    `json:"kept"` // the connection had served an earlier request
+	Due      float64 `json:"due"`
+	Ended    float64 `json:"ended"`
+	Status   int     `json:"status"`
+	Code     string  `json:"code"`
+	Executed string  `json:"executed"`
+	Error    string  `json:"error"`
+	Said     string  `json:"said"` // the count, the last event of an answer, or the close code of a WebSocket
+	Pod      string  `json:"pod"`
+	Entry    string  `json:"entry"`
+}
+
+type clients struct {
+	address string
+	changed *sync.Cond
+	records map[string][]record // by the first segment of the path
+}
+
+func now() float64 { return float64(time.Now().UnixMicro()) / 1e6 }
+
+// send makes one request. `read` takes the body of a response that is no error, and returns what it said.
+func (c *clients) send(client *http.Client, method, kind string, key int, read func(io.Reader) (string, error)) record {
+	result := record{Key: strconv.Itoa(key), Due: now(), Executed: "maybe"}
+	trace := httptrace.WithClientTrace(context.Background(), &httptrace.ClientTrace{
+		GotConn: func(connection httptrace.GotConnInfo) { result.Kept = connection.Reused }})
+	request, _ := http.NewRequestWithContext(trace, method, fmt.Sprintf("http://%s/%s/%d", c.address, kind, key), nil)
+	if method == http.MethodPost { // Go repeats no request whose body it cannot read again
+		request.Body, request.ContentLength = io.NopCloser(strings.NewReader("1")), 1
+	}
+	if kind == "ws" {
+		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
+			"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}}
+	}
+	response, err := client.Do(request)
+	if err == nil {
+		defer response.Body.Close()
+		result.Status, result.Code = response.StatusCode, response.Header.Get("Ringside-Error")
+		result.Pod, result.Entry = response.Header.Get("Pod"), response.Header.Get("Entry")
+		if executed := response.Header.Get("Ringside-Executed"); executed != "" {
+			result.Executed = executed
+		}
+		if response.StatusCode > http.StatusOK {
+			read = whole
+		}
+		result.Said, err = read(response.Body)
+	}
+	if err != nil {
+		result.Status, result.Error = 0, err.Error()
+	}
+	result.Ended = now()
+	return result
+}
+
+func (c *clients) note(kind string, result record) {
+	c.changed.L.Lock()
+	defer c.changed.L.Unlock()
+	c.records[kind] = append(c.records[kind], result)
+	c.changed.Broadcast()
+}
+
+func whole(body io.Reader) (string, error) {
+	text, err := io.ReadAll(body)
+	return string(text), err
+}
+
+func lastEvent(body io.Reader) (string, error) {
+	text, err := whole(body)
+	events := strings.Split(strings.TrimSpace(text), "data: ")
+	return events[len(events)-1], err
+}
+
+// closeCode reads frames, which are all short, until the close frame.
+func closeCode(body io.Reader) (string, error) {
+	for {
+		head := make([]byte, 2)
+		if _, err := io.ReadFull(body, head); err != nil {
+			return "", err
+		}
+		payload := make([]byte, head[1])
+		if _, err := io.ReadFull(body, payload); err != nil {
+			return "", err
+		}
+		if head[0] == 0x88 && len(payload) >= 2 {
+			body.(io.Writer).Write([]byte{0x88, 0x82, 0, 0, 0, 0, payload[0], payload[1]})
+			return strconv.Itoa(int(binary.BigEndian.Uint16(payload))), nil
+		}
+	}
+}
+
+func newClient(kept bool) *http.Client {
+	return &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: !kept}}
+}
+
+// count sends each POST when it is due, however long the answers take. Every second key has a kept connection of its own.
+func (c *clients) count(stop <-chan struct{}, running *sync.WaitGroup) {
+	defer running.Done()
+	var byKey [keys]*http.Client
+	for key := range byKey {
+		byKey[key] = newClient(key%2 == 0)
+	}
+	start := time.Now()
+	for number := 0; ; number++ {
+		select {
+		case <-stop:
+			return
+		case <-time.After(time.Until(start.Add(time.Duration(number) * time.Second / keys))):
+		}
+		running.Add(1)
+		go func(key int) {
+			defer running.Done()
+			c.note("count", c.send(byKey[key], http.MethodPost, "count", key, whole))
+		}(number % keys)
+	}
+}
+
+// keepOpen begins the next request when one has ended.
+func (c *clients) keepOpen(client *http.Client, method, kind string, key int, read func(io.Reader) (string, error)) {
+	time.Sleep(time.Duration(key%answers) * answerParts * answerPause / answers) // so that answers of every age are open
+	for {
+		result := c.send(client, method, kind, key, read)
+		c.note(kind, result)
+		if result.Pod == "" {
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+}
+
+func load(address string) {
+	c := &clients{address, sync.NewCond(&sync.Mutex{}), map[string][]record{"count": {}, "answer": {}, "ws": {}}}
+	stop, running := make(chan struct{}), &sync.WaitGroup{}
+	running.Add(1)
+	go c.count(stop, running)
+	for key := 0; key < webSockets; key++ {
+		go c.keepOpen(&http.Client{Transport: &http.Transport{ResponseHeaderTimeout: timeout}}, http.MethodGet, "ws", key, closeCode)
+	}
+	for key := 0; key < answers; key++ {
+		go c.keepOpen(newClient(false), http.MethodPost, "answer", key, lastEvent)
+	}
+	http.HandleFunc("/more", func(_ http.ResponseWriter, request *http.Request) {
+		more, _ := strconv.Atoi(request.FormValue("counts"))
+		c.changed.L.Lock()
+		defer c.changed.L.Unlock()
+		for wanted := len(c.records["count"]) + more; len(c.records["count"]) < wanted; {
+			c.changed.Wait()
+		}
+	})
+	http.HandleFunc("/stop", func(response http.ResponseWriter, _ *http.Request) {
+		close(stop)
+		running.Wait()
+		var stored []record
+		for key := 0; key < keys; key++ {
+			stored = append(stored, c.send(newClient(false), http.MethodGet, "count", key, whole))
+		}
+		c.changed.L.Lock()
+		defer c.changed.L.Unlock()
+		c.records["stored"] = stored
+		json.NewEncoder(response).Encode(c.records)
+	})
+	panic(http.ListenAndServe(":8000", nil))
+}
