@@ -67,10 +67,11 @@ class Api(SharedClusterTest):
                 path = path.replace("{" + name + "}", example)
             query = {"/v1/lookup": "?key=user%3A42", "/v1/owners": "?key=user%3A42", "/v1/events": "?follow=false"}.get(path, "")
             with self.subTest(path=path):
-                answer = self.a.get(path + query)
+                answer = self.a.get(path + query, timeout=30)  # /v1/drained waits 10 s for a drain
                 responses = item["get"]["responses"]
                 response = self.resolve(document, responses.get(str(answer.status)) or responses["default"])
-                without = {"/v1/keyring": 409, "/v1/state": 404, "/v1/alarms": 404, "/v1/state/user%3A42": 404}  # a cluster key, and a store
+                # The node has no cluster key, no drain and no store.
+                without = {"/v1/keyring": 409, "/v1/drained": 409, "/v1/state": 404, "/v1/alarms": 404, "/v1/state/user%3A42": 404}
                 self.assertIn(answer.status, (without[path],) if path in without else (200, 204), answer.body)
                 content = response.get("content", {}).get("application/json")
                 if content:

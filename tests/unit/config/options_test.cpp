@@ -106,7 +106,7 @@ const std::vector<Sample> samples = {
     {"forward.streams", "0"},
     {"forward.body_max", "64KiB"},
     {"state.store", "file:/srv/state.db"},
-    {"state.password_file", "/etc/password", {"--state-store=postgres://shop@db/shop"}},
+    {"state.password_file", "/etc/password", nullptr, {"--state-store=postgres://shop@db/shop"}},
     {"state.fsync", "0s"},
     {"state.memory", "128MiB"},
     {"state.value_max", "64KiB"},

@@ -64,7 +64,7 @@ TEST_CASE("each failure names its remedy and no password") {
     bool is_lasting;
   };
   for (const auto& [where, words, is_lasting] : std::vector<Case>{
-           {with_setting(as_user, "password=wrong-secret"), "correct the user or the password", true},
+           {with_setting(as_user, "password=wrong-secret"), "or the password in state.password_file", true},
            {with_setting(as_user, "password=right-secret"), "let this user create tables", true},
            {with_setting(schema.url(), "dbname=nowhere"), "create this database", true},
            {schema.url(" -cdefault_transaction_read_only=on"), "name the primary server", false},
