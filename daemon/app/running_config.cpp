@@ -63,8 +63,7 @@ std::string check_common_key(const std::vector<std::string>& in_force, const Sec
   const auto ids = wanted.keyring ? wanted.keyring->ids() : std::vector<std::string>();
   if (std::ranges::find_first_of(ids, in_force) != ids.end()) return "";
   return "security.cluster_key_file: none of the keys in force is left, so this member would lose the "
-         "others; "
-         "add the new key as a second line first, or force the change with `ringside reload`";
+         "others; add the new key as a second line first, or force the change with `ringside reload`";
 }
 
 }  // namespace

@@ -1,7 +1,8 @@
 // The configuration of a running daemon: the options and secrets in force, and their reload. A reload reads
 // file, environment and flags as at startup, and is rejected as a whole on any error. Options with
 // Option::live apply at once; the others need a restart. A change of any of the files starts a reload. The
-// code runs on the main thread. A reload reads its files on another thread, because they may be pipes or on a slow disk.
+// code runs on the main thread. A reload reads its files on another thread, because they may be pipes or on a
+// slow disk.
 #pragma once
 
 #include <boost/asio/io_context.hpp>

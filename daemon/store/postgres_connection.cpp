@@ -46,8 +46,7 @@ constexpr Cause causes[] = {
      "correct the user in state.store, or the password in state.password_file or the passfile", true},
     {"", "no password supplied",
      "put the password into a file and name it in state.password_file; a passfile of state.store counts only "
-     "if "
-     "this user alone can read it (mode 0600)",
+     "if this user alone can read it (mode 0600)",
      true},
     {"28000", "pg_hba.conf", "allow this host, user and database in the server's pg_hba.conf", true},
     {"42501", "permission denied",

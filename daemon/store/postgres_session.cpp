@@ -269,8 +269,7 @@ Answer<Status> PgSession::status() {
   if (!worker_ && password.is_refused())
     status.warning =
         "the server refuses the password in state.password_file, so the earlier one is used; correct the "
-        "file "
-        "or the server before this member restarts";
+        "file or the server before this member restarts";
   return status;
 }
 

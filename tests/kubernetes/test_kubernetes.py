@@ -183,6 +183,8 @@ class Nightly(InNamespace, unittest.TestCase):
             load.go_on(10)
             periods.append((what, name_of(pod), began, time.time()))
         load.stop()
+        # A deleted pod sends no reset, so the client of an idle connection through it learns of the failure much later.
+        periods[-1] = (*periods[-1][:3], time.time())
         self.assertTrue(load.counts.good(), load.counts)
         self.assertTrue(load.cut_answers() + load.cut_sockets(), "the faults have hit nothing")
         others = [*load.failed_requests(), *load.cut_answers(), *load.cut_sockets()]
