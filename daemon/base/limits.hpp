@@ -200,6 +200,8 @@ inline constexpr std::size_t node_peers_named = 1024;   // most ringpop_node_pee
 inline constexpr std::size_t peer_kinds = 2 * members;  // most peers whose PeerKind is remembered
 inline constexpr std::size_t strangers_dialled = 8;     // most peers dialled at once to learn their PeerKind
 inline constexpr std::size_t version_bytes = 63;        // a peer's longer version text is truncated
+inline constexpr int few_members = 32;                  // up to this many, each change is published at once
+inline constexpr auto view_pause_per_member = 1ms;      // with more: between views, unless the ring changes
 inline constexpr auto view_time = 2s;  // interval at which the view is republished with new measurements
 
 // Security

@@ -176,7 +176,12 @@ void ControlPlane::on_notice(const swim::Notice& notice) {
     check_own_address();
   if (const auto* judged = std::get_if<swim::OwnAddressJudged>(&notice))  // posted to avoid a nested step()
     post([this, reachable = judged->reachable] { address_keeper->on_judged(reachable); });
-  publish_soon();
+  // A view costs time for each row, and a rollout adds rows. So in a long list, the changes that move no keys
+  // are gathered for a time that grows with the list.
+  const auto rows = static_cast<int>(node->member_count());
+  if (rows <= limits::few_members || std::holds_alternative<swim::RingInputChanged>(notice))
+    return publish_soon();
+  view_timer_.at(view_made + rows * limits::view_pause_per_member);
 }
 
 TicketId ControlPlane::ticket(TaskDone done) {
@@ -210,10 +215,12 @@ void ControlPlane::on_app() {
 std::string ControlPlane::find_other_store() const {
   const bool has_none = config.state.store.empty();
   if (has_none ? app->app().state == api::AppState::none : store.id.empty()) return {};
-  for (const auto& row : node->members()) {
-    const auto theirs = swim::label_of(row.labels, swim::store_label);
-    if (row.address == self || !reachable(row.status) || theirs.empty() || theirs == store.id) continue;
-    if (has_none || !node->is_in_ring(self) || row.address < self) return row.name;
+  for (const auto& [address, member] : node->rows()) {
+    if (!reachable(member.status) || address == self) continue;
+    const auto theirs = swim::label_of(member.labels, swim::store_label);
+    if (theirs.empty() || theirs == store.id) continue;
+    if (has_none || !node->is_in_ring(self) || address < self)
+      return std::string(swim::name_of(address, member.labels));
   }
   return {};
 }
@@ -232,6 +239,7 @@ void ControlPlane::publish_soon() {
 }
 
 void ControlPlane::publish() {
+  view_timer_.cancel();
   if (std::string other = find_other_store(); other != store.differs) {
     store.differs = std::move(other);
     on_app();
@@ -293,7 +301,8 @@ void ControlPlane::end(const std::string& error) {
 
 void ControlPlane::stop() {
   if (std::exchange(*stopped_, true)) return;
-  for (auto* timer : {&swim_timer_, &join_timer_, &first_member_timer_, &address_timer_, &drain_timer_})
+  for (auto* timer :
+       {&swim_timer_, &join_timer_, &first_member_timer_, &address_timer_, &drain_timer_, &view_timer_})
     timer->cancel();
   drain_notice.reset();
   address_keeper.reset();

@@ -234,6 +234,7 @@ class ControlPlane final : api::Admin, ControlState {
   net::Timer swim_timer_{timers, [this] { step(&swim::Node::on_deadline); }};
   net::Timer join_timer_{timers, [this] { on_join_timeout(); }};
   net::Timer first_member_timer_{timers, [this] { publish(); }};
+  net::Timer view_timer_{timers, [this] { publish(); }};
   net::Timer address_timer_{timers, [this] { recheck_own_address(); }};
   net::Timer drain_timer_{timers, [this] { advance_drain(); }};
 };

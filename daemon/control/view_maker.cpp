@@ -167,9 +167,12 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   view->membership_checksum = node.checksum();
   view->local_health = node.health();
   std::size_t known = 0;
+  view->members.reserve(rows.size());
   for (const auto& row : rows) {
     view->members.push_back(shown(row, node.self(), circumstances.kinds));
-    view->measured[row.address] = {node.rtt(row.address), node.damp_score(circumstances.now, row.address)};
+    const api::Measured measured{node.rtt(row.address), node.damp_score(circumstances.now, row.address)};
+    if (measured.rtt || measured.damp_score != 0)
+      view->measured.emplace_hint(view->measured.end(), row.address, measured);
     if (reachable(row.status) || row.status == Status::leave) ++known;
   }
   if (base.routes && routes::have_sessions(*base.routes)) view->session_marks = session_marks(view->members);

@@ -4,8 +4,8 @@
 // a whole timeout. A member that stays silent becomes a tombstone (Ringpop would keep it for ever).
 #pragma once
 
+#include <boost/container/flat_map.hpp>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -58,7 +58,7 @@ class LeftMembers {
   Millis pause_;          // between two pings beside the periods
   Millis gossips_limit_;  // longest silence of Kind::gossips, which may be cut off
   Millis left_limit_;     // longest silence of the other kinds
-  std::map<std::string, Left, std::less<>> left_;
+  boost::container::flat_map<std::string, Left, std::less<>> left_;  // flat: next_deadline() scans it often
   std::size_t in_flight_ = 0;
 };
 

@@ -105,6 +105,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] std::string yielded_to() const;
   [[nodiscard]] std::int64_t incarnation() const { return me().incarnation; }
   [[nodiscard]] std::vector<MemberRow> members() const;  // sorted by address, including this node
+  [[nodiscard]] const Rows& rows() const { return members_.rows(); }  // the same without a copy
   [[nodiscard]] std::size_t member_count() const { return members_.rows().size(); }
   [[nodiscard]] bool has_peers() const {
     return ready_ && members_.living_count() > 0;

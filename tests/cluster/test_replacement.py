@@ -214,7 +214,7 @@ class Rollout(ReplacementTest):
         requests = counts.read(self.folder / "record")
         self.report(rounds, requests)
         self.assertEqual(collections.Counter(counts.reason(each) for each in requests if each["status"] != 200), {})
-        self.cluster.wait_agreed(120)
+        self.cluster.wait_agreed(120, [host for group in groups for host in group])
 
     def report(self, rounds, requests):
         figures = [(ended - began, max(each["ended"] - each["due"] for each in requests if began <= each["due"] < ended))
