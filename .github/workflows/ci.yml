@@ -1,4 +1,4 @@
-# The same command as everywhere else; the container is the system the project is built for.
+# The same command as everywhere else; the containers are the systems the project is built for.
 name: ci
 on:
   push:
@@ -7,8 +7,14 @@ on:
 jobs:
   test:
     runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {debian: 12, command: .ci/run}
+          - {debian: 13, command: scripts/test}
     container:
-      image: debian:12
+      image: debian:${{ matrix.debian }}
       options: --privileged  # the scenarios make network namespaces; without it they are skipped
     timeout-minutes: 90
     steps:
@@ -18,6 +24,6 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/ccache
-          key: ccache-${{ github.sha }}
-          restore-keys: ccache-
-      - run: .ci/run
+          key: ccache-${{ matrix.debian }}-${{ github.sha }}
+          restore-keys: ccache-${{ matrix.debian }}-
+      - run: ${{ matrix.command }}

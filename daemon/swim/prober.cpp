@@ -82,7 +82,8 @@ Duration Prober::median(std::size_t periods) const {
   assert(periods > 0);
   auto sorted = took_;
   const auto end = sorted.begin() + static_cast<std::ptrdiff_t>(periods);
-  std::sort(sorted.begin(), end);
+  // Not std::sort: GCC 14 warns about its code for more than 16 elements.
+  std::partial_sort(sorted.begin(), sorted.begin() + static_cast<std::ptrdiff_t>(periods / 2 + 1), end);
   return (sorted[(periods - 1) / 2] + sorted[periods / 2]) / 2;
 }
 

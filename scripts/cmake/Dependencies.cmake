@@ -1,6 +1,6 @@
 # All third-party libraries. scripts/bootstrap installs them.
 find_package(Threads REQUIRED)
-find_package(Boost 1.81 REQUIRED COMPONENTS program_options)
+find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS program_options)
 find_package(spdlog REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(yaml-cpp REQUIRED)
@@ -38,5 +38,8 @@ endif()
 
 if(RINGSIDE_TESTS)
   find_package(Catch2 REQUIRED)
+  if(Catch2_VERSION VERSION_GREATER_EQUAL 3) # the tests use the header and the names of version 2, which Debian 12 has
+    target_include_directories(Catch2::Catch2WithMain INTERFACE ${CMAKE_SOURCE_DIR}/tests/support/catch3)
+  endif()
   pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)  # an independent HTTP/2 implementation, to test ours
 endif()

@@ -6,51 +6,29 @@
 Debian has no Kubernetes server. The programs come from conda-forge, into ~/.cache/ringside, on the first run.
 """
 import functools
-import hashlib
 import os
 import pathlib
 import shlex
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 
+import conda
 import kube_images
 import postgres
 from kube_images import ROOT
 from processes import Process, wait_until
 
 NODE = ROOT / "scripts" / "lib" / "kubernetes_node"
-CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ringside"
 PACKAGES = ["kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "etcd", "coredns"]
-# The conda project's own library. Unlike conda and micromamba, it is on PyPI.
-INSTALLER = "py-rattler==0.30.0"
-INSTALL = """
-import asyncio, sys, rattler
-async def install(target, cache, *packages):
-    records = await rattler.solve(["conda-forge"], packages, gateway=rattler.Gateway(cache_dir=cache),
-                                  virtual_packages=rattler.VirtualPackage.detect())
-    await rattler.install(records, target, cache_dir=cache, show_progress=False)
-asyncio.run(install(*sys.argv[1:]))
-"""
 PAUSE = 0.5  # seconds between two looks, since each starts a kubectl
 
 
 @functools.cache
 def programs():
     """The folder with kubectl, the servers of Kubernetes, etcd and CoreDNS."""
-    target = CACHE / f"kubernetes-{hashlib.sha256(repr(PACKAGES).encode()).hexdigest()[:12]}"
-    if not target.exists():
-        CACHE.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=CACHE) as work:  # the target gets its name when it is complete
-            for command in (["-m", "pip", "install", "--quiet", "--only-binary=:all:", "--retries=1", "--timeout=20", "--target", work, INSTALLER],
-                            ["-c", INSTALL, f"{work}/new", f"{work}/cache", *PACKAGES]):
-                done = subprocess.run([sys.executable, *command], cwd=work, capture_output=True, text=True, timeout=600, check=False)
-                if done.returncode != 0:
-                    raise unittest.SkipTest(f"Kubernetes cannot be installed: {done.stderr.strip()[-300:]}")
-            pathlib.Path(work, "new").rename(target)
-    return target / "bin"
+    return conda.programs("Kubernetes", PACKAGES)
 
 
 def need(*tools):

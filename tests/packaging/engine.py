@@ -9,12 +9,14 @@ import hashlib
 import json
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 
+from debian_root import apt_proxy
 from shared import BINARY, CONFIG, ROOT, Process, Timeout, clean_environment, wait_until
 
 COMPOSE = CONFIG / "compose"
@@ -34,6 +36,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 def make_base():
     """The archive with the Debian of the base images."""
     bootstrap = ROOT / "scripts" / "bootstrap"
+    release = platform.freedesktop_os_release()["VERSION_CODENAME"]  # the binary under test needs its libraries
     archive = BUILDS / "engine" / f"debian-{hashlib.sha256(bootstrap.read_bytes()).hexdigest()[:12]}.tar"
     if archive.exists():
         return archive
@@ -41,18 +44,11 @@ def make_base():
     unfinished = archive.with_suffix(".new.tar")
     done = subprocess.run(
         ["mmdebstrap", "--variant=apt", "--include=python3", "--dpkgopt=force-unsafe-io", f"--customize-hook=copy-in {bootstrap} /tmp",
-         '--customize-hook=chroot "$1" bash /tmp/bootstrap image', "bookworm", unfinished],
+         '--customize-hook=chroot "$1" bash /tmp/bootstrap image', release, unfinished],
         capture_output=True, text=True, check=False, env={**os.environ, **apt_proxy()})
     if done.returncode != 0:
         raise unittest.SkipTest(f"no Debian for the base image: {done.stderr.strip().splitlines()[-1]}")
     return unfinished.rename(archive)
-
-
-def apt_proxy():
-    """For programs that do not read apt's settings."""
-    done = subprocess.run(["apt-config", "shell", "proxy", "Acquire::http::Proxy"], capture_output=True, text=True, check=False)
-    proxy = done.stdout.partition("'")[2].rpartition("'")[0]
-    return {"http_proxy": proxy} if proxy else {}
 
 
 class Engine:

@@ -1,0 +1,35 @@
+"""Programs for tests that Debian does not have. They come from conda-forge, into ~/.cache/ringside, on first use."""
+import hashlib
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ringside"
+# The conda project's own library. Unlike conda and micromamba, it is on PyPI.
+INSTALLER = "py-rattler==0.30.0"
+INSTALL = """
+import asyncio, sys, rattler
+async def install(target, cache, *packages):
+    records = await rattler.solve(["conda-forge"], packages, gateway=rattler.Gateway(cache_dir=cache),
+                                  virtual_packages=rattler.VirtualPackage.detect())
+    await rattler.install(records, target, cache_dir=cache, show_progress=False)
+asyncio.run(install(*sys.argv[1:]))
+"""
+
+
+def programs(name, packages):
+    """The folder with the programs of these packages. Skips the calling test if they cannot be installed."""
+    target = CACHE / f"{name.lower()}-{hashlib.sha256(repr(packages).encode()).hexdigest()[:12]}"
+    if not target.exists():
+        CACHE.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=CACHE) as work:  # the target gets its name when it is complete
+            for command in (["-m", "pip", "install", "--quiet", "--only-binary=:all:", "--retries=1", "--timeout=20", "--target", work, INSTALLER],
+                            ["-c", INSTALL, f"{work}/new", f"{work}/cache", *packages]):
+                done = subprocess.run([sys.executable, *command], cwd=work, capture_output=True, text=True, timeout=600, check=False)
+                if done.returncode != 0:
+                    raise unittest.SkipTest(f"{name} cannot be installed: {done.stderr.strip()[-300:]}")
+            pathlib.Path(work, "new").rename(target)
+    return target / "bin"
