@@ -4,14 +4,15 @@ The word behind the fence gives the kind of a block:
 
   sh        commands; each must exit 0
   console   commands behind `$ `, and their output: the test's output must be equal, except numbers; `...` is anything
-  python, js, go, ruby   a program, run as it is; skipped, visibly, where the language is not installed
+  python, js, go, ruby   a program, run as it is; skipped, visibly, where the language is not installed. With a name behind it
+            (```python app.py) it is only saved as that file, for the commands that follow
   yaml      settings; `ringside validate` must accept them. With a name behind it (```yaml shop.yaml) it is also that file
   dockerfile, text   a sample, a picture; not run
 
 `not-run: REASON` behind the word leaves a block out; the reason is for readers of the source. Each document starts in a new
-shell, and the comment `<!-- a new shell -->` ends all processes and starts another one. Only in the README ringside is not
-installed.
+shell, and the comment `<!-- a new shell -->` ends all processes and starts another one.
 """
+import functools
 import os
 import pathlib
 import re
@@ -26,6 +27,9 @@ KINDS = {"sh", "console", "python", "js", "go", "ruby", "yaml", "dockerfile", "t
 PROGRAMS = {"python": ["python3", "program.py"], "js": ["node", "program.mjs"], "ruby": ["ruby", "program.rb"],
             "go": ["go", "run", "program.go"]}
 NEW_SHELL = "<!-- a new shell -->"
+# The frameworks of the examples are Debian's packages. Another python3 or node on the machine would not find them by itself.
+SYSTEM_PROGRAMS, NODE_MODULES = "/usr/bin", "/usr/share/nodejs"
+FRAMEWORKS = {"fastapi": ["python3", "-c", "import fastapi, httpx, pytest, uvicorn"], "express": ["node", "-e", "require('express')"]}
 
 
 @dataclass
@@ -65,6 +69,27 @@ def blocks(document):
     if opened:
         raise ValueError(f"{document}: a fence is not closed")
     return found
+
+
+def played_blocks(document):
+    return [block for block in blocks(document) if not block.not_run and block.kind not in ("dockerfile", "text")]
+
+
+def reader_environment():
+    environment = {k: v for k, v in os.environ.items() if not k.startswith(("RINGSIDE_", "PYTEST_", "OTEL_"))}
+    return environment | {"PATH": f"{SYSTEM_PROGRAMS}:{environment['PATH']}", "NODE_PATH": NODE_MODULES}
+
+
+@functools.cache
+def is_installed(framework):
+    return subprocess.run(["env", *FRAMEWORKS[framework]], env=reader_environment(), capture_output=True, check=False).returncode == 0
+
+
+def missing_framework(played):
+    """Why the programs among these blocks cannot run on this machine; None: they can."""
+    programs = "".join(block.text for block in played if block.kind in PROGRAMS)
+    missing = [name for name in FRAMEWORKS if name in programs and not is_installed(name)]
+    return f"{' and '.join(missing)} is not installed (scripts/bootstrap test)" if missing else None
 
 
 def whole(text):
@@ -133,16 +158,15 @@ class Shell:
     """One bash in a folder that looks like a checkout after its build, in its own namespaces: the ports of the documents are
     free there, and everything it starts ends with it."""
 
-    def __init__(self, binary, installed):
+    def __init__(self, binary):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="ringside-docs-"))
         for name in ("scripts", "config", "tests", "proto"):
             (self.folder / name).symlink_to(ROOT / name)
         (self.folder / "build" / "release").mkdir(parents=True)
         (self.folder / "build" / "release" / "ringside").symlink_to(binary)
         self.answers, child_end = os.pipe()
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("RINGSIDE_")}
-        if installed:
-            environment["PATH"] = f"{self.folder / 'build' / 'release'}:{environment['PATH']}"
+        environment = reader_environment()
+        environment["PATH"] = f"{self.folder / 'build' / 'release'}:{environment['PATH']}"
         environment |= {"XDG_RUNTIME_DIR": str(self.folder), "XDG_STATE_HOME": str(self.folder / "state")}
         self.child = subprocess.Popen([*own_namespaces(), "bash", "--norc"], cwd=self.folder, stdin=subprocess.PIPE,
                                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, text=True, env=environment,

@@ -1,4 +1,7 @@
 """Every command, call, program and setting in our documents, run against real daemons; and their links."""
+import contextlib
+import dataclasses
+import itertools
 import os
 import pathlib
 import re
@@ -7,41 +10,88 @@ import subprocess
 import sys
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "scripts" / "lib"))
 import pages  # noqa: E402
-from documents import PROGRAMS, ROOT, Shell, blocks, commands, pattern, scenes, why_not  # noqa: E402
+from documents import PROGRAMS, ROOT, Shell, blocks, commands, missing_framework, pattern, played_blocks, scenes, why_not  # noqa: E402
 
 BINARY = pathlib.Path(os.environ.get("RINGSIDE_BINARY", ROOT / "build" / "release" / "ringside")).resolve()
-DOCUMENTS = sorted(str(file.relative_to(ROOT)) for file in
-                   [ROOT / "README.md", *ROOT.glob("*/README.md"), ROOT / "config" / "reference.md", ROOT / "config" / "store.md",
-                    ROOT / "config" / "kubernetes" / "README.md", *ROOT.glob("proto/spec/*.md"), *ROOT.glob("daemon/*/*.md"),
-                    *ROOT.glob(".github/*.md")])
-PLAYED = ["README.md", "config/README.md"]
-FOR_USERS = [*PLAYED, "config/reference.md", "config/store.md", "config/kubernetes/README.md"]
+
+
+def documents(*patterns):
+    return sorted({str(file.relative_to(ROOT)) for files in patterns for file in ROOT.glob(files)})
+
+
+def text_of(document):
+    return (ROOT / document).read_text(encoding="utf-8")
+
+
+def prose(document):
+    """A document without its fenced blocks."""
+    return re.sub(r"^```.*?^```", "", text_of(document), flags=re.MULTILINE | re.DOTALL)
+
+
+INDEX = "config/README.md"
+PAGES = documents("config/guide/*.md", "config/store.md", "config/kubernetes/README.md")
+FOR_USERS = ["README.md", INDEX, *PAGES, "config/reference.md"]
+CURRENT = documents(*FOR_USERS, "*/README.md", "proto/spec/*.md", "daemon/*/*.md", ".github/*.md")
+DOCUMENTS = documents(*CURRENT, "config/CHANGELOG.md")  # which also names what has been removed
+README_LINES, README_COLUMNS, PAGE_WORDS = 140, 165, 1500
 NOT_RUN_AT_MOST = 4
+AT_ONCE = 3  # documents that are played at the same time; their commands mostly wait
 SETTLED = 10  # seconds: until gossip has reached all members
 
 
 def anchors(document):
     """The valid `#...` anchors of a document, made from its headings like GitHub does."""
-    for heading in re.findall(r"^#+ (.*)$", (ROOT / document).read_text(encoding="utf-8"), re.MULTILINE):
+    for heading in re.findall(r"^#+ (.*)$", prose(document), re.MULTILINE):
         yield re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+
+
+def links(document):
+    """(file, anchor) of each link into the project."""
+    for target in re.findall(r"\]\(([^)\s]+)\)", prose(document)):
+        if "://" not in target:
+            path, _, anchor = target.partition("#")
+            yield ((ROOT / document).parent / path if path else ROOT / document).resolve(), anchor
+
+
+def kills_by_pattern(text):
+    """Commands that select processes by name. They would also end the reader's other processes. `pgrep -P` selects by parent."""
+    return re.findall(r"\b(?:pkill|killall|pidof|pgrep(?! -P \$\S+\))|ps\b[^|\n]*\| *grep)\b.*", text)
 
 
 class Documents(unittest.TestCase):
     def test_every_link_leads_somewhere(self):
         for document in DOCUMENTS:
-            text = re.sub(r"^```.*?^```", "", (ROOT / document).read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
-            for target in re.findall(r"\]\(([^)\s]+)\)", text):
-                if "://" in target:
-                    continue
-                with self.subTest(document=document, link=target):
-                    path, _, anchor = target.partition("#")
-                    file = (ROOT / document).parent / path if path else ROOT / document
+            for file, anchor in links(document):
+                with self.subTest(document=document, file=str(file), anchor=anchor):
                     self.assertTrue(file.exists())
                     if anchor and file.suffix == ".md":
-                        self.assertIn(anchor, anchors(file.resolve().relative_to(ROOT)))
+                        self.assertIn(anchor, anchors(file.relative_to(ROOT)))
+
+    def test_pages_that_other_files_name_exist(self):
+        files = [file for top in ("config", "daemon", "proto", "scripts") for file in (ROOT / top).rglob("*") if file.is_file()]
+        named = {page.decode() for file in files for page in re.findall(rb"config/guide/[\w-]+\.md", file.read_bytes())}
+        self.assertTrue(named)
+        self.assertEqual(named - set(PAGES), set())
+
+    def test_the_readme_is_short(self):
+        lines = text_of("README.md").splitlines()
+        self.assertLessEqual(len(lines), README_LINES)
+        self.assertEqual([line for line in lines if len(line) > README_COLUMNS], [])
+
+    def test_the_pages_of_the_guide_are_short(self):
+        words = {page: len(text_of(page).split()) for page in [INDEX, *PAGES]}
+        self.assertEqual({page: count for page, count in words.items() if count > PAGE_WORDS}, {})
+
+    def test_the_index_lists_every_page(self):
+        listed = {str(file.relative_to(ROOT)) for file, _ in links(INDEX)}
+        self.assertEqual(set(PAGES) - listed, set())
+
+    def test_no_command_kills_processes_by_a_pattern(self):
+        self.assertEqual([(document, found) for document in DOCUMENTS for found in kills_by_pattern(text_of(document))], [])
 
     def test_every_fence_has_a_kind_and_few_are_not_run(self):
         left_out = [block for document in DOCUMENTS for block in blocks(document) if block.not_run]
@@ -49,16 +99,15 @@ class Documents(unittest.TestCase):
 
     def test_commands_stand_in_fences_where_they_are_run(self):
         found = []  # indented, as Markdown's other way to write code
-        for document in PLAYED:
-            text = re.sub(r"^```.*?^```", "", (ROOT / document).read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
-            found += re.findall(r"^ {4}(?:\$ )?(?:ringside|curl|docker|python3|node|kill) .*$", text, re.MULTILINE)
+        for document in FOR_USERS:
+            found += re.findall(r"^ {4}(?:\$ )?(?:ringside|curl|docker|python3|node|kill) .*$", prose(document), re.MULTILINE)
         self.assertEqual(found, [])
 
     def test_scripts_that_documents_name_exist_with_the_verbs_they_are_given(self):
         verbs = set(re.findall(r"^  (?!  )([\w|]+)", subprocess.run(["scripts/dev", "help"], cwd=ROOT, capture_output=True,
                                                                    text=True, check=True).stdout, re.MULTILINE))
         for document in DOCUMENTS:
-            text = (ROOT / document).read_text(encoding="utf-8")
+            text = text_of(document)
             with self.subTest(document=document):
                 for script in re.findall(r"\bscripts/[\w./]+\b", text):
                     self.assertTrue((ROOT / script).exists(), script)
@@ -69,11 +118,10 @@ class Documents(unittest.TestCase):
 class Names(unittest.TestCase):
     """Names in documents and decisions must exist: settings, commands, metrics, files."""
 
-    def named(self, expression, documents=DOCUMENTS):
+    def named(self, expression, where=CURRENT):
         """(document, name) of the matches of the expression in code spans and fences."""
-        for document in documents:
-            text = (ROOT / document).read_text(encoding="utf-8")
-            for span in re.findall(r"```.*?```|`[^`]+`", text, re.DOTALL):
+        for document in where:
+            for span in re.findall(r"```.*?```|`[^`]+`", text_of(document), re.DOTALL):
                 for name in re.findall(expression, span):
                     yield document, name
 
@@ -86,8 +134,8 @@ class Names(unittest.TestCase):
         groups = {path[:i] for path in options for i, c in enumerate(path) if c == "."}
         # Code spans that begin like an option. Ringpop's statistics do too, so the page about them is left out.
         sections = "|".join(sorted({path.split(".")[0] for path in options}))
-        documents = [document for document in DOCUMENTS if document != "proto/spec/ringpop.md"]
-        found = [(document, name) for document, name in self.named(rf"^`((?:{sections})(?:\.[a-z_0-9]+)+)(?=[`: ])", documents)
+        where = [document for document in CURRENT if document != "proto/spec/ringpop.md"]
+        found = [(document, name) for document, name in self.named(rf"^`((?:{sections})(?:\.[a-z_0-9]+)+)(?=[`: ])", where)
                  if not name.endswith((".cpp", ".hpp"))]
         self.assertGreater(len(found), 60)
         self.check(found, options | groups)
@@ -111,24 +159,37 @@ class Names(unittest.TestCase):
     def test_metrics_are_in_the_catalog(self):
         catalog = set(re.findall(r"\bringside_[a-z_]+\b", (ROOT / "daemon/obs/catalog.cpp").read_text(encoding="utf-8")))
         catalog |= {"ringside_state", "ringside_answers", "ringside_state_due"}  # tables and an index of the store
+        catalog |= {"ringside_key", "ringside_call_chain"}  # headers, as FastAPI names them
         found = list(self.named(r"\b(ringside_[a-z_]+)\b", FOR_USERS))
         self.assertGreater(len(found), 8)
         self.check(((d, name) for d, name in found if not name.endswith("_")), catalog)
 
 
-@unittest.skipIf(why_not(), why_not())
-class Commands(unittest.TestCase):
-    def setUp(self):
-        self.shell = None
-        self.addCleanup(lambda: self.shell and self.shell.close())
-        self.trail = []
+class Reading:
+    """Plays one document from its first block to its last. An AssertionError names the first block that fails."""
+
+    def __init__(self, played):
+        self.played, self.shell, self.trail, self.skipped = played, None, [], []
+
+    def run(self):
+        if why := missing_framework(self.played):
+            self.skipped.append(why)
+            return
+        for _, of_one_shell in itertools.groupby(self.played, lambda block: block.shell):
+            with contextlib.closing(Shell(BINARY)) as self.shell:
+                self.trail.clear()
+                for block in of_one_shell:
+                    self.play(block)
+
+    def fail(self, block, line, problem, output):
+        raise AssertionError(f"{block.document}:{block.line + line}: {problem}\n" + "\n".join(self.trail[-6:]) + f"\n{output[-2000:]}")
 
     def must(self, block, line, command):
         """Runs it, and fails with the preceding commands."""
         code, output = self.shell.run(command)
         self.trail.append(f"$ {command}   # {code}")
         if code != 0:
-            self.fail(f"{block.document}:{block.line + line}: exit code {code}\n" + "\n".join(self.trail[-6:]) + f"\n{output[-2000:]}")
+            self.fail(block, line, f"exit code {code}", output)
         return output
 
     def file(self, block, name):
@@ -147,28 +208,35 @@ class Commands(unittest.TestCase):
                 output = self.must(block, line, command)
                 while not wanted.search(output) and command.startswith("ringside ") and time.monotonic() < deadline:
                     output = self.must(block, line, command)
-                self.assertRegex(output, wanted, f"{block.document}:{block.line + line}: {command}")
+                if not wanted.search(output):
+                    self.fail(block, line, f"the output is not {shown}", output)
         elif block.kind == "yaml":
             self.must(block, 0, f"ringside validate -c {self.file(block, block.name or 'settings.yaml')}")
-        elif block.kind in PROGRAMS:
+        elif block.name:
+            self.file(block, block.name)
+        else:
             *program, file = PROGRAMS[block.kind]
             if not shutil.which(program[0]):
-                self.skipTest(f"{program[0]} is not installed")
-            self.assertTrue(self.must(block, 0, " ".join([*program, self.file(block, file)])).strip(), "it prints something")
+                self.skipped.append(f"{program[0]} is not installed")
+            elif not self.must(block, 0, " ".join([*program, self.file(block, file)])).strip():
+                self.fail(block, 0, "the program prints nothing", "")
+
+
+@unittest.skipIf(why_not(), why_not())
+class Commands(unittest.TestCase):
+    def readme_with_express(self):
+        express, fastapi = re.search(r"For Express, write `(.+?)` instead of `(.+?)`", text_of("README.md")).groups()
+        self.assertTrue(any(fastapi in block.text for block in played_blocks("README.md")))
+        return [dataclasses.replace(block, text=block.text.replace(fastapi, express)) for block in played_blocks("README.md")]
 
     def test_the_readme_and_the_guide_do_what_they_say(self):
-        place = None
-        for document in PLAYED:
-            for block in blocks(document):
-                if place != (document, block.shell):
-                    if self.shell:
-                        self.shell.close()
-                    self.shell = Shell(BINARY, installed=document != "README.md")
-                    self.trail.clear()
-                place = (document, block.shell)
-                if not block.not_run:
-                    with self.subTest(block=block.where, kind=block.kind):
-                        self.play(block)
+        readings = [Reading(played) for played in [self.readme_with_express(), *map(played_blocks, FOR_USERS)] if played]
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            runs = [pool.submit(reading.run) for reading in readings]
+        if failures := [f"{type(error).__name__}: {error}" for run in runs if (error := run.exception())]:
+            self.fail("\n\n".join(failures))
+        if skipped := {why for reading in readings for why in reading.skipped}:
+            self.skipTest("; ".join(sorted(skipped)))
 
 
 class Reader(unittest.TestCase):
@@ -180,6 +248,13 @@ class Reader(unittest.TestCase):
                                     (['{"a":1,', '"b":2}'], '{"a":7,"b":9}', True)):
             with self.subTest(shown=shown, output=output):
                 self.assertEqual(bool(pattern(shown).search(output)), same)
+
+    def test_a_pattern_for_processes_is_noticed(self):
+        for command in ("pkill -9 -f 'ringside b'", "killall node", "kill $(pgrep -f app)", "kill $(pidof node)",
+                        "ps ax | grep node | xargs kill", "kill $(pgrep -P $! node)"):
+            with self.subTest(command=command):
+                self.assertTrue(kills_by_pattern(command))
+        self.assertFalse(kills_by_pattern("kill -9 $! $(pgrep -P $!); kill $(jobs -p)"))
 
     def test_commands_go_on_over_lines_and_scenes_have_their_output(self):
         self.assertEqual([c for _, c in commands("a \\\n  b\n# no\nc <<'E'\nd\nE\n")], ["a \\\n  b", "c <<'E'\nd\nE"])

@@ -36,9 +36,8 @@ backend app
 
 def recipes():
     """The routes in the guide's table of frameworks: {name in the first column: routes as in a settings file}."""
-    guide = (REPOSITORY / "config" / "README.md").read_text(encoding="utf-8")
-    table = guide.partition("\n### Recipes for frameworks\n")[2].partition("\n#")[0]
-    rows = re.findall(r"^\| ([^|]+) \| (`\{match: [^|]+`) \|", table, re.MULTILINE)
+    page = (REPOSITORY / "config" / "guide" / "frameworks.md").read_text(encoding="utf-8")
+    rows = re.findall(r"^\| ([^|]+) \| (`\{match: [^|]+`) \|", page, re.MULTILINE)
     return {name: f"[{', '.join(re.findall(r'`([^`]+)`', routes))}]" for name, routes in rows}
 
 
