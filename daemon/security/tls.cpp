@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -499,12 +500,27 @@ Result<TlsPtr, std::string> Tls::for_clients(const CertificateFiles& files) {
   return std::make_shared<const Tls>(std::move(impl));
 }
 
+// Trusts the system's authorities. The OpenSSL in the archive and in the image is Debian's, and other
+// distributions lack the folder in which it looks for them.
+static void trust_system(SSL_CTX* context) {
+  SSL_CTX_set_default_verify_paths(context);
+  if (::access(X509_get_default_cert_dir(), F_OK) == 0 || std::getenv("SSL_CERT_FILE") != nullptr ||
+      std::getenv("SSL_CERT_DIR") != nullptr)
+    return;
+  for (const char* bundle :
+       {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}) {
+    if (SSL_CTX_load_verify_file(context, bundle) == 1) break;
+  }
+  ERR_clear_error();
+}
+
 Result<TlsPtr, std::string> Tls::of_client(const std::string& ca, const std::string& ca_file) {
   Tls::Impl impl{.proof = Proof::server};
   impl.client = new_http_context(TLS_client_method());
   SSL_CTX_set_verify(impl.client.get(), SSL_VERIFY_PEER, nullptr);
   if (ca_file.empty())
-    SSL_CTX_set_default_verify_paths(impl.client.get());
+    trust_system(impl.client.get());
   else if (auto fault = trust(impl.client.get(), ca, ca_file); !fault.empty())
     return fault;
   return std::make_shared<const Tls>(std::move(impl));

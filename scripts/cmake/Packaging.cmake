@@ -6,8 +6,10 @@ find_program(RINGSIDE_SCDOC scdoc)
 find_program(RINGSIDE_PYTHON python3)
 
 install(TARGETS ringside RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(FILES config/ringside.yaml config/README.md config/reference.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(DIRECTORY config/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES config/ringside.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
+file(GLOB documents CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/config/*.md)
+install(FILES ${documents} DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY config/guide config/images config/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY config/compose config/kubernetes config/prometheus config/grafana DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 
 if(RINGSIDE_SCDOC AND RINGSIDE_PYTHON AND NOT RINGSIDE_SANITIZE)
@@ -22,18 +24,32 @@ if(RINGSIDE_SCDOC AND RINGSIDE_PYTHON AND NOT RINGSIDE_SANITIZE)
   install(FILES ${share}/ringside.1.gz DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 OPTIONAL)
   install(FILES ${share}/ringside.yaml.5.gz DESTINATION ${CMAKE_INSTALL_MANDIR}/man5 OPTIONAL)
   install(FILES ${share}/ringside DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions OPTIONAL)
-  install(FILES ${share}/_ringside DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions OPTIONAL)
+  # zsh searches the first of these folders only in /usr.
+  install(CODE [[
+    if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
+      set(zsh_folder vendor-completions)
+    else()
+      set(zsh_folder site-functions)
+    endif()]])
+  install(FILES ${share}/_ringside DESTINATION "${CMAKE_INSTALL_DATADIR}/zsh/\${zsh_folder}" OPTIONAL)
   install(FILES ${share}/ringside.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d OPTIONAL)
 endif()
 
 # The service and its settings have fixed paths, and the unit refers to /usr/bin. So they need the prefix /usr.
 install(CODE "
   if(CMAKE_INSTALL_PREFIX STREQUAL \"/usr\")
-    file(INSTALL DESTINATION /lib/systemd/system TYPE FILE FILES \"${CMAKE_SOURCE_DIR}/config/systemd/ringside.service\")
+    file(INSTALL DESTINATION /usr/lib/systemd/system TYPE FILE FILES \"${CMAKE_SOURCE_DIR}/config/systemd/ringside.service\")
     file(INSTALL DESTINATION /etc/ringside TYPE FILE FILES \"${CMAKE_SOURCE_DIR}/config/debian/ringside.yaml\")
     file(INSTALL DESTINATION /usr/share/doc/ringside TYPE FILE FILES \"${CMAKE_SOURCE_DIR}/config/debian/copyright\"
          \"${share}/changelog.gz\")
+  else()
+    file(INSTALL DESTINATION \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DOCDIR}\" TYPE FILE FILES \"${CMAKE_SOURCE_DIR}/LICENSE\")
   endif()")
+
+# A package needs the libraries of the release that it was built on, so its version names that release: 1.2.3+deb13.
+cmake_host_system_information(RESULT system QUERY DISTRIB_INFO)
+string(REPLACE debian deb system_ID "${system_ID}")
+set(CPACK_DEBIAN_PACKAGE_VERSION ${PROJECT_VERSION}+${system_ID}${system_VERSION_ID})
 configure_file(${CMAKE_SOURCE_DIR}/config/debian/changelog.in ${share}/changelog @ONLY)
 execute_process(COMMAND gzip -9nf ${share}/changelog)
 

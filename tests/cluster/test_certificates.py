@@ -35,8 +35,14 @@ class CertificateTest(SecurityTest):
 
         openssl("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pki / f"{name}-key.pem",
                 "-out", pki / f"{name}.csr", "-subj", f"/CN={name}", "-addext", f"subjectAltName=DNS:{name}")
-        openssl("x509", "-req", "-in", pki / f"{name}.csr", "-CA", pki / "ca.pem", "-CAkey", pki / "ca-key.pem",
-                "-copy_extensions", "copy", "-days", "-1", "-out", pki / f"{name}.pem")
+        # `openssl x509` takes dates only from version 3.4 on, which in turn refuses a negative -days.
+        (pki / "index").write_text("", encoding="ascii")
+        (pki / "ca.cnf").write_text(f"[ca]\ndatabase = {pki}/index\nrand_serial = yes\ncopy_extensions = copy\n"
+                                    "policy = any\n[any]\ncommonName = supplied\n", encoding="utf-8")
+        start, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() - days * 86400)) for days in (2, 1))
+        openssl("ca", "-batch", "-config", pki / "ca.cnf", "-name", "ca", "-cert", pki / "ca.pem", "-keyfile", pki / "ca-key.pem",
+                "-md", "sha256", "-startdate", start, "-enddate", end, "-notext", "-outdir", pki,
+                "-in", pki / f"{name}.csr", "-out", pki / f"{name}.pem")
         (pki / f"{name}-key.pem").chmod(0o600)
 
     def member(self, name, authority="pki", certificate=None):

@@ -9,11 +9,12 @@ from shared import BINARY, CONFIG, ROOT, TempFolderTest, needs, pages, ringside,
 pytestmark = pytest.mark.release_only
 BUILD = BINARY.parent
 FILES = {
-    "usr/bin/ringside", "lib/systemd/system/ringside.service", "etc/ringside/ringside.yaml",
+    "usr/bin/ringside", "usr/lib/systemd/system/ringside.service", "etc/ringside/ringside.yaml",
     "usr/share/man/man1/ringside.1.gz", "usr/share/man/man5/ringside.yaml.5.gz",
     "usr/share/bash-completion/completions/ringside", "usr/share/zsh/vendor-completions/_ringside",
     "usr/share/fish/vendor_completions.d/ringside.fish",
     "usr/share/doc/ringside/copyright", "usr/share/doc/ringside/changelog.gz", "usr/share/doc/ringside/ringside.yaml",
+    *(f"usr/share/doc/ringside/{page.relative_to(CONFIG)}" for page in (*CONFIG.glob("*.md"), *CONFIG.glob("guide/*.md"))),
 }
 
 
@@ -31,7 +32,7 @@ class Package(TempFolderTest):
     def test_the_package_is_whole_and_lintian_finds_nothing(self):
         deb = self.make()
         _, version = ringside("version")
-        self.assertRegex(deb.name, rf"^ringside_{re.escape(version.split()[1])}_\w+\.deb$")
+        self.assertRegex(deb.name, rf"^ringside_{re.escape(version.split()[1])}\+[a-z]+[\d.]+_\w+\.deb$")
         _, listing = run("dpkg-deb", "--contents", deb)
         rows = [line.split(maxsplit=5) for line in listing.splitlines()]
         self.assertLessEqual(FILES, {row[5].removeprefix("./") for row in rows})
@@ -98,7 +99,8 @@ class Linked(unittest.TestCase):
                   if name not in system and not name.startswith(sanitizers)}
         reference = (CONFIG / "reference.md").read_text(encoding="utf-8")
         table = dict(re.findall(r"^\| `(lib[^`]+\.so[^`]*)` \| `([^`]+)` ", reference, re.MULTILINE))
-        self.assertLessEqual(wanted, set(table))
+        # The table is that of Debian 12. Other systems have other versions.
+        self.assertLessEqual({name.partition(".so")[0] for name in wanted}, {name.partition(".so")[0] for name in table})
         bootstrap = (ROOT / "scripts" / "bootstrap").read_text(encoding="utf-8")
         self.assertEqual([package for package in table.values() if package not in bootstrap], [])
 
