@@ -254,7 +254,7 @@ ingress:
   proxy_protocol: false
 
 # Requests that listen.ingress serves, and the key of each, selected by path. The first matching
-# route is used. See "Routes" in config/README.md. `ringside route --explain` shows what a request
+# route is used. See config/guide/routes.md. `ringside route --explain` shows what a request
 # matches.
 # [{match: PATH, key: KEY, ...}, ...]. Default []: only the app knows which part of a request is its
 # key. Without routes all paths are served, and the header Ringside-Key names the key. A reload
@@ -490,7 +490,7 @@ security:
 events:
   # URLs that receive events by POST. Each has a url (https, http on this machine, or a path of the
   # app), types (all, or patterns such as ring-*), a secret_file for signatures and a ca_file. See
-  # "Events and webhooks" in config/README.md.
+  # config/guide/events.md.
   # [{url: URL, types: [...], ...}, ...]. Default []: clients of GET /v1/events need none.
   webhooks: []
 
@@ -520,12 +520,13 @@ observability:
   # Serve GET /metrics for Prometheus and `ringside dev`.
   # true|false. Default true: it costs nothing until it is requested.
   metrics: true
-  # Add a Server-Timing header to responses, with the time that the app and this member took.
+  # Add a Server-Timing header to responses, with the times of waits, the app and the member.
   # true|false. Default false: it shows internals to every client.
   server_timing: false
   # W3C Trace Context. pass: traceparent is forwarded unchanged. make: it is also created where it
   # is missing or invalid.
-  # pass|make. Default pass: this member reports no spans, and X-Request-Id identifies requests.
+  # pass|make. Default pass: X-Request-Id identifies requests, and a member that sends spans always
+  # creates it.
   traceparent: pass
 
   statsd:

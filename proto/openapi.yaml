@@ -297,14 +297,19 @@ paths:
         - {$ref: "#/components/parameters/key_path"}
         - {$ref: "#/components/parameters/n"}
         - {$ref: "#/components/parameters/explain"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/known_index"}
         - {$ref: "#/components/parameters/wait"}
       responses: &lookup_responses
         "200":
-          description: The owners, the first one first
+          description: "The owners, the first one first. With `at`: the owner of that time, and what changed it"
           headers: {Ringside-Index: {$ref: "#/components/headers/index"}}
-          content: {application/json: {schema: {$ref: "#/components/schemas/Lookup"}}}
+          content:
+            application/json:
+              schema:
+                oneOf: [{$ref: "#/components/schemas/Lookup"}, {$ref: "#/components/schemas/PastOwner"}]
         "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
   /v1/lookup:
     get:
@@ -314,6 +319,7 @@ paths:
         - {name: key, in: query, required: true, description: percent-encoded, schema: {type: string}}
         - {$ref: "#/components/parameters/n"}
         - {$ref: "#/components/parameters/explain"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/known_index"}
         - {$ref: "#/components/parameters/wait"}
       responses: *lookup_responses
@@ -353,6 +359,26 @@ paths:
       parameters:
         - {name: key, in: query, required: true, description: "percent-encoded UTF-8", schema: {type: string}}
       responses: *owners_responses
+  /v1/keys/{key}:
+    get:
+      tags: [operation]
+      summary: "The queue of a key, its running requests, its alarm and its holder"
+      description: Asks every member that is alive or suspect. The request does not wait for the key's turn.
+      parameters:
+        - {$ref: "#/components/parameters/key_path"}
+      responses: &activity_responses
+        "200":
+          description: What the members know about the key now
+          content: {application/json: {schema: {$ref: "#/components/schemas/KeyActivity"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/keys:
+    get:
+      tags: [operation]
+      summary: The same, with the key in the query
+      parameters:
+        - {name: key, in: query, required: true, description: percent-encoded, schema: {type: string}}
+      responses: *activity_responses
   /v1/ring:
     get:
       tags: [ring]
@@ -667,7 +693,7 @@ paths:
   /v1/stats:
     get:
       tags: [operation]
-      summary: "The owners of the requests that arrive here, and the most requested keys"
+      summary: "The owners of the requests that arrive here, the most requested keys, and the slowest keys"
       responses:
         "200":
           description: Counted since the start; hot keys cover about the last half million requests
@@ -1066,6 +1092,14 @@ components:
       description: "Longest time to wait, like \"45s\", at most 10 minutes"
       schema: {type: string, default: 30s}
     explain: {name: explain, in: query, description: also explain the result, schema: {type: boolean, default: false}}
+    at:
+      name: at
+      in: query
+      description: >-
+        Names the owner of an earlier time: a duration before now, such as 10m, or an RFC 3339 time. Each member keeps
+        the last 2,048 arrivals and departures on its ring in memory. A member whose record is too short asks the others.
+        If no record reaches back that far, the answer is 404 not_found and names the earliest known time.
+      schema: {type: string, example: 10m}
 
   headers:
     index:
@@ -1295,6 +1329,69 @@ components:
         version: {type: integer, description: "of the ring, counted by this node since its start"}
         checksum: {$ref: "#/components/schemas/Hash"}
         explain: {$ref: "#/components/schemas/Explanation"}
+    PastOwner:
+      type: object
+      additionalProperties: false
+      required: [key, hash, at, node, known_since, owner, may_stay, changes, more]
+      properties:
+        key: {type: string}
+        key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
+        hash: {$ref: "#/components/schemas/Hash"}
+        at: {type: string, format: date-time}
+        node: {type: string, description: the member whose record this is}
+        known_since: {type: string, format: date-time, description: the start of that record}
+        owner: {type: string, nullable: true, description: null if the ring was empty}
+        may_stay: {type: boolean, description: "a route has `stay`, so a holder may have served the key instead; holders are not recorded"}
+        changes:
+          type: array
+          description: "the change that gave the key to that owner, if it is on record, and up to 32 later ones; the oldest first"
+          items:
+            type: object
+            additionalProperties: false
+            required: [at, from, to, cause]
+            properties:
+              at: {type: string, format: date-time}
+              from: {type: string, nullable: true}
+              to: {type: string, nullable: true}
+              cause: {type: string, description: 'in words, such as "b joined" or "b failed"'}
+        more: {type: integer, minimum: 0, description: number of later changes that are left out}
+    KeyActivity:
+      type: object
+      additionalProperties: false
+      required: [key, hash, owner, holder, alarm, waiting, running, recent, requests, silent]
+      properties:
+        key: {type: string}
+        key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
+        hash: {$ref: "#/components/schemas/Hash"}
+        owner: {type: string, nullable: true, description: null if the ring is empty}
+        holder: {type: string, nullable: true, description: "the member at which the key stays (`stay: true`)"}
+        alarm: {type: string, format: date-time, nullable: true, description: when its alarm is due}
+        alarm_error: {type: string, description: "why the alarm is unknown; only if the store did not answer"}
+        waiting: {type: integer, minimum: 0, description: requests that wait for the key's turn or for the app}
+        running: {type: integer, minimum: 0}
+        recent: {$ref: "#/components/schemas/SlowKey"}
+        requests:
+          type: array
+          description: "the open requests, the oldest first; at most 20 of each member"
+          items:
+            type: object
+            additionalProperties: false
+            required: [node, request_id, method, path, step, age_ms, step_ms]
+            properties:
+              node: {type: string}
+              request_id: {type: string}
+              method: {type: string}
+              path: {type: string, description: without the query}
+              step:
+                type: string
+                enum: [turn, queue, app, commit, response]
+                description: >-
+                  turn: it waits for the key's turn or value. queue: it waits for a slot of app.max_concurrency, or for an
+                  app that restarts. app: the app has it. commit: its response waits for the store. response: the body, stream or
+                  WebSocket is being passed on
+              age_ms: {type: number, minimum: 0}
+              step_ms: {type: number, minimum: 0, description: time in this step}
+        silent: {type: array, items: {type: string}, description: names of the members that did not answer}
     Owners:
       type: object
       additionalProperties: false
@@ -1541,7 +1638,7 @@ components:
     Stats:
       type: object
       additionalProperties: false
-      required: [node, owners, hot_keys, requests_sampled, sampled_one_in]
+      required: [node, owners, hot_keys, requests_sampled, sampled_one_in, slow_keys, longest_wait_ms]
       properties:
         node: {type: string}
         owners:
@@ -1559,6 +1656,39 @@ components:
         hot_keys: {type: array, items: {$ref: "#/components/schemas/HotKey"}}
         requests_sampled: {type: integer, description: requests sampled for the hot keys}
         sampled_one_in: {type: integer}
+        slow_keys: {$ref: "#/components/schemas/SlowKeys"}
+        longest_wait_ms: {$ref: "#/components/schemas/LongestWait"}
+    SlowKeys:
+      type: array
+      description: "at most 20, the slowest first, by the sum of waited_ms, app_ms and commit_ms"
+      items: {$ref: "#/components/schemas/SlowKey"}
+    SlowKey:
+      type: object
+      nullable: true
+      description: >-
+        The requests of a key in the last 5 to 10 s, and those that are open now. Long polls, event streams and /v1/state
+        are not counted. Each worker keeps the 256 keys with the slowest requests. null, only in `recent`: the key is not among them
+      additionalProperties: false
+      required: [key, bytes, node, requests, waiting, running, waited_ms, app_ms, commit_ms, longest_ms, longest_wait_ms]
+      properties:
+        key: {type: string, description: its first 128 bytes}
+        key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
+        bytes: {type: integer, description: of the whole key}
+        node: {type: string, description: the member whose app serves the requests}
+        requests: {type: integer, minimum: 0}
+        waiting: {type: integer, minimum: 0, description: requests that wait for the key's turn or for the app now}
+        running: {type: integer, minimum: 0}
+        waited_ms: {type: number, minimum: 0, description: mean time that a request waited for its turn and for the app}
+        app_ms: {type: number, minimum: 0, description: "mean time at the app, until the head of the response; until its end with `turn: body`"}
+        commit_ms: {type: number, minimum: 0, description: mean time that a response waited for the store}
+        longest_ms: {type: number, minimum: 0, description: the largest sum of these three times of one request}
+        longest_wait_ms: {$ref: "#/components/schemas/LongestWait"}
+    LongestWait:
+      type: number
+      minimum: 0
+      description: >-
+        The longest time that one request waited for its turn, for the app and for the store, in the last 5 to 10 s or now.
+        For a member, requests without a key count as well
     HotKey:
       type: object
       additionalProperties: false
@@ -1573,16 +1703,19 @@ components:
     Cluster:
       type: object
       additionalProperties: false
-      required: [node, asked, answered, members]
+      required: [node, asked, answered, members, slow_keys]
       properties:
         node: {type: string, description: the member that asked the others}
         asked: {type: integer, description: "members that are alive or suspect and run ringside, itself included"}
         answered: {type: integer}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
+        slow_keys: {$ref: "#/components/schemas/SlowKeys"}
     Report:
       type: object
       nullable: true
-      description: "only in /v1/cluster. null: the member has not answered, or does not run ringside"
+      description: >-
+        Only in /v1/cluster. null: the member has not answered, or does not run ringside. Members before version 0.2.0
+        do not send slow_keys, longest_wait_ms, traffic.waiting and traffic.app_latency
       additionalProperties: false
       required: [self, traffic, hot_keys, requests_sampled]
       properties:
@@ -1598,16 +1731,23 @@ components:
             received: {type: integer, description: requests that came from other members}
             errors: {type: integer, description: answers that ringside made itself instead of the app}
             in_flight: {type: integer}
-            latency:
-              type: object
-              additionalProperties: false
-              description: "of the requests of clients, from their head to the head of the response"
-              required: [bounds_us, counts]
-              properties:
-                bounds_us: {type: array, items: {type: integer}, description: inclusive upper bounds in microseconds}
-                counts: {type: array, items: {type: integer}, description: "requests in each bucket, and at the end those above all bounds"}
+            waiting: {type: integer, description: requests that wait for a turn or for the app now}
+            latency: {$ref: "#/components/schemas/Latency"}
+            app_latency: {$ref: "#/components/schemas/Latency"}
         hot_keys: {type: array, items: {$ref: "#/components/schemas/HotKey"}}
         requests_sampled: {type: integer}
+        slow_keys: {$ref: "#/components/schemas/SlowKeys"}
+        longest_wait_ms: {$ref: "#/components/schemas/LongestWait"}
+    Latency:
+      type: object
+      additionalProperties: false
+      description: >-
+        `latency` counts the requests of clients, from their head to the head of the response. `app_latency` counts only
+        the time at this member's app
+      required: [bounds_us, counts]
+      properties:
+        bounds_us: {type: array, items: {type: integer}, description: inclusive upper bounds in microseconds}
+        counts: {type: array, items: {type: integer}, description: "requests in each bucket, and at the end those above all bounds"}
     EventMember:
       type: object
       additionalProperties: false

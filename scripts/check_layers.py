@@ -14,7 +14,7 @@ import sys
 import tempfile
 
 BELOW_WORKER = ["daemon/base", "daemon/security", "daemon/ring", "daemon/forward", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
-                "daemon/api", "proto/"]
+                "daemon/trace", "daemon/api", "proto/"]
 KEYS = ["daemon/keys", "daemon/key_service", "daemon/store/store.hpp"]
 
 
@@ -43,13 +43,14 @@ LAYERS = {
     "daemon/keys": ["daemon/base", "daemon/ring"],
     "daemon/store": ["daemon/base", "daemon/keys", "proto/http/"],
     "daemon/obs": ["daemon/base"],
+    "daemon/trace": ["daemon/base", "proto/http/"],
     "daemon/config": ["daemon/base", "daemon/routes"],
     "daemon/net": ["daemon/base", "daemon/security", "daemon/obs", "daemon/config/config.hpp", "daemon/ring/snapshot.hpp", "proto/"],
     "daemon/api": ["daemon/base", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
                    "daemon/routes/callbacks.hpp", "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/"],
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
     "daemon/control": ["daemon/base", "daemon/keys/handover.hpp", "daemon/security", "daemon/ring", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
-                       "daemon/api", "proto/"],
+                       "daemon/trace", "daemon/api", "proto/"],
     "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp",
                            "daemon/net/write_batch.hpp"],
     "daemon/worker/request": in_worker(),
@@ -91,7 +92,7 @@ OUTSIDE = [
     ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/dapr", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
                                   "daemon/obs"],
      ["daemon/api/json_body.hpp", "daemon/cli/output.hpp"]),
-    ("Protozero", r"protozero/", ["daemon/dapr"], ["daemon/dapr/fields.hpp"]),
+    ("Protozero", r"protozero/", ["daemon/dapr", "daemon/trace"], ["daemon/dapr/fields.hpp"]),
     ("spdlog", r"spdlog/", ["daemon/obs"], []),
     ("fmt", r"fmt/", ["daemon/obs"], []),
     ("yaml-cpp", r"yaml-cpp/", ["daemon/config"], ["daemon/config/yaml.hpp"]),

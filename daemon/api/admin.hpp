@@ -84,6 +84,8 @@ class Admin {
   virtual void find_partitions(Reply) = 0;
   virtual void report_cluster(Reply) = 0;
   virtual void ask_owners(const std::string& key, Reply) = 0;
+  virtual void inspect_key(const std::string& key, Reply) = 0;
+  virtual void find_past_owner(const std::string& key, WallTime at, Reply) = 0;
   virtual void change_keyring(const KeyringVerb&, Reply) = 0;
 
   [[nodiscard]] virtual Response change_self(const SelfPatch&) = 0;

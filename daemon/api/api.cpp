@@ -89,8 +89,9 @@ ANY  any path, with the header Ringside-Key: the same
 ANY  /v1/local/{path}         to this node's own app
 ANY  /v1/nodes/{name}/{path}  to the app of that node
 POST /v1/scatter              to many apps at once: {"path": "/online", "timeout": "5s"}
-GET  /v1/lookup/{key}         who owns it (?n=3, ?explain=true; also ?key=, and POST {"keys": [..]})
+GET  /v1/lookup/{key}         who owns it (?n=3, ?explain=true, ?at=10m; also ?key=, and POST {"keys": [..]})
 GET  /v1/owners/{key}         asks all members whom they take for its owner
+GET  /v1/keys/{key}           what it does now: its queue, running request, alarm and holder
 GET  /v1/ring                 the ring (?points=true)
 GET  /v1/ring/ranges          what this node owns (?node=NAME)
 POST /v1/ring/plan            what would move: {"add": [{"name": "d"}], "remove": ["b"]}
@@ -100,7 +101,7 @@ GET  /v1/members              who is there (?status=alive, ?label=zone==eu), /v1
 GET  /v1/self                 this node (PATCH: {"labels": {"zone": "eu"}, "weight": 2})
 GET  /v1/app                  its app, and how it is (PUT: {"address": "127.0.0.1:5000"}, DELETE: none)
 GET  /v1/events               what happens, as it happens (?types=ring-*,member-*, ?follow=false)
-GET  /v1/stats                for whom requests are, and the hot keys
+GET  /v1/stats                for whom requests are, the hot keys, and the slow keys
 GET  /v1/logs                 the last lines of the log (?follow=true, ?level=debug)
 POST /v1/drain                out of the ring, requests in flight end (GET: how far it is, DELETE: back)
 GET  /v1/drained              answers when the drain is over, for the preStop hook of the app
@@ -146,6 +147,8 @@ constexpr Route routes[] = {
     {.path = "/v1/scatter", .post = scatter_page, .to_write = Role::app},
     {.path = "/v1/owners/", .get = owners_page},
     {.path = "/v1/owners", .get = owners_page},
+    {.path = "/v1/keys/", .get = key_page},
+    {.path = "/v1/keys", .get = key_page},
     {.path = "/v1/ring", .get = ring_page, .polled = true},
     {.path = "/v1/ring/ranges", .get = ranges_page, .polled = true},
     {.path = "/v1/ring/plan", .post = plan_page, .to_write = Role::read},  // this POST changes nothing

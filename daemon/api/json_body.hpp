@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "daemon/api/key_activity.hpp"
 #include "daemon/api/key_text.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
@@ -46,6 +47,10 @@ inline void put_key(Json& json, std::string_view key) {
 [[nodiscard]] Json labels_json(const ringpop::Labels::List&);
 [[nodiscard]] Json app_state_json(const AppView&);
 [[nodiscard]] Json ranges_json(const std::vector<ring::Range>&);
+// Defined in key_activity.cpp. The lists have the slowest key first, by the mean time of its requests.
+[[nodiscard]] Json slow_keys_json(const View&, const KeyLoads&);
+[[nodiscard]] Json slowest_keys_of(const std::vector<Json>& reports);  // merges their `slow_keys`
+[[nodiscard]] double longest_wait_ms(const KeyLoads&);
 
 [[nodiscard]] inline Response json_response(const Json& json, int status = 200) {
   return {.status = status, .body = dump(json) + "\n"};

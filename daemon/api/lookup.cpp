@@ -179,12 +179,32 @@ Result<Batch, Response> parse_batch(std::string_view text) {
   return batch;
 }
 
+// GET /v1/lookup/{key}?at=: `text` is a duration before now, or a time.
+Response past_lookup(const Call& call, const std::string& key, std::string_view text) {
+  if (call.query.get("n") || call.query.flag("explain") || call.query.get("index"))
+    return problem(Code::bad_request, "n, explain and index are for the present ring; leave them out with at",
+                   key);
+  const auto ago = parse_duration(text);
+  const auto at = ago ? std::optional(call.context.now - std::min(*ago, call.context.now.time_since_epoch()))
+                      : parse_rfc3339(text);
+  if (!at)
+    return problem(Code::bad_request,
+                   "at is a duration such as 10m, or a time of RFC 3339 such as 2026-01-02T03:04:05Z, not " +
+                       quote(text),
+                   key);
+  if (*at > call.context.now)
+    return problem(Code::bad_request, "at is in the future; the time here is " + rfc3339(call.context.now),
+                   key);
+  return by_control(&Admin::find_past_owner, key, *at);
+}
+
 }  // namespace
 
 Response lookup_page(const Call& call) {
   const View& view = call.context.view;
   const auto key = key_in(call);
   if (!key) return key.error();
+  if (const auto at = call.query.get("at")) return past_lookup(call, *key, *at);
   const auto n = parse_count(call.query.get("n").value_or("1"), limits::members);
   if (!n) return problem(Code::bad_request, n.error(), *key);
   if (auto refusal = not_serving(view, *key)) return *refusal;
@@ -216,6 +236,13 @@ Response owners_page(const Call& call) {
   if (!owners_question(*key))
     return problem(Code::bad_key, "the members are asked in JSON, which cannot hold a key that is no UTF-8");
   return by_control(&Admin::ask_owners, *key);
+}
+
+Response key_page(const Call& call) {
+  const auto key = key_in(call);
+  if (!key) return key.error();
+  if (call.context.view.phase == Phase::joining) return *not_serving(call.context.view, *key);
+  return by_control(&Admin::inspect_key, *key);
 }
 
 Response lookup_many(const Call& call) {

@@ -26,6 +26,7 @@ struct Call {
 Response lookup_page(const Call&);  // GET /v1/lookup/{key}, or ?key=
 Response lookup_many(const Call&);  // POST /v1/lookup
 Response owners_page(const Call&);  // GET /v1/owners/{key}, or ?key=
+Response key_page(const Call&);     // GET /v1/keys/{key}, or ?key=
 Response ring_page(const Call&);
 Response ranges_page(const Call&);
 Response plan_page(const Call&);

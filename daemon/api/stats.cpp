@@ -50,20 +50,27 @@ Json keys_json(const View& view, const Stats& stats) {
   return list;
 }
 
-Json traffic_json(const obs::Metrics& metrics) {
-  using obs::WorkerMetrics;
+Json latency_json(const obs::Metrics& metrics, obs::Histogram obs::WorkerMetrics::* histogram) {
   std::array<std::uint64_t, obs::Histogram::buckets> counts{};
   for (const auto& worker : metrics.workers)
-    for (std::size_t i = 0; i < counts.size(); ++i) counts.at(i) += worker->request_seconds.count(i);
+    for (std::size_t i = 0; i < counts.size(); ++i) counts.at(i) += ((*worker).*histogram).count(i);
   Json bounds = Json::array();
   for (std::size_t i = 0; i + 1 < counts.size(); ++i) bounds.push_back(obs::Histogram::bound_us(i));
+  return {{"bounds_us", std::move(bounds)}, {"counts", counts}};
+}
+
+Json traffic_json(const obs::Metrics& metrics) {
+  using obs::WorkerMetrics;
   return {{"local", metrics.sum(&WorkerMetrics::requests_local)},
           {"forwarded", metrics.sum(&WorkerMetrics::requests_forwarded)},
           {"received", metrics.sum(&WorkerMetrics::requests_received)},
           {"errors", metrics.sum(&WorkerMetrics::errors_executed_no) +
                          metrics.sum(&WorkerMetrics::errors_executed_maybe)},
           {"in_flight", metrics.sum(&WorkerMetrics::in_flight)},
-          {"latency", {{"bounds_us", std::move(bounds)}, {"counts", counts}}}};
+          {"waiting", metrics.sum(&WorkerMetrics::turn_waiting) + metrics.sum(&WorkerMetrics::app_queue) +
+                          metrics.sum(&WorkerMetrics::app_waiting)},
+          {"latency", latency_json(metrics, &WorkerMetrics::request_seconds)},
+          {"app_latency", latency_json(metrics, &WorkerMetrics::app_seconds)}};
 }
 
 }  // namespace
@@ -90,30 +97,35 @@ Response stats_page(const Call& call) {
                         {"owners", owners_json(view, *call.context.stats)},
                         {"hot_keys", keys_json(view, *call.context.stats)},
                         {"requests_sampled", call.context.stats->counted},
-                        {"sampled_one_in", limits::hot_key_sample}});
+                        {"sampled_one_in", limits::hot_key_sample},
+                        {"slow_keys", slow_keys_json(view, call.context.stats->key_loads)},
+                        {"longest_wait_ms", longest_wait_ms(call.context.stats->key_loads)}});
 }
 
 std::string report(const Context& context, const Stats& stats) {
   return dump({{"self", Json::parse(self_answer(context).body)},
                {"traffic", traffic_json(context.metrics)},
                {"hot_keys", keys_json(context.view, stats)},
-               {"requests_sampled", stats.counted}});
+               {"requests_sampled", stats.counted},
+               {"slow_keys", slow_keys_json(context.view, stats.key_loads)},
+               {"longest_wait_ms", longest_wait_ms(stats.key_loads)}});
 }
 
 Response cluster_answer(const View& view, std::span<const Reported> reports) {
-  std::size_t answered = 0;
+  std::vector<Json> answers;
   Json members = Json::array();
   for (const MemberView& member : view.members) {
     Json row = member_json(view, member);
     const auto found = std::ranges::find(reports, member.address, &Reported::address);
     Json own = found != reports.end() && found->report ? parse_json(*found->report) : Json();
-    if (own.is_object()) ++answered;
+    if (own.is_object()) answers.push_back({{"slow_keys", field_of(own, "slow_keys")}});
     row["report"] = own.is_object() ? std::move(own) : Json();
     members.push_back(std::move(row));
   }
   return json_response({{"node", view.name},
                         {"asked", reports.size()},
-                        {"answered", answered},
+                        {"answered", answers.size()},
+                        {"slow_keys", slowest_keys_of(answers)},
                         {"members", std::move(members)}});
 }
 

@@ -1,5 +1,5 @@
-// The data of GET /v1/stats: requests per owner, and hot keys. Each worker counts separately; the counts are
-// summed on request. Also each member's report for GET /v1/cluster, which includes the hot keys.
+// The data of GET /v1/stats: requests per owner, hot keys and slow keys. Each worker counts separately; the counts are
+// summed on request. Also each member's report for GET /v1/cluster, which includes these keys.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "daemon/api/api.hpp"
+#include "daemon/api/key_activity.hpp"
+#include "daemon/base/result.hpp"
 
 namespace ringside::api {
 
@@ -24,9 +26,11 @@ struct Stats {
   std::map<std::string, std::uint64_t> owners;  // number of requests sent to each owner, by its address
   std::vector<HotKey> hot_keys;                 // unordered
   std::uint64_t counted = 0;                    // requests sampled for hot_keys
+  KeyLoads key_loads{};                         // each has at least one request
+  std::optional<KeyInquiry> inquiry{};          // if set beforehand, key_loads has only this key
 };
 
-// Adds one worker's statistics to the sum.
+// Adds one worker's owners and hot keys to the sum.
 void add(Stats& sum, const Stats& one);
 
 // To answer GET /v1/cluster, a node asks the other members for their report(). It calls this endpoint of the
@@ -42,5 +46,21 @@ struct Reported {
 };
 // The response to GET /v1/cluster: all members of the view. `reports` has an entry for each member asked.
 [[nodiscard]] Response cluster_answer(const View&, std::span<const Reported> reports);
+
+// For GET /v1/keys/{key}, a node asks the other members for their key_report() at this endpoint.
+inline constexpr std::string_view key_endpoint = "/key";
+
+struct KeyQuestion {
+  std::string key;
+  WallTime at{};  // only for past_owner_endpoint (ring_history.hpp)
+};
+[[nodiscard]] std::string to_json(const KeyQuestion&);
+[[nodiscard]] std::optional<KeyQuestion> read_key_question(std::string_view json);
+
+// What this member knows of the key of Stats::inquiry, as JSON.
+[[nodiscard]] std::string key_report(const View&, const Stats&);
+// The response to GET /v1/keys/{key}. `alarm`: its time in the store (the epoch: none), or why that is unknown.
+[[nodiscard]] Response key_answer(const View&, std::string_view key,
+                                  const Result<WallTime, std::string>& alarm, std::span<const Reported>);
 
 }  // namespace ringside::api

@@ -116,7 +116,8 @@ struct AdapterView {
   virtual ~AdapterView() = default;
 };
 
-class EventLog;  // events.hpp
+class EventLog;      // events.hpp
+struct RingHistory;  // ring_history.hpp
 
 // Facts about this process. All but `address` are constant for its lifetime.
 struct Process {
@@ -157,7 +158,8 @@ struct View : Process {
   std::uint32_t membership_checksum = 0;
   // Rises with every visible change of the view. It also rises across restarts, unless the clock is set back.
   std::uint64_t index = 1;
-  std::shared_ptr<const EventLog> events;  // recent events; the newest are those that led to this view
+  std::shared_ptr<const EventLog> events;      // recent events; the newest are those that led to this view
+  std::shared_ptr<const RingHistory> history;  // how `ring` came about; null before joining
   Phase phase = Phase::joining;
   bool has_joined = false;  // the node has been ready. Also set in a drain if other members own all keys.
   AppView app;

@@ -25,6 +25,7 @@
 #include "daemon/config/load.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/control/control_plane.hpp"
+#include "daemon/control/span_exporter.hpp"
 #include "daemon/net/io_thread.hpp"
 #include "daemon/net/listener.hpp"
 #include "daemon/obs/access_log.hpp"
@@ -135,6 +136,9 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       if (auto opened = open_all(*listed, option, *into); !opened) return opened;
     auto peer = control_->listen();
     if (!peer) return std::move(peer).error();
+    exporter_ =
+        control::SpanExporter::start(config::environment(::environ), config_.node.name, metrics_.control);
+    if (exporter_) shared_->spans = &exporter_->queue();
     std::vector<std::string> names;
     for (const auto& listener : api_listeners_) names.push_back(listener.address().to_string());
     control_->set_api_listeners(std::move(names));
@@ -272,6 +276,19 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       if (!can_hold_keys_) report.keys.clear();  // stays that a worker began with an outdated view
       answer(std::move(report));
     });
+  }
+  void inquire(api::KeyInquiry inquiry,
+               std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
+    auto sum = std::make_shared<api::Stats>();
+    sum->inquiry = std::move(inquiry);
+    add_stats_of(0, std::move(sum), std::move(answer));
+  }
+  void read_alarm(const std::string& key, std::function<void(control::Alarm)> answer) override {
+    if (!shared_->store) return answer(WallTime{});
+    shared_->store->read(
+        key, [answer = std::move(answer)](const store::Answer<std::vector<keys::Row>>& rows) {
+          answer(rows ? control::Alarm(rows->front().alarm) : control::Alarm(rows.error().text));
+        });
   }
   void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) override {
     shared_->key_service.set_handover(std::move(keys),
@@ -426,6 +443,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   const std::shared_ptr<store::Password> store_password_ = std::make_shared<store::Password>();
   std::vector<net::ListeningSocket> api_listeners_, ingress_listeners_, tchannel_listeners_,
       telemetry_listeners_, dapr_listeners_;
+  std::unique_ptr<control::SpanExporter> exporter_;  // outlives the workers, whose last requests add spans
   std::optional<worker::Shared> shared_;
 #if RINGSIDE_DAPR
   std::optional<dapr::Service> dapr_;  // set only with state.store

@@ -259,6 +259,23 @@ inline constexpr std::size_t hot_keys = 64;         // most keys counted at the 
 inline constexpr std::size_t hot_key_bytes = 128;   // a longer key is shown truncated
 inline constexpr std::uint64_t hot_key_sample = 8;  // one of this many requests is counted
 
+// Slow keys (obs/slow_keys.hpp), and the questions about one key (api/key_activity.hpp, api/ring_history.hpp)
+inline constexpr auto slow_keys_period = 5s;        // the figures cover the present period and the one before
+inline constexpr std::size_t slow_keys_kept = 128;  // in each period, per worker
+inline constexpr std::size_t slow_keys_shown = 20;
+inline constexpr auto long_wait = 1s;                    // a request that waits this long is worth a warning
+inline constexpr std::size_t key_requests_shown = 20;    // open requests of one key, per member
+inline constexpr std::size_t ring_history_moves = 2048;  // arrivals and departures that a member remembers
+inline constexpr std::size_t owner_changes_shown = 32;   // after the time that is asked for
+
+// Traces (trace/span_queue.hpp, control/span_exporter.hpp)
+inline constexpr std::size_t span_batch_bytes = 512 * 1024;  // of one export; about 3,000 spans
+inline constexpr std::size_t span_batches = 8;               // queued; further spans are dropped
+inline constexpr std::size_t span_text_bytes = 256;          // a longer path or key is truncated
+inline constexpr auto span_export_period = 500ms;
+inline constexpr auto span_export_pause_max = 8s;  // the pause after a failed export doubles up to this
+inline constexpr auto last_spans_time = 1s;        // for the remaining spans when the daemon ends
+
 // Largest configuration text: the file, or routes in a flag or variable
 inline constexpr std::size_t config_bytes = 1024 * 1024;
 

@@ -65,11 +65,16 @@ list the members of the cluster, or show one
 )",
             .topic = "Members and keys"},
     Command{.run = lookup, .text = R"(lookup KEY
-show the owner of a key
+show the owner of a key, what the key does now, or who owned it earlier
+
+  ringside lookup cart:7 --activity
+  ringside lookup cart:7 --at 10m
 
   -n, --owners N              show N owners, in the order in which they take over
       --explain               show the points of the ring around the key, and members that are not in the ring
       --all-nodes             ask every member for the owner; exit code 1 if they disagree
+      --activity              show the key's queue, running requests, recent times, alarm and holder
+      --at TIME               show the owner of a time, and what changed it: 10m ago, or as 2026-01-02T03:04:05Z
 )"},
     Command{.run = ring, .text = R"(ring
 show the ring: members, shares of keys, checksum

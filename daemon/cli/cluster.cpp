@@ -170,10 +170,20 @@ void evict(const Context& cli) {
 }
 
 void lookup(const Context& cli) {
-  for (const char* other : {"--owners", "--explain"}) cli.allow_one_of({"--all-nodes", other});
+  for (const char* other : {"--owners", "--explain"})
+    cli.allow_one_of({"--all-nodes", "--activity", "--at", other});
   const std::string key = http::percent_encode(cli.words[0]);
   const auto wanted = static_cast<std::size_t>(cli.number("--owners", 1, 1));
-  if (!cli.has("--all-nodes")) {
+  if (cli.has("--activity")) {
+    show(cli, {"/v1/keys?key=" + key}, "", render_activity);
+  } else if (const auto at = cli.get("--at")) {
+    if (!parse_duration(*at) && !parse_rfc3339(*at))
+      throw Stop(
+          usage,
+          "--at takes a duration such as 10m, or a time of RFC 3339 such as 2026-01-02T03:04:05Z, not " +
+              quote(*at));
+    show(cli, {"/v1/lookup?key=" + key + "&at=" + http::percent_encode(*at)}, "", render_past_owner);
+  } else if (!cli.has("--all-nodes")) {
     // Asks for at least two owners for text output, which also shows who would take over the key.
     const auto asked = wants_text(cli) ? std::max<std::size_t>(wanted, 2) : wanted;
     const std::string explain = cli.has("--explain") ? "&explain=true" : "";

@@ -111,6 +111,10 @@ std::string agreement_of(const Json& cluster) {
          " members answered\n";
 }
 
+std::string state_of_cluster(const Json& cluster) {
+  return render_long_waits(cluster) + agreement_of(cluster);
+}
+
 std::string change_line(const Json& change) {
   return text_at(change, "option") + ": " + text_at(change, "from") + " -> " + text_at(change, "to") + " (" +
          text_at(change, "origin") + ")\n";
@@ -186,7 +190,7 @@ void status(const Context& cli) {
   else if (all.size() > 1)
     cli.out << render_self(all.front()) << "\n" << agreement.text;
   else
-    cli.out << render_self(all.front()) << agreement_of(ask(cli, {"/v1/cluster"}));
+    cli.out << render_self(all.front()) << state_of_cluster(ask(cli, {"/v1/cluster"}));
   if (!agreement.agrees) throw Stop(failed);
 }
 

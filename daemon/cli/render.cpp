@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "daemon/base/joined.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 
 namespace ringside::cli {
 namespace {
@@ -77,6 +79,23 @@ std::string by_status(const Json& counts) {
   return out.empty() ? "none" : out;
 }
 
+std::string duration_at(const Json& json, const char* field) {
+  const std::chrono::duration<double, std::milli> time(json.at(field).get<double>());
+  return print_measured(std::chrono::round<std::chrono::microseconds>(time));
+}
+
+// A key that was too long for its entry ends with "...".
+std::string slow_key(const Json& entry) {
+  return text_at(entry, "key") + (entry.at("bytes").get<std::size_t>() > limits::hot_key_bytes ? "..." : "");
+}
+
+std::string recent_line(const Json& recent) {
+  if (recent.is_null()) return "no requests in the last seconds";
+  return plural(recent.at("requests").get<std::uint64_t>(), "request") + " at " + text_at(recent, "node") +
+         "; mean wait " + duration_at(recent, "waited_ms") + ", app " + duration_at(recent, "app_ms") +
+         ", commit " + duration_at(recent, "commit_ms") + "; longest " + duration_at(recent, "longest_ms");
+}
+
 }  // namespace
 
 std::string render_members(const Json& members, bool wide) {
@@ -122,6 +141,75 @@ std::string render_lookup(const Json& json, std::size_t wanted) {
     out += "the key stays at " + printable(text_at(json, "stays_at")) +
            " while it is in use, as far as this node knows\n";
   return json.contains("explain") ? out + render_explanation(json.at("explain")) : out;
+}
+
+std::string render_past_owner(const Json& json) {
+  std::string out = printable(text_at(json, "key") + " -> " + text_or(json, "owner", "(none)") + "  (at " +
+                              text_at(json, "at") + ", as recorded by " + text_at(json, "node") + ")") +
+                    "\n";
+  if (json.at("may_stay") == true)
+    out += "this was its owner on the ring; a route with stay may have kept the key at another member\n";
+  if (json.at("changes").empty())
+    return out + "its owner has not changed since " + text_at(json, "known_since") + "\n";
+  out += "\n" +
+         table_of(json.at("changes"),
+                  {{"TIME", "at"}, {"FROM", "from", "(none)"}, {"TO", "to", "(none)"}, {"CAUSE", "cause"}});
+  const auto more = json.at("more").get<std::uint64_t>();
+  return more == 0 ? out : out + "and " + plural(more, "later change") + "\n";
+}
+
+std::string render_activity(const Json& json) {
+  std::vector<std::vector<std::string>> rows{
+      {"key", text_at(json, "key")},
+      {"owner", text_or(json, "owner", "none")},
+      {"holder", text_or(json, "holder", "none")},
+      {"alarm", json.contains("alarm_error") ? "unknown: " + text_at(json, "alarm_error")
+                                             : text_or(json, "alarm", "none")},
+      {"now", text_at(json, "running") + " running, " + text_at(json, "waiting") + " waiting"},
+      {"recent", recent_line(json.at("recent"))}};
+  if (!json.at("silent").empty()) rows.push_back({"no answer", list_or(json.at("silent"), "")});
+  if (json.at("requests").empty()) return table(rows);
+  const auto time = [](const char* field) {
+    return [field](const Json& request) { return duration_at(request, field); };
+  };
+  return table(rows) + "\n" +
+         table_of(json.at("requests"), {{"NODE", "node"},
+                                        {"STEP", "step"},
+                                        {"IN STEP", time("step_ms")},
+                                        {"AGE", time("age_ms")},
+                                        {"METHOD", "method"},
+                                        {"PATH", "path"},
+                                        {"REQUEST ID", "request_id"}});
+}
+
+std::string render_slow_keys(const Json& keys) {
+  return table_of(keys, {{"KEY", slow_key},
+                         {"NODE", "node"},
+                         {"REQUESTS", "requests"},
+                         {"WAITING", "waiting"},
+                         {"RUNNING", "running"},
+                         {"WAITED MS", "waited_ms"},
+                         {"APP MS", "app_ms"},
+                         {"COMMIT MS", "commit_ms"},
+                         {"LONGEST MS", "longest_ms"}});
+}
+
+std::string render_long_waits(const Json& cluster) {
+  const auto wait_of = [](const Json& json) {
+    return json.is_object() ? json.value("longest_wait_ms", 0.0) : 0.0;
+  };
+  std::vector<std::vector<std::string>> rows;
+  for (const Json& member : cluster.at("members")) {
+    const Json& report = member.at("report");
+    if (wait_of(report) < Millis(limits::long_wait).count()) continue;
+    const Json& keys = report.at("slow_keys");
+    const auto worst = std::ranges::max_element(keys, {}, wait_of);
+    const bool has_key = worst != keys.end() && wait_of(*worst) == wait_of(report);
+    rows.push_back({"warning", "requests" + (has_key ? " for " + quote(slow_key(*worst)) : "") +
+                                   " have waited up to " + duration_at(report, "longest_wait_ms") + " at " +
+                                   text_at(member, "name") + "; `ringside top` lists the slow keys"});
+  }
+  return table(rows);
 }
 
 std::string render_ring(const Json& json) {

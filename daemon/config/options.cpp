@@ -291,7 +291,7 @@ const auto option_table = std::to_array<Option>({
      .reason = "HTTP proxies use X-Forwarded-For. This is for load balancers that pass on TCP."},
     {.path = RINGSIDE_OPTION(routes),
      .help = "Requests that listen.ingress serves, and the key of each, selected by path. The first matching "
-             "route is used. See \"Routes\" in config/README.md. `ringside route --explain` shows what a "
+             "route is used. See config/guide/routes.md. `ringside route --explain` shows what a "
              "request matches.",
      .reason = "only the app knows which part of a request is its key. Without routes all paths are served, "
                "and the header Ringside-Key names the key.",
@@ -542,7 +542,7 @@ const auto option_table = std::to_array<Option>({
     {.path = RINGSIDE_OPTION(events.webhooks),
      .help = "URLs that receive events by POST. Each has a url (https, http on this machine, or a path of "
              "the app), types (all, or patterns such as ring-*), a secret_file for signatures and a ca_file. "
-             "See \"Events and webhooks\" in config/README.md.",
+             "See config/guide/events.md.",
      .reason = "clients of GET /v1/events need none.",
      .per_member = true},
     {.path = RINGSIDE_OPTION(observability.log.level),
@@ -568,12 +568,12 @@ const auto option_table = std::to_array<Option>({
      .help = "Serve GET /metrics for Prometheus and `ringside dev`.",
      .reason = "it costs nothing until it is requested."},
     {.path = RINGSIDE_OPTION(observability.server_timing),
-     .help = "Add a Server-Timing header to responses, with the time that the app and this member took.",
+     .help = "Add a Server-Timing header to responses, with the times of waits, the app and the member.",
      .reason = "it shows internals to every client."},
     {.path = RINGSIDE_OPTION(observability.traceparent),
      .help = "W3C Trace Context. pass: traceparent is forwarded unchanged. make: it is also created where it "
              "is missing or invalid.",
-     .reason = "this member reports no spans, and X-Request-Id identifies requests."},
+     .reason = "X-Request-Id identifies requests, and a member that sends spans always creates it."},
     {.path = RINGSIDE_OPTION(observability.statsd.address),
      .help = "StatsD server that receives Ringpop's statistics under Ringpop's names, by UDP. Empty: none.",
      .reason = "/metrics needs no server. This is for existing Ringpop dashboards.",

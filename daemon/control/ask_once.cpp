@@ -5,6 +5,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/security/secret.hpp"
 #include "proto/http1/parser.hpp"
 
 namespace ringside::control {
@@ -83,12 +84,18 @@ void AskOnce::finish(Answer answer) {
   if (const auto done = std::exchange(on_done_, nullptr)) done(std::move(answer));
 }
 
-std::string json_post(const std::string& host, const std::string& path, const std::string& fields,
-                      const std::string& body) {
+Result<security::TlsPtr, std::string> client_tls(const std::string& ca_file) {
+  const auto read = ca_file.empty() ? security::SecretText() : security::read_public_file(ca_file);
+  if (!read) return read.error();
+  return security::Tls::of_client(read->text, ca_file);
+}
+
+std::string http_post(const std::string& host, const std::string& path, const std::string& fields,
+                      const std::string& body, const std::string& type) {
   return "POST " + path + " HTTP/1.1\r\nHost: " + host +
-         "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
-         "\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: " +
-         std::to_string(body.size()) + "\r\n" + fields + "\r\n" + body;
+         "\r\nUser-Agent: ringside/" RINGSIDE_VERSION "\r\nContent-Type: " + type +
+         "\r\nConnection: close\r\nContent-Length: " + std::to_string(body.size()) + "\r\n" + fields +
+         "\r\n" + body;
 }
 
 AskOnce::Reader http_answer(std::size_t body_bytes, bool always) {

@@ -59,9 +59,13 @@ class AskOnce final : public net::StreamEvents {
   std::optional<net::Stream> stream_;
 };
 
-// A POST of JSON as HTTP/1.1. `fields`: more header lines, each with its CRLF.
-[[nodiscard]] std::string json_post(const std::string& host, const std::string& path,
-                                    const std::string& fields, const std::string& body);
+// The TLS of a client that trusts the authorities in `ca_file`; empty: those of the system. The error is one sentence.
+[[nodiscard]] Result<security::TlsPtr, std::string> client_tls(const std::string& ca_file);
+
+// A POST as HTTP/1.1. `fields`: more header lines, each with its CRLF.
+[[nodiscard]] std::string http_post(const std::string& host, const std::string& path,
+                                    const std::string& fields, const std::string& body,
+                                    const std::string& type = "application/json");
 
 // Reads an HTTP/1 response: its status and the first `body_bytes` of its body. Unless `always` is set, the
 // body is read only if the status is outside 200 to 399.

@@ -23,6 +23,8 @@
 
 namespace ringside::control {
 
+using Alarm = Result<WallTime, std::string>;  // the epoch: there is none. The error says why it is unknown
+
 // The data threads, as the control thread uses them. Called on the control thread.
 class Workers {
  public:
@@ -51,6 +53,10 @@ class Workers {
                                 std::function<void(keys::HeldAnswer)>) = 0;
   // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
+  // Like gather_stats(), for one key and with its open requests.
+  virtual void inquire(api::KeyInquiry, std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
+  // Reads the time of the key's alarm from the store. Calls back on any thread.
+  virtual void read_alarm(const std::string& key, std::function<void(Alarm)>) = 0;
   // Records which members hold keys that this node owns. Returns the keys that a second holder must give up.
   virtual std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) = 0;
   virtual void give_up_keys(const std::vector<std::string>&) = 0;  // releases keys lost to another holder
@@ -192,6 +198,9 @@ class ControlPlane final : api::Admin, ControlState {
   void find_partitions(api::Reply) override;
   void report_cluster(api::Reply) override;
   void report(std::function<void(std::string)> done);  // builds this node's report (api/stats.hpp)
+  // Sends the question to all other ringsides. `done` gets `own`, this node's report, and then theirs.
+  void ask_ringsides(std::string_view endpoint, std::string question, std::string own,
+                     std::function<void(std::vector<api::Reported>&)> done);
   void ask_owners(const std::string& key, api::Reply) override;
   // Lists or changes the cluster keys of all members. A change is rejected while another one is in progress.
   void change_keyring(const api::KeyringVerb&, api::Reply) override;
@@ -204,6 +213,12 @@ class ControlPlane final : api::Admin, ControlState {
   void heal_with_seeds(TaskDone done);
   void heal_with(const std::vector<std::string>& hosts, TaskDone done);
   void join_found(const net::Resolved&, const api::Reply&);
+
+  // --- control_plane_keys.cpp: questions about one key
+  void inspect_key(const std::string& key, api::Reply) override;
+  void report_key(const std::string& key, std::function<void(std::string)> done);
+  void find_past_owner(const std::string& key, WallTime at, api::Reply) override;
+  void receive_key_question(const net::IncomingCall&);
 
   // --- control_plane_admin.cpp: admin commands for this node and its app
   api::Configuration& configuration() override { return settings_; }

@@ -167,19 +167,24 @@ void ControlPlane::ask_owners(const std::string& key, api::Reply reply) {
        [shown = view, key, reply](const auto& all) { reply(api::owners_answer(*shown, key, all)); }});
 }
 
-void ControlPlane::report_cluster(api::Reply reply) {
-  publish();
-  std::vector<api::Reported> rows{api::Reported{view->address}};
+void ControlPlane::ask_ringsides(std::string_view endpoint, std::string question, std::string own,
+                                 std::function<void(std::vector<api::Reported>&)> done) {
+  std::vector<api::Reported> rows{{view->address, std::move(own)}};
   for (const auto& member : view->members)
     if (can_be_asked(member) && !is_ringpop(member.kind)) rows.push_back({member.address});
   const auto take = [](api::Reported& row, const net::CallResult& result) {
-    if (result) row.report = result->arg3;
+    if (result && result->code == 0) row.report = result->arg3;
   };
-  report([this, rows, take, reply](std::string own) mutable {
-    rows.front().report = std::move(own);
-    start_survey<api::Reported>(
-        {std::move(rows), asking(*peers, json_call(net::ringside_service, api::report_endpoint, "")), take,
-         [shown = view, reply](const auto& all) { reply(api::cluster_answer(*shown, all)); }});
+  start_survey<api::Reported>(
+      {std::move(rows), asking(*peers, json_call(net::ringside_service, endpoint, std::move(question))), take,
+       std::move(done)});
+}
+
+void ControlPlane::report_cluster(api::Reply reply) {
+  publish();
+  report([this, reply](std::string own) {
+    ask_ringsides(api::report_endpoint, "", std::move(own),
+                  [shown = view, reply](const auto& all) { reply(api::cluster_answer(*shown, all)); });
   });
 }
 

@@ -84,7 +84,7 @@ void ControlPlane::send_notice(const std::vector<std::string>& keys, bool comple
   drain_notice.emplace(
       io, timers,
       AskOnce::Question{.at = app->addresses(),
-                        .bytes = json_post(app->settings().health.host, config.drain.app_path, token, body),
+                        .bytes = http_post(app->settings().health.host, config.drain.app_path, token, body),
                         .read = http_answer(),
                         .connect_timeout = app->settings().connect_timeout,
                         .timeout = limit},

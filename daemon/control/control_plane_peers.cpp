@@ -2,7 +2,7 @@
 // advertises.
 #include <algorithm>
 
-#include "daemon/api/stats.hpp"
+#include "daemon/api/ring_history.hpp"
 #include "daemon/base/network.hpp"
 #include "daemon/control/control_plane.hpp"
 #include "daemon/control/peer_calls.hpp"
@@ -46,6 +46,8 @@ void ControlPlane::dispatch(net::IncomingCall call) {
   if (request.service == net::ringside_service && view && is_trusted) {
     if (request.arg1 == keys::held_keys_endpoint) return holders_.receive(call);
     if (request.arg1 == keys::lost_keys_endpoint) return holders_.receive_loss(call);
+    if (request.arg1 == api::key_endpoint || request.arg1 == api::past_owner_endpoint)
+      return receive_key_question(call);
     if (request.arg1 == api::report_endpoint)
       return report([responder = call.responder](std::string own) { responder.answer(0, std::move(own)); });
   }

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "daemon/api/events.hpp"
+#include "daemon/api/ring_history.hpp"
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/config/about.hpp"
@@ -199,6 +200,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
     metrics_.events.add(news.size());
     view->events = news.empty() ? last_->events : last_->events->with(std::move(news));
   }
+  view->history = api::RingHistory::next(last_ ? *last_ : base, *view, net::wall_now());
   last_ = view;
   return view;
 }

@@ -16,20 +16,8 @@
 #include "daemon/security/tls.hpp"
 
 namespace ringside::control {
-namespace {
 
 using obs::Level;
-
-// Returns a TLS client that trusts the certificate authorities in `file`. The error is one sentence.
-Result<security::TlsPtr, std::string> authorities(const std::string& file) {
-  const auto read = file.empty() ? security::SecretText() : security::read_public_file(file);
-  if (!read) return read.error() + " (events.webhooks, ca_file)";
-  auto tls = security::Tls::of_client(read->text, file);
-  if (!tls) return tls.error() + " (events.webhooks, ca_file)";
-  return tls;
-}
-
-}  // namespace
 
 WebhookVerdict judge_webhook_answer(int status) noexcept {
   if (status >= 200 && status < 300) return WebhookVerdict::delivered;
@@ -68,7 +56,7 @@ struct Webhooks::Hook {
     post = std::make_unique<AskOnce>(
         owner.io_, owner.timers_,
         AskOnce::Question{.at = at,
-                          .bytes = json_post(authority, url.path, fields(*next, now), next->body),
+                          .bytes = http_post(authority, url.path, fields(*next, now), next->body),
                           .read = http_answer(),
                           .connect_timeout = limits::webhook_time,
                           .timeout = limits::webhook_time,
@@ -141,8 +129,8 @@ Result<Webhooks::Secrets, std::string> Webhooks::read_secrets(const config::Conf
     auto secret = wanted.secret_file.empty() ? security::SecretText()
                                              : security::read_password_file(wanted.secret_file);
     if (!secret) return secret.error() + " (events.webhooks, secret_file)";
-    auto tls = url->address.tls ? authorities(wanted.ca_file) : security::TlsPtr();
-    if (!tls) return std::move(tls).error();
+    auto tls = url->address.tls ? client_tls(wanted.ca_file) : security::TlsPtr();
+    if (!tls) return tls.error() + " (events.webhooks, ca_file)";
     all.push_back({std::move(secret->text), std::move(*tls)});
   }
   return all;

@@ -30,6 +30,8 @@ class StoreThreads {
   using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
   void list(std::string prefix, std::string after, int most, OnList);
   void alarms(Alarm after, WallTime until, int most, OnAlarms);
+  // Queues a read of the key's row in the same way, which bypasses the key's record.
+  void read(std::string key, std::function<void(store::Answer<std::vector<Row>>)>);
   // Jumps the queue, so listings do not delay alarms. The server must have occurred in StoreStatus::map.
   void scan_alarms(ServerId, AlarmScan, std::function<void(store::Answer<AlarmPage>)>);
   // Sets ServerThreads::Shared::on_alarms. Call before the first request.

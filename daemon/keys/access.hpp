@@ -44,6 +44,7 @@ struct Seen {
   StoredResponsePtr response{};  // the stored response of an earlier run; the request must not run again
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
   bool joins_turn = false;       // the request shares a turn that another one has already
+  ValuePtr alarm_trace{};        // Row::alarm_trace
 };
 
 // A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
@@ -64,6 +65,7 @@ struct Change {
   // If true and `value` is null, the key's stored responses are erased too, including those that running
   // requests have yet to store (decisions/0080).
   bool erases = false;
+  std::string_view span{};  // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
 };
 
 enum class Begun : std::uint8_t {

@@ -181,6 +181,7 @@ bool Key::is_valid_for(const Access& access, const Settings& settings) const {
 
 void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
   seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
+  seen.alarm_trace = row.alarm_trace;
   seen.has_expired = seen.value != row.value;
   seen.joins_turn = shares(access) && std::ranges::any_of(traffic->running, &Traffic::Running::shares);
   traffic->running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
@@ -261,6 +262,8 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
   if (row.value == nullptr) row.expires = now.wall;
   if (change.ends_alarm == row.alarm) row.alarm = {};
   if (change.alarm) row.alarm = *change.alarm;
+  if (change.alarm || row.alarm == WallTime{})
+    row.alarm_trace = row.alarm == WallTime{} || change.span.empty() ? nullptr : Value::make(change.span);
   if (change.value) {
     traffic->note(Traffic::Changed::here, change.callers);
     const Traffic::Running* const caller = traffic->find_caller(change.callers);

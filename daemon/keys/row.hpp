@@ -68,8 +68,9 @@ inline constexpr auto tombstone_time = std::chrono::hours(24);
 struct Row {
   Version version;
   ValuePtr value;
-  WallTime expires{};  // when the value expires or was deleted; the epoch: never
-  WallTime alarm{};    // when the app gets an alarm request for the key; the epoch: never
+  WallTime expires{};      // when the value expires or was deleted; the epoch: never
+  WallTime alarm{};        // when the app gets an alarm request for the key; the epoch: never
+  ValuePtr alarm_trace{};  // the span that has set the alarm, as a W3C traceparent; null: none was sampled
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;

@@ -29,6 +29,8 @@ struct WorkerMetrics {
   Counter breakers_opened;
   Gauge breakers_open;
   Histogram request_seconds;  // request head to response head, measured at the entry node
+  Histogram turn_wait_seconds,
+      app_seconds;  // of the requests that this node serves (worker/stages/timing.hpp)
 
   // Connections of clients and members.
   Counter tls_accepted, tls_refused, tls_too_many;  // handshakes of members that dialled this node
@@ -63,6 +65,7 @@ struct WorkerMetrics {
   Counter full_route;  // requests refused because their route had reached its `concurrency`
 
   // Requests that wait, take a detour or become tunnels.
+  Gauge turn_waiting;          // requests that wait for their key's turn or value
   Gauge app_waiting;           // requests that wait for the app to come back
   Counter app_wait_refused;    // requests refused because too many waited for the app
   Gauge owner_waiting;         // requests and calls that wait for an owner of their key
@@ -129,6 +132,8 @@ struct ControlMetrics {
   Counter connections_strangers, connections_too_many, connections_silent, connections_plain, connections_tls,
       connections_other_cluster;
   Gauge cluster_keys;  // number of cluster keys that this node accepts
+
+  Counter spans_sent, spans_dropped, spans_refused;  // written by the thread of SpanExporter
 
   // Members and the ring.
   Gauge ready;

@@ -46,6 +46,7 @@ class ResultRow {
 using OnRow = std::function<void(const ResultRow&)>;
 
 keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
+keys::Row whole_row_of(const ResultRow&);     // the same, and then alarm_trace
 KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
@@ -53,8 +54,9 @@ void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size
 // Adds slice, key and alarm to the page, which then has a `last` if it has reached `most` alarms.
 void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
 
-// A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm, slice.
-inline constexpr std::size_t columns = 9;
+// A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm, slice,
+// alarm_trace.
+inline constexpr std::size_t columns = 10;
 std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
 
 // The operations that are the same in both engines.

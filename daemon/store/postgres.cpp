@@ -266,8 +266,8 @@ class Postgres final : public SqlStore {
 
   void send_read(const KeyArrays& wanted) {
     connection().send_prepared(
-        "SELECT key, version, value, type, expires, alarm, was FROM ringside_state WHERE " + in_slices() +
-            "key = ANY($2)",
+        "SELECT key, version, value, type, expires, alarm, alarm_trace, was FROM ringside_state WHERE " +
+            in_slices() + "key = ANY($2)",
         PgParameters::of(wanted.slices, wanted.texts));
   }
   static std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) {
@@ -276,7 +276,7 @@ class Postgres final : public SqlStore {
     std::vector<Row> found;
     for (const auto& text : wanted.texts) {
       const auto place = places.find(text);
-      found.push_back(place == places.end() ? Row{} : row_of(PgRow(rows, place->second)));
+      found.push_back(place == places.end() ? Row{} : whole_row_of(PgRow(rows, place->second)));
     }
     return found;
   }
@@ -311,7 +311,7 @@ class Postgres final : public SqlStore {
     const PgRows& rows = results->front();
     std::set<std::string_view> inserted;  // see insert_text()
     for (int i = 0; i < rows.size(); ++i)
-      if (rows.number(i, 6) != 0) inserted.insert(rows.text(i, 0));
+      if (rows.number(i, 7) != 0) inserted.insert(rows.text(i, 0));
     std::vector<Written> found;
     for (Row& row : rows_in(rows, wanted))
       found.push_back({.now = std::move(row), .was_missing = inserted.contains(wanted.texts[found.size()])});
@@ -451,10 +451,12 @@ class Postgres final : public SqlStore {
 
   // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
   [[nodiscard]] std::string insert_text(const std::string& rows) const {
-    return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice) " +
+    return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, "
+           "alarm_trace) " +
            rows + on_conflict("key") +
            R"(version = excluded.version, was = 0, value = excluded.value, type = excluded.type,
-              expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
+              expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
+              alarm_trace = excluded.alarm_trace
               WHERE ringside_state.version = excluded.was RETURNING key, was)";
   }
   [[nodiscard]] std::string replace_answer() const {

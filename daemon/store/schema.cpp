@@ -38,6 +38,7 @@ std::vector<Part> all_parts(const ColumnTypes& types) {
       column("ringside_answers", "slice", keys::unknown_slice),
       column("ringside_state", "slice", keys::unknown_slice),
       index("ringside_state_due", "ringside_state (slice, alarm, key) WHERE alarm > 0"),
+      {"ringside_state.alarm_trace", "ALTER TABLE ringside_state ADD COLUMN alarm_trace " + types.bytes},
       table("ringside_messages",
             of_key + "number bigint NOT NULL, id text NOT NULL, name text, receiver " + types.key +
                 " NOT NULL, request " + types.bytes +

@@ -10,6 +10,7 @@
 //     changed  bigint  time of the last write
 //     alarm    bigint  when the app gets a request for the key; 0: never
 //     slice    bigint  keys::Slice of the key, as in all tables that have a key
+//     alarm_trace  bytes  the span that has set the alarm; null: none. An earlier version leaves it unchanged
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key
 //   ringside_messages, ringside_streams, ringside_chunks   empty so far
 //   ringside_store     one row: the store's random id, its format, and the app that owns it

@@ -194,12 +194,12 @@ class File final : public SqlStore {
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
-    const Statement& query =
-        cached("SELECT key, version, value, type, expires, alarm FROM ringside_state WHERE key = ?1");
+    const Statement& query = cached(
+        "SELECT key, version, value, type, expires, alarm, alarm_trace FROM ringside_state WHERE key = ?1");
     std::vector<Row> rows;
     for (const auto key : keys) {
       Row& found = rows.emplace_back();
-      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = row_of(row); }))
+      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = whole_row_of(row); }))
         return failure();
     }
     return rows;
@@ -422,10 +422,10 @@ class File final : public SqlStore {
 
   Answer<Written> write_one(const keys::Write& write, WallTime now) {
     constexpr const char* sql =
-        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice)
-           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)
+        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, alarm_trace)
+           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)
            ON CONFLICT (key) DO UPDATE
-           SET version = excluded.version, value = excluded.value, slice = excluded.slice,
+           SET version = excluded.version, value = excluded.value, slice = excluded.slice, alarm_trace = excluded.alarm_trace,
                type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
            WHERE ringside_state.version = excluded.was)";
     const Statement& change = cached(sql);

@@ -22,6 +22,12 @@ keys::Row row_of(const ResultRow& row) {
   return found;
 }
 
+keys::Row whole_row_of(const ResultRow& row) {
+  keys::Row found = row_of(row);
+  if (!row.is_null(6)) found.alarm_trace = keys::Value::make(row.text(6));
+  return found;
+}
+
 KeyedResponse response_of(const ResultRow& row) {
   const auto id = keys::parse_repeat_id(row.text(1)).value_or(keys::RepeatId{});
   keys::StoredResponse response{id, std::string(row.text(2)), row.time(3)};
@@ -45,8 +51,16 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
   const keys::Row& row = write.row;
   const Bytes value = row.value ? Bytes{row.value->bytes()} : Bytes{};
   const std::string_view type = row.value ? std::string_view(row.value->type()) : "";
-  return {encoded_key, row.version.number, write.was.number,         value, type, millis(row.expires),
-          millis(now), millis(row.alarm),  keys::slice_of(write.key)};
+  return {encoded_key,
+          row.version.number,
+          write.was.number,
+          value,
+          type,
+          millis(row.expires),
+          millis(now),
+          millis(row.alarm),
+          keys::slice_of(write.key),
+          row.alarm_trace ? Bytes{row.alarm_trace->bytes()} : Bytes{}};
 }
 
 Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,

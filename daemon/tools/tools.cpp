@@ -25,10 +25,10 @@ addresses and keys of requests.
 )",
             .topic = "Diagnosis and development"},
     Command{.run = top, .text = R"(top
-show the members with their requests and errors per second
+show the members with their requests and errors per second, and the slowest keys
 
 On a terminal the screen is updated; with -o json a line of JSON is printed each time. Requests that other members have
-sent are in LOCAL/S, too.
+sent are in LOCAL/S, too. P99 MS includes the time at other members. The times of keys are means of the last 5 to 10 seconds.
 
   ringside top --every 5s
 

@@ -1,10 +1,11 @@
-// top: the members of the cluster with their requests and errors per second, updated periodically. With
-// --browser it opens the node's web page (/ui) instead.
+// top: the members of the cluster with their requests and errors per second, and the slowest keys, updated
+// periodically. With --browser it opens the node's web page (/ui) instead.
 #include <unistd.h>
 
 #include <iostream>
 
 #include "daemon/cli/http_client.hpp"
+#include "daemon/cli/render.hpp"
 #include "daemon/run/process.hpp"
 
 namespace ringside::tools {
@@ -12,6 +13,8 @@ namespace ringside::tools {
 using namespace cli;
 
 namespace {
+
+constexpr std::size_t top_keys = 10;  // they fit on a screen below a few members
 
 struct Poll {
   Instant at{};
@@ -59,6 +62,9 @@ Json member_since(const Poll& before, const Json& member, double seconds) {
     row[counter + std::string("_per_s")] = rate(counter);
   row["p99_ms"] = p99_ms(then.at("latency"), now.at("latency"));
   row["in_flight"] = now.at("in_flight");
+  if (!now.contains("waiting")) return row;  // a member of an earlier version
+  row["app_p99_ms"] = p99_ms(then.at("app_latency"), now.at("app_latency"));
+  row["waiting"] = now.at("waiting");
   return row;
 }
 
@@ -67,9 +73,12 @@ Json changes_between(const Poll& before, const Poll& now) {
   Json members = Json::array();
   for (const Json& member : now.cluster.at("members"))
     members.push_back(member_since(before, member, seconds));
+  Json keys = now.cluster.value("slow_keys", Json::array());
+  while (keys.size() > top_keys) keys.erase(keys.size() - 1);
   return {{"asked", now.cluster.at("asked")},
           {"answered", now.cluster.at("answered")},
-          {"members", std::move(members)}};
+          {"members", std::move(members)},
+          {"slow_keys", std::move(keys)}};
 }
 
 std::string render_top(const Json& seen) {
@@ -82,9 +91,12 @@ std::string render_top(const Json& seen) {
                                     {"RECEIVED/S", "received_per_s"},
                                     {"ERRORS/S", "errors_per_s"},
                                     {"P99 MS", "p99_ms"},
-                                    {"IN FLIGHT", "in_flight"}};
+                                    {"APP P99 MS", "app_p99_ms"},
+                                    {"IN FLIGHT", "in_flight"},
+                                    {"WAITING", "waiting"}};
+  const Json& keys = seen.at("slow_keys");
   return table_of(seen.at("members"), columns) + text_at(seen, "answered") + " of " + text_at(seen, "asked") +
-         " members answered\n";
+         " members answered\n" + (keys.empty() ? "" : "\n" + render_slow_keys(keys));
 }
 
 void open_browser(const Context& cli) {

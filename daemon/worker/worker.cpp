@@ -22,6 +22,7 @@
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/pipeline.hpp"
 #include "daemon/worker/state/adapter.hpp"
+#include "daemon/worker/state/placement.hpp"
 #include "daemon/worker/state/scheduler.hpp"
 #include "daemon/worker/tchannel/relay.hpp"
 #include "daemon/worker/upstream/app_queue.hpp"
@@ -87,6 +88,7 @@ struct Worker::State {
                                     .key_service = &shared.key_service,
                                     .leases = &leases,
                                     .store = shared.store ? &*shared.store : nullptr,
+                                    .spans = shared.spans,
                                     .make_pipeline = make_pipeline};
     if (shared.make_adapter) adapter = shared.make_adapter(context, index == 0);
     context.adapter = adapter.get();
@@ -188,6 +190,13 @@ struct Worker::State {
     relay.drain();
     end_open_ended(&OpenEndedStage::depart);
     finish_draining();
+  }
+
+  [[nodiscard]] bool holds(std::string_view key) const {
+    const keys::Place place = place_of(context, key);
+    if (place.member.address != context.self_address) return false;
+    return place.rule == keys::Place::Rule::host ||
+           context.key_service->holder(key, keys::StayUse::visit, Clock::now()).here;
   }
 
   void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }
@@ -370,7 +379,8 @@ void Worker::relay(net::TunnelNews news) {
 
 void Worker::add_stats(std::shared_ptr<api::Stats> sum, std::function<void()> next) {
   boost::asio::post(state_->context.io, [state = state_.get(), sum = std::move(sum), next = std::move(next)] {
-    api::add(*sum, state->load.stats());
+    state->load.add_to(*sum, Clock::now());
+    if (sum->inquiry) sum->inquiry->is_held = state->holds(sum->inquiry->key);
     next();
   });
 }

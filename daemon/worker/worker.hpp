@@ -25,6 +25,10 @@
 #include "daemon/worker/upstream/app_pool.hpp"
 #include "daemon/worker/upstream/app_queue.hpp"
 
+namespace ringside::trace {
+class SpanQueue;
+}
+
 namespace ringside::worker {
 
 class Adapter;
@@ -39,6 +43,7 @@ struct Shared {
   std::shared_ptr<AppRoom> room;
   keys::KeyService key_service;
   std::optional<keys::StoreThreads> store;  // nullopt without state.store
+  trace::SpanQueue* spans = nullptr;        // null: no traces are sent
   // Creates one worker's Adapter; null if there is no adapter. The worker with `is_first` delivers timers.
   std::function<std::unique_ptr<Adapter>(Context&, bool is_first)> make_adapter;
 };

@@ -4,7 +4,7 @@ find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS program_options)
 find_package(spdlog REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(yaml-cpp REQUIRED)
-find_path(PROTOZERO_INCLUDE_DIR protozero/version.hpp REQUIRED)  # headers only, for daemon/dapr
+find_path(PROTOZERO_INCLUDE_DIR protozero/version.hpp REQUIRED)  # headers only, for daemon/dapr and daemon/trace
 find_package(ZLIB REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_package(PkgConfig REQUIRED)

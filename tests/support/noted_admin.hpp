@@ -19,6 +19,7 @@ struct NotedAdmin final : api::Admin, api::Configuration {
   api::SelfPatch patch;
   api::AppEntry app;
   obs::Level level{};
+  WallTime at{};
 
   NotedAdmin() = default;
   explicit NotedAdmin(const api::Command& command) {
@@ -55,6 +56,15 @@ struct NotedAdmin final : api::Admin, api::Configuration {
   void ask_owners(const std::string& key, api::Reply reply) override {
     text = key;
     reply(note("ask_owners"));
+  }
+  void inspect_key(const std::string& key, api::Reply reply) override {
+    text = key;
+    reply(note("inspect_key"));
+  }
+  void find_past_owner(const std::string& key, WallTime time, api::Reply reply) override {
+    text = key;
+    at = time;
+    reply(note("find_past_owner"));
   }
   void change_keyring(const api::KeyringVerb& wanted, api::Reply reply) override {
     verb = wanted;

@@ -2,6 +2,7 @@
 // complaint about any other, so that none is skipped in silence.
 #pragma once
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <regex>
 #include <string>
@@ -74,6 +75,10 @@ class SchemaChecker {
     } else if (keyword == "items") {
       for (std::size_t i = 0; value.is_array() && i < value.size(); ++i)
         check_at(place + "[" + std::to_string(i) + "]", resolve(rule), value[i], faults);
+    } else if (keyword == "oneOf") {
+      const auto fits = [&](const Json& option) { return check(option, value).empty(); };
+      if (std::count_if(rule.begin(), rule.end(), fits) != 1)
+        fault(value.dump() + " does not fit exactly one of " + rule.dump());
     } else if (keyword != "description" && keyword != "format" && keyword != "nullable" &&
                keyword != "default") {
       fault("the checker does not know the keyword " + keyword);

@@ -41,6 +41,10 @@ class Leases;
 class StoreThreads;
 }  // namespace ringside::keys
 
+namespace ringside::trace {
+class SpanQueue;
+}
+
 namespace ringside::worker {
 
 // The limits of base/limits.hpp, in the form that the HTTP/1 parser takes.
@@ -107,11 +111,12 @@ struct Parts {
   Watches* watches = nullptr;             // API requests that wait for a change
   DetachedRequests* detached = nullptr;   // requests that continue after their client has left
   UpstreamHeads* upstream_heads = nullptr;
-  Load* load = nullptr;  // request counts by owner and by key
+  Load* load = nullptr;  // request counts and times, by owner and by key
   keys::KeyService* key_service = nullptr;
   keys::Leases* leases = nullptr;
   keys::StoreThreads* store = nullptr;  // null without state.store
   Adapter* adapter = nullptr;           // null without state.store, or in a build without an adapter
+  trace::SpanQueue* spans = nullptr;    // null: no traces are sent
   std::unique_ptr<Pipeline> (*make_pipeline)(HttpExchange&) = nullptr;
 };
 

@@ -155,6 +155,7 @@ void HttpExchange::carry_out(const forward::AllowBody&) {
 }
 
 void HttpExchange::carry_out(const forward::Abort&) {
+  stages_->on_error(0, "aborted");
   finish();
   downstream_->abort_reply();
 }
@@ -308,6 +309,8 @@ void HttpExchange::refuse(api::Code code, obs::Counter& limit, std::string why) 
 }
 
 void HttpExchange::answer(api::Problem problem) {
+  const api::CodeRow& row = api::row(problem.code);
+  if (has_client()) stages_->on_error(problem.status.value_or(row.status), row.name);
   finish();
   if (has_client()) send_problem(*downstream_, std::move(problem), context_, request_, forwarding_.routing());
 }
@@ -315,6 +318,7 @@ void HttpExchange::answer(api::Problem problem) {
 void HttpExchange::fail_client(forward::Failure why) {
   Downstream& client = *downstream_;
   api::Problem problem = problem_of({why, true});
+  stages_->on_error(api::row(problem.code).status, api::row(problem.code).name);
   handle_->leave();
   send_problem(client, std::move(problem), context_, request_, forwarding_.routing());
 }

@@ -60,8 +60,12 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   append_forwarded(request, client, forwarded_);
   if (replaces) metadata.client = client.address;
   metadata.secured = client.secured;
-  if (context.config.observability.traceparent == config::Traceparent::make)
-    ensure_traceparent(request, context.rng, traceparent_);
+  // If spans are sent, TraceStage begins the trace, and decides whether it is sampled.
+  if (context.config.observability.traceparent == config::Traceparent::make && context.spans == nullptr &&
+      !caller_span(request)) {
+    trace::print_traceparent(trace::SpanContext::new_trace(context.rng), traceparent_);
+    put_traceparent(request, traceparent_, true);
+  }
   metadata.from = context.view->name;
   if (metadata.request_id.empty()) make_request_id(context.rng, metadata.request_id);
   request.upgrade = upgrade_of(request, wanted.upgrades);

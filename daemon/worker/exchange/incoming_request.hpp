@@ -93,6 +93,7 @@ struct IncomingRequest {
   std::string path_prefix;               // prefix of the client's path that the app does not see
   std::optional<WallTime> alarm;         // if the request is an alarm: its due time
   std::uint64_t timer = 0;               // the adapter's id of the timer that is due; 0: none
+  std::string span;  // the request's span at this node, as a traceparent; empty: it has none
   std::string session_host, session_id;  // set at the entry; session_host is the member that has the session
   // Set at the entry: the session settings of all routes, and the session ids that the client has sent.
   std::span<const routes::Session> sessions;

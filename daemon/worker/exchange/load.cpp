@@ -2,8 +2,48 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/ring/hash.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
 
 namespace ringside::worker {
+namespace {
+
+api::KeyLoad& load_of(api::Stats& sum, std::uint32_t hash, std::string_view key, std::size_t bytes) {
+  api::KeyLoad& load = sum.key_loads[{hash, std::string(key.substr(0, limits::hot_key_bytes))}];
+  load.bytes = bytes;
+  return load;
+}
+
+// An open request counts with its times so far, so that a handler that hangs is found before it ends.
+void add_open_request(api::Stats& sum, const TimedRequest& open, Instant now) {
+  if (!open.counts || !open.is_measured(open.step)) return;
+  TimedRequest::Spent spent = open.spent;
+  spent.of(open.step) += now - open.since;
+  api::KeyLoad& load = load_of(sum, open.key_hash(), open.key(), open.key().size());
+  load.times.add(spent.times());
+  ++(open.step < obs::Step::app ? load.waiting : load.running);
+}
+
+api::OpenRequest shown_request(const TimedRequest& open, Instant now) {
+  const IncomingRequest& request = open.exchange.request();
+  const std::string_view target = request.http().target;
+  const Instant started = open.exchange.started();
+  return {.id = request.metadata.request_id,
+          .method = std::string(request.http().method),
+          .path = std::string(target.substr(0, std::min(target.find('?'), limits::span_text_bytes))),
+          .step = open.step,
+          .age = now - started,
+          .in_step = now - std::max(open.since, started)};
+}
+
+}  // namespace
+
+std::string_view TimedRequest::key() const {
+  return exchange.request().has_key() ? std::string_view(exchange.request().key) : "";
+}
+
+std::uint32_t TimedRequest::key_hash() const {
+  return exchange.request().has_key() ? exchange.forwarding().routing().key_hash() : 0;
+}
 
 void Load::count(std::string_view address, std::string_view key) {
   const auto owner = owners.find(address);
@@ -21,13 +61,27 @@ void Load::forget_absent(const api::View& view) {
       owners, [&](const auto& entry) { return api::kind_of(view, entry.first) == PeerKind::unknown; });
 }
 
-api::Stats Load::stats() const {
+void Load::add_to(api::Stats& sum, Instant now) const {
   api::Stats stats;
   for (const auto& [address, requests] : owners) stats.owners.emplace(address, requests);
   for (const auto& slot : keys.sorted())
     stats.hot_keys.push_back({std::string(slot.shown()), slot.bytes, slot.count, slot.error});
   stats.counted = keys.counted();
-  return stats;
+  api::add(sum, stats);
+
+  const std::string_view asked = sum.inquiry ? std::string_view(sum.inquiry->key) : "";
+  const std::uint32_t hash = ring::fingerprint32(asked);
+  slow_keys.for_each(now, [&](const obs::SlowKeys::Slot& slot) {
+    if (!sum.inquiry || (slot.hash == hash && slot.bytes == asked.size() && asked.starts_with(slot.shown())))
+      load_of(sum, slot.hash, slot.shown(), slot.bytes).times.add(slot.times);
+  });
+  std::size_t shown = 0;
+  for (const TimedRequest& open : at_app) {
+    if (sum.inquiry && open.key() != asked) continue;
+    add_open_request(sum, open, now);
+    if (sum.inquiry && shown++ < limits::key_requests_shown)
+      sum.inquiry->requests.push_back(shown_request(open, now));
+  }
 }
 
 }  // namespace ringside::worker

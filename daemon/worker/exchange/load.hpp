@@ -1,7 +1,8 @@
-// One worker's request statistics: the count for each owner, and the most requested keys. GET /v1/stats sums
+// One worker's request statistics: the count for each owner, the most requested keys and the slowest. GET /v1/stats sums
 // them over all workers. This code runs for every request, so it allocates only when it sees a new owner.
 #pragma once
 
+#include <boost/intrusive/list.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <functional>
@@ -16,6 +17,40 @@
 
 namespace ringside::worker {
 
+class HttpExchange;
+
+// The times of one request so far. TimingStage (stages/timing.hpp) keeps them.
+struct TimedRequest
+    : boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
+  struct Spent {
+    Duration turn{}, queue{}, app{}, commit{};
+
+    // For a step that is_measured().
+    [[nodiscard]] Duration& of(obs::Step measured) {
+      return measured == obs::Step::turn     ? turn
+             : measured == obs::Step::queue  ? queue
+             : measured == obs::Step::commit ? commit
+                                             : app;
+    }
+    [[nodiscard]] obs::KeyTimes times() const { return obs::KeyTimes::of_request(turn + queue, app, commit); }
+  };
+
+  explicit TimedRequest(HttpExchange& timed) : exchange(timed) {}
+
+  [[nodiscard]] bool is_measured(obs::Step which) const {
+    return which >= obs::Step::turn && (which != obs::Step::response || counts);
+  }
+  [[nodiscard]] std::string_view key() const;  // empty: the request names none
+  [[nodiscard]] std::uint32_t key_hash() const;
+
+  HttpExchange& exchange;
+  obs::Step step = obs::Step::routing;
+  bool counts =
+      false;        // the request is still to be counted for its key; long polls and event streams never are
+  Instant since{};  // when `step` began, if that step or the one before is_measured()
+  Spent spent{};    // in the steps before
+};
+
 struct Load {
   explicit Load(std::uint64_t seed) : rng(seed) {}
 
@@ -23,10 +58,13 @@ struct Load {
   // Keys are sampled at random, because a fixed interval would always miss some keys of a periodic pattern.
   void count(std::string_view address, std::string_view key);
   void forget_absent(const api::View&);
-  [[nodiscard]] api::Stats stats() const;
+  void add_to(api::Stats& sum, Instant now) const;
 
   boost::unordered_flat_map<std::string, std::uint64_t, TextHash, std::equal_to<>> owners;
   forward::HotKeys keys;
+  obs::SlowKeys slow_keys;
+  // The requests that this node's app serves or is to serve, oldest first.
+  boost::intrusive::list<TimedRequest, boost::intrusive::constant_time_size<false>> at_app;
   Rng rng;
 };
 

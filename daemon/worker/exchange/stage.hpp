@@ -50,6 +50,8 @@ class Stage {
   // The client is gone. A stage may set `until` to let the attempt continue up to that time.
   virtual void on_client_left(std::optional<Instant>& /*until*/) {}
   virtual void on_failure(forward::Failure, api::Problem&) {}  // may rewrite the error for the client
+  // The client gets this error of ringside (api::CodeRow). Status 0: its response is broken off instead.
+  virtual void on_error(int /*status*/, std::string_view /*name*/) {}
 
   // --- hooks that are called in reverse order
   virtual Next on_action(const forward::Action&) { return Next::go; }  // before the action is carried out

@@ -12,6 +12,7 @@
 #include "daemon/config/config.hpp"
 #include "daemon/forward/routing.hpp"
 #include "daemon/routes/session.hpp"
+#include "daemon/trace/context.hpp"
 #include "daemon/worker/request/client.hpp"
 #include "proto/http/message.hpp"
 
@@ -170,14 +171,9 @@ void put_forwarded(http::RequestHead&, std::string_view address, bool secured);
 // sender is not trusted.
 [[nodiscard]] bool is_forwarded_from_tls(const http::RequestHead&);
 
-// The traceparent of W3C Trace Context (level 1, section 3.2): which trace a request belongs to. Pure.
-
-// The format is version-trace-parent-flags in lower-case hex, and neither id may be all zeros. A version
-// above 00 may append more fields.
-[[nodiscard]] bool is_traceparent(std::string_view) noexcept;
-
-// Starts a new trace if the request has no valid traceparent. The new value is stored in `text` and replaces
-// the request's traceparent; tracestate is removed. The trace is not marked as sampled (flags 00).
-void ensure_traceparent(http::RequestHead&, Rng&, std::string& text);
+// The span that has sent the request (W3C Trace Context). nullopt: it has no traceparent, an invalid one, or several.
+[[nodiscard]] std::optional<trace::SpanContext> caller_span(const http::RequestHead&);
+// Replaces the request's traceparent by a view of `text`. A new trace does not inherit the tracestate.
+void put_traceparent(http::RequestHead&, std::string_view text, bool is_new_trace);
 
 }  // namespace ringside::worker

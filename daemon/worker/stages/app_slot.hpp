@@ -5,6 +5,7 @@
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 #include "daemon/worker/exchange/restart_queue.hpp"
+#include "daemon/worker/stages/timing.hpp"
 #include "daemon/worker/upstream/app_queue.hpp"
 
 namespace ringside::worker {
@@ -96,7 +97,7 @@ class AppStage final : public Stage, AppWaiter {
 
 class AppSlotStage final : public Stage, AppQueue::Request {
  public:
-  using Stage::Stage;
+  AppSlotStage(HttpExchange& exchange, TimingStage& timing) : Stage(exchange), timing_(timing) {}
 
   void release() { context_.app_queue->leave(*this); }
 
@@ -113,6 +114,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
       case AppQueue::Entry::wait:
         forwarding_.slots_taken(Clock::now() + config.forward.queue_wait);
         exchange_.set_timer();
+        timing_.enter(obs::Step::queue);
         break;
       case AppQueue::Entry::key_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
@@ -148,6 +150,8 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
  private:
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
+
+  TimingStage& timing_;
 };
 
 }  // namespace ringside::worker

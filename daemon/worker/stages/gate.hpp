@@ -26,9 +26,10 @@ class GateStage final : public Stage, keys::Lease::Listener {
     bool lasts_for_body = false;       // the turn ends with the end of the response, not with its head
   };
 
-  GateStage(HttpExchange& exchange, WaitsStage& waits)
+  GateStage(HttpExchange& exchange, WaitsStage& waits, TimingStage& timing)
       : Stage(exchange),
         waits_(waits),
+        timing_(timing),
         timer_(context_.timers, [this] { on_timer(); }),
         lease_(*context_.leases, *this) {}
 
@@ -40,7 +41,9 @@ class GateStage final : public Stage, keys::Lease::Listener {
                                        std::function<void(const keys::Settled&)> on_settled) {
     waits_.stop_watching();
     on_settled_ = std::move(on_settled);
-    return lease_.commit(change ? &*change : nullptr);
+    const keys::Committed committed = lease_.commit(change ? &*change : nullptr);
+    if (committed == keys::Committed::waits) timing_.enter(obs::Step::commit);
+    return committed;
   }
 
   void release() {
@@ -166,6 +169,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
         forwarding_.key_awaited(Clock::now());
         exchange_.set_timer();
         waits_.watch(ticket_);
+        timing_.enter(obs::Step::turn);
         break;
       case keys::Begun::queue_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
@@ -222,6 +226,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   }
 
   WaitsStage& waits_;
+  TimingStage& timing_;
   std::uint64_t ticket_ = 0;  // identifies this request in call chains (keys::Access::ticket)
   std::string chain_;         // the value of Ringside-Call-Chain
   Instant sent_at_{};         // when the request was sent to the app

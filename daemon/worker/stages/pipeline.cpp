@@ -8,15 +8,16 @@
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/sessions.hpp"
 #include "daemon/worker/stages/small_body.hpp"
+#include "daemon/worker/stages/trace.hpp"
 
 namespace ringside::worker {
 namespace {
 
 // The stages for keys with turns. Allocated on first use, because most stateless services never need them.
 struct TurnStages {
-  TurnStages(HttpExchange& exchange, WaitsStage& waits)
-      : gate(exchange, waits),
-        small_body(exchange, gate),
+  TurnStages(HttpExchange& exchange, WaitsStage& waits, TimingStage& timing)
+      : gate(exchange, waits, timing),
+        small_body(exchange, gate, timing),
         body_turn(exchange, gate),
         state(exchange, gate),
         commit(exchange, gate, state,
@@ -46,6 +47,8 @@ class Stages {
         has_turn && !is_adapters && http::find(request.http().fields, http::Name::idempotency_key);
     return std::tuple{
         // These stages act at every member that the request passes.
+        context.spans != nullptr ? &trace() : nullptr,
+        &timing_,
         &admission_,
         &open_ended_,
         &affinity_,
@@ -71,7 +74,7 @@ class Stages {
 
  private:
   TurnStages& turn_stages() {
-    if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, waits_);
+    if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, waits_, timing_);
     return *turn_;
   }
 
@@ -87,8 +90,14 @@ class Stages {
     return *state_api_;
   }
 
+  TraceStage& trace() {
+    if (!trace_) trace_ = std::make_unique<TraceStage>(exchange_, timing_, turn_stages().gate);
+    return *trace_;
+  }
+
   HttpExchange& exchange_;
-  AppSlotStage app_slot_{exchange_};
+  TimingStage timing_{exchange_};
+  AppSlotStage app_slot_{exchange_, timing_};
   AdmissionStage admission_{exchange_, app_slot_};
   AffinityStage affinity_{exchange_};
   TunnelStage tunnel_{exchange_};
@@ -99,6 +108,7 @@ class Stages {
   AppStage app_{exchange_};
   std::unique_ptr<TurnStages> turn_;
   std::unique_ptr<StateApiStage> state_api_;
+  std::unique_ptr<TraceStage> trace_;
 };
 
 #define HOOK(call) [&](auto& stage) { return stage.call; }
@@ -123,6 +133,7 @@ class TypedPipeline final : public Pipeline {
   void on_half_close() override { in_order(HOOK(on_half_close())); }
   void on_client_left(std::optional<Instant>& until) override { in_order(HOOK(on_client_left(until))); }
   void on_failure(forward::Failure why, api::Problem& out) override { in_order(HOOK(on_failure(why, out))); }
+  void on_error(int status, std::string_view name) override { in_order(HOOK(on_error(status, name))); }
 
   Next on_action(const forward::Action& action) override { return in_reverse(HOOK(on_action(action))); }
   Next on_interim(http::ResponseHead& head) override { return in_reverse(HOOK(on_interim(head))); }

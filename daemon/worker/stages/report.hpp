@@ -32,10 +32,6 @@ class ReportStage final : public Stage {
  public:
   using Stage::Stage;
 
-  void on_send(UpstreamHead&) override {
-    if (context_.config.observability.server_timing) sent_at_ = Clock::now();
-  }
-
   Next on_interim(http::ResponseHead& head) override {
     warn_of_unused(head.fields, "it is in an interim response");
     take_reply(head);
@@ -64,8 +60,6 @@ class ReportStage final : public Stage {
     warn_of_unused(trailers, why_no_state());
     trailers = without_own_fields(std::move(trailers));
   }
-
-  void on_end() override { sent_at_.reset(); }
 
  private:
   [[nodiscard]] std::string_view why_no_state() const {
@@ -105,23 +99,9 @@ class ReportStage final : public Stage {
     add_routing_fields(fields, *context_.view, request_, forwarding_.routing(), attempts_);
     if (!request_.from_member && !notes.has_request_id)
       fields.push_back({"X-Request-Id", request_.metadata.request_id, http::Name::x_request_id});
-    if (context_.config.observability.server_timing)
-      fields.push_back({"Server-Timing", response.values.emplace_front(server_timing(at_app))});
   }
 
-  // Server-Timing (W3C): the app's time as measured by its node, and each node's time including the app's.
-  [[nodiscard]] std::string server_timing(bool at_app) const {
-    const Instant now = Clock::now();
-    const auto millis_since = [now](Instant since) {
-      const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - since).count();
-      return std::to_string(took / 1000) + "." + std::to_string(1000 + took % 1000).substr(1);
-    };
-    return (at_app ? "app;dur=" + millis_since(sent_at_.value_or(now)) + ", " : "") + "ringside;desc=\"" +
-           context_.view->name + "\";dur=" + millis_since(exchange_.started());
-  }
-
-  std::optional<Instant> sent_at_;  // when the request was sent to the app
-  std::string hops_, attempts_;     // memory for the values of added fields
+  std::string hops_, attempts_;  // memory for the values of added fields
 };
 
 }  // namespace ringside::worker

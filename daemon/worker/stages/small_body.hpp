@@ -8,8 +8,8 @@ namespace ringside::worker {
 
 class SmallBodyStage final : public Stage {
  public:
-  SmallBodyStage(HttpExchange& exchange, const GateStage& gate)
-      : Stage(exchange), gate_(gate), timer_(context_.timers, [this] {
+  SmallBodyStage(HttpExchange& exchange, const GateStage& gate, TimingStage& timing)
+      : Stage(exchange), gate_(gate), timing_(timing), timer_(context_.timers, [this] {
           if (forwarding_.is<forward::AwaitingBody>()) static_cast<void>(stop_awaiting_body());
         }) {}
 
@@ -58,6 +58,7 @@ class SmallBodyStage final : public Stage {
   Next await_body() {
     forwarding_.body_awaited(Clock::now());
     exchange_.set_timer();
+    timing_.enter(obs::Step::body);
     if (forwarding_.awaits_continue()) exchange_.send_continue();
     return Next::stop;
   }
@@ -68,6 +69,7 @@ class SmallBodyStage final : public Stage {
   }
 
   const GateStage& gate_;
+  TimingStage& timing_;
   net::Timer timer_;
 };
 

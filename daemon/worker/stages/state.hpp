@@ -41,6 +41,7 @@ class StateStage final : public Stage {
       warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");
     change->ends_alarm = request_.alarm;
     change->callers = request_.metadata.callers;
+    change->span = request_.span;
     return std::optional(std::move(*change));
   }
 

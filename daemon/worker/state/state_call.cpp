@@ -61,6 +61,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   seen_ = {};
   key_ = request.key;
   callers_ = request.metadata.callers;
+  span_ = request.span;
   const http::RequestHead& head = request.http();
   if (context_.store == nullptr)
     return refuse({.code = Code::not_found,
@@ -151,6 +152,7 @@ std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   keys::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
   if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen.version;
   change.erases = method_ == Method::erase;
+  change.span = span_;
   if (change.erases && context_.adapter != nullptr) context_.adapter->on_erase(key_);
   return change;
 }

@@ -38,7 +38,7 @@ class StateCall final : public KeyCall {
   void list(std::string_view target);
 
   Method method_ = Method::get;
-  std::string key_, callers_, type_, if_match_, if_none_match_;
+  std::string key_, callers_, span_, type_, if_match_, if_none_match_;
   Millis lifetime_{};
   std::optional<WallTime> alarm_;
   std::string body_;

@@ -9,7 +9,7 @@
 
 #include "daemon/api/answers.hpp"
 #include "daemon/api/keyring.hpp"
-#include "daemon/api/stats.hpp"
+#include "daemon/api/ring_history.hpp"
 #include "daemon/base/limits.hpp"
 #include "tests/support/api_call.hpp"
 #include "tests/support/schema.hpp"
@@ -42,7 +42,9 @@ const api::Stats& stats() {
   static const api::Stats some{
       {{"127.0.0.1:7601", 3}, {"127.0.0.1:7603", 1}, {"127.0.0.1:9999", 1}},
       {{"user:42", 7, 5, 1}, {"\xFF", 1, 2, 0}, {std::string(limits::hot_key_bytes, 'k'), 4096, 1, 1}},
-      10};
+      10,
+      {{{1, "\xFF"}, {1, obs::KeyTimes::of_request(Millis(1), Millis(2), Millis(3)), 1, 1}}},
+      api::KeyInquiry{"\xFF", true, {{"id", "GET", "/", obs::Step::turn, Millis(2), Millis(1)}}}};
   return some;
 }
 
@@ -92,6 +94,19 @@ std::vector<Sample> samples() {
                               R"({"dest":"127.0.0.1:7603","ring":{"version":4,"checksum":"0x0000002a"}})"},
                              {"laptop-2", "127.0.0.1:7603", R"({"dest":"127.0.0.1:7601"})"},
                              {"laptop-3", "127.0.0.1:7605", std::nullopt}});
+  const auto activity = [&](const Result<WallTime, std::string>& alarm, const std::string& report) {
+    return api::key_answer(usual, "\xFF", alarm,
+                           std::vector<api::Reported>{{usual.address, report}, {"127.0.0.1:7603"}});
+  };
+  const auto busy = activity(test::sample_now(), api::key_report(usual, stats())),
+             idle = activity(std::string("no answer"), "{}");
+  auto empty = test::empty_ring_view(), remembering = usual;
+  empty.history = api::RingHistory::next(joining, empty, usual.started);
+  remembering.history = api::RingHistory::next(empty, usual, test::sample_now());
+  const auto past = [&](WallTime at) {
+    return api::past_owner_answer(
+        "k", at, std::vector<api::Reported>{{usual.address, api::past_owner_report(remembering, "k", at)}});
+  };
   const std::string entry =
       R"({"id":"shop","address":"127.0.0.1:5000","protocol":"h2c","health":{"fail":2,"required":true}})";
   const std::string patch = R"({"labels":{"zone":"eu","rack":null},"weight":2})";
@@ -109,6 +124,15 @@ std::vector<Sample> samples() {
       {"/v1/lookup", "POST", "/v1/lookup", 400, "{"},
       {"/v1/lookup", "POST", "/v1/lookup", 413, too_much},
       {"/v1/lookup", "POST", "/v1/lookup", 503, R"({"keys":["a"]})", joining},
+      {"/v1/lookup/{key}", "GET", "/v1/lookup/k?at=1s", 200, "", usual, {}, past(usual.started)},
+      {"/v1/lookup/{key}", "GET", "/v1/lookup/k?at=1h", 404, "", usual, {}, past({})},
+      {"/v1/lookup", "GET", "/v1/lookup?key=k&at=1h", 404, "", usual, {}, past({})},
+      {"/v1/keys/{key}", "GET", "/v1/keys/%FF", 200, "", usual, {}, busy},
+      {"/v1/keys/{key}", "GET", "/v1/keys/%F", 400},
+      {"/v1/keys/{key}", "GET", "/v1/keys/k", 503, "", joining},
+      {"/v1/keys", "GET", "/v1/keys?key=%FF", 200, "", usual, {}, idle},
+      {"/v1/keys", "GET", "/v1/keys", 400},
+      {"/v1/keys", "GET", "/v1/keys?key=k", 503, "", joining},
       {"/v1/owners/{key}", "GET", "/v1/owners/k", 200, "", usual, {}, owners},
       {"/v1/owners/{key}", "GET", "/v1/owners/%FF", 400},
       {"/v1/owners/{key}", "GET", "/v1/owners/k", 503, "", joining},

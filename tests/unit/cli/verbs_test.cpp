@@ -285,10 +285,14 @@ TEST_CASE("top shows each member with what has happened since it looked last") {
   CHECK(run.exit == 0);
   CHECK(run.slept == std::chrono::seconds(2));
   CHECK(run.out ==
-        "NAME  STATUS  APP  KEYS   LOCAL/S  FORWARDED/S  RECEIVED/S  ERRORS/S  P99 MS  IN FLIGHT\n"
-        "a     alive   up   50.0%  10.0     2.5          0.5         2.0       1.0     7\n"
-        "b     alive   up   50.0%  -        -            -           -         -       -\n"
-        "c     alive   up   50.0%  -        -            -           -         -       -\n"
+        "NAME  STATUS  APP  KEYS   LOCAL/S  FORWARDED/S  RECEIVED/S  ERRORS/S  P99 MS  APP P99 MS  IN FLIGHT "
+        " WAITING\n"
+        "a     alive   up   50.0%  10.0     2.5          0.5         2.0       1.0     -           7         "
+        " -\n"
+        "b     alive   up   50.0%  -        -            -           -         -       -           -         "
+        " -\n"
+        "c     alive   up   50.0%  -        -            -           -         -       -           -         "
+        " -\n"
         "2 of 3 members answered\n");
   CHECK_THAT(run_cli({"top", "--times=1", "--every=1s", "-o", "json", "--addr", server.address()}).out,
              Contains("\"local_per_s\":20.0"));

@@ -68,6 +68,14 @@ struct TestNode : Workers {
                         std::function<void(keys::HeldAnswer)> answer) override {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}); });
   }
+  void inquire(api::KeyInquiry inquiry,
+               std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
+    answer(std::make_shared<const api::Stats>(
+        api::Stats{.owners = {}, .hot_keys = {}, .inquiry = std::move(inquiry)}));
+  }
+  void read_alarm(const std::string&, std::function<void(control::Alarm)> answer) override {
+    answer(WallTime{});
+  }
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
     answer(std::make_shared<const api::Stats>());
   }

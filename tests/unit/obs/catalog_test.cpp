@@ -115,7 +115,8 @@ const std::vector<Gauge WorkerMetrics::*> worker_gauges = {
     &WorkerMetrics::app_waiting,      &WorkerMetrics::breakers_open,   &WorkerMetrics::streams,
     &WorkerMetrics::at_app,           &WorkerMetrics::app_queue,       &WorkerMetrics::upgrades_open,
     &WorkerMetrics::log_streams,      &WorkerMetrics::event_streams,   &WorkerMetrics::long_polls,
-    &WorkerMetrics::app_open,         &WorkerMetrics::app_streams,     &WorkerMetrics::owner_waiting};
+    &WorkerMetrics::app_open,         &WorkerMetrics::app_streams,     &WorkerMetrics::owner_waiting,
+    &WorkerMetrics::turn_waiting};
 const std::vector<Counter ControlMetrics::*> control_counters = {&ControlMetrics::pings_sent,
                                                                  &ControlMetrics::pings_received,
                                                                  &ControlMetrics::ping_reqs_sent,
@@ -146,6 +147,9 @@ const std::vector<Counter ControlMetrics::*> control_counters = {&ControlMetrics
                                                                  &ControlMetrics::refused_malformed,
                                                                  &ControlMetrics::statsd_dropped,
                                                                  &ControlMetrics::events,
+                                                                 &ControlMetrics::spans_sent,
+                                                                 &ControlMetrics::spans_dropped,
+                                                                 &ControlMetrics::spans_refused,
                                                                  &ControlMetrics::webhook_delivered,
                                                                  &ControlMetrics::webhook_retried,
                                                                  &ControlMetrics::webhook_refused,
@@ -192,7 +196,7 @@ const std::vector<Gauge StateMetrics::*> state_gauges = {
 TEST_CASE("the lists of this test name every field of the structs") {
   // route_requests is shared between the workers only; the number of routes depends on the configuration.
   CHECK(sizeof(WorkerMetrics) == worker_counters.size() * sizeof(Counter) +
-                                     worker_gauges.size() * sizeof(Gauge) + 2 * sizeof(Histogram) +
+                                     worker_gauges.size() * sizeof(Gauge) + 4 * sizeof(Histogram) +
                                      sizeof(WorkerMetrics::route_requests));
   CHECK(sizeof(ControlMetrics) ==
         control_counters.size() * sizeof(Counter) + control_gauges.size() * sizeof(Gauge));

@@ -143,6 +143,7 @@ class Rig : worker::Dispatcher, worker::Control {
                                             .restart_queue = &restart_queue_,
                                             .detached = &detached_,
                                             .upstream_heads = &heads_,
+                                            .load = &load,
                                             .key_service = &service,
                                             .leases = &leases_,
                                             .store = shared_.store ? &*shared_.store : nullptr,
@@ -223,6 +224,7 @@ class Rig : worker::Dispatcher, worker::Control {
     note("await_owner", metrics.owner_waiting.value());
     note("await_app", metrics.app_waiting.value());
     note("await_slot", metrics.app_queue.value());
+    note("await_turn", metrics.turn_waiting.value());
     note("slots", metrics.at_app.value());
     note("at_app", metrics.app_open.value());
     note("tunnels", metrics.upgrades_open.value());
@@ -395,6 +397,7 @@ class Rig : worker::Dispatcher, worker::Control {
   obs::WorkerMetrics& metrics = *metrics_.workers.front();
   keys::KeyService& service = shared_.key_service;
   worker::Context context{io_, config_, metrics_, metrics, 1};
+  worker::Load load{1};
   std::deque<Try> tries;
   std::map<std::string, keys::Row> rows;  // of the store
 

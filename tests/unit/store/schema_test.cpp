@@ -13,9 +13,9 @@ const store::Identity shop{"id", store::plain_format, "shop"};
 const Names before_slices{"ringside_state",       "ringside_state.alarm", "ringside_state_expires",
                           "ringside_state_alarm", "ringside_answers",     "ringside_answers_expires",
                           "ringside_answers_key", "ringside_store"};
-const Names since_slices{"ringside_answers.slice", "ringside_state.slice",  "ringside_state_due",
-                         "ringside_messages",      "ringside_messages_due", "ringside_streams",
-                         "ringside_chunks"};
+const Names since_slices{"ringside_answers.slice", "ringside_state.slice",      "ringside_state_due",
+                         "ringside_messages",      "ringside_messages_due",     "ringside_streams",
+                         "ringside_chunks",        "ringside_state.alarm_trace"};
 
 Names all_but(const std::string& name = {}) {
   Names names = before_slices;
@@ -51,7 +51,8 @@ TEST_CASE("a store of the earlier version gets only additions, with which that v
   for (const std::string& sql : *added)
     if (!sql.starts_with("CREATE ")) alterations.push_back(sql);
   CHECK(alterations == Statements{"ALTER TABLE ringside_answers ADD COLUMN slice bigint NOT NULL DEFAULT -1",
-                                  "ALTER TABLE ringside_state ADD COLUMN slice bigint NOT NULL DEFAULT -1"});
+                                  "ALTER TABLE ringside_state ADD COLUMN slice bigint NOT NULL DEFAULT -1",
+                                  "ALTER TABLE ringside_state ADD COLUMN alarm_trace bytea"});
 }
 
 TEST_CASE("a creation or conversion that was interrupted is completed") {

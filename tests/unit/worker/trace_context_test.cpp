@@ -45,13 +45,13 @@ TEST_CASE("a traceparent is validated according to W3C Trace Context") {
       {"00-4bf92f3577b34da6a3ce929d0e0e4736-" + std::string(16, '0') + "-01", false},
   }));
   INFO(row.text);
-  CHECK(worker::is_traceparent(row.text) == row.valid);
+  CHECK(trace::parse_traceparent(row.text).has_value() == row.valid);
 }
 
-TEST_CASE("a valid traceparent stays; where there is none, or no valid one, a new trace begins") {
+TEST_CASE("a request has a caller's span if it has exactly one traceparent, which is valid") {
   struct Row {
     std::vector<http::Field> fields;
-    bool stays;
+    bool has_span;
   };
   const auto row = GENERATE(values<Row>({
       {{{"Traceparent", good}, {"tracestate", "a=1"}}, true},
@@ -62,23 +62,12 @@ TEST_CASE("a valid traceparent stays; where there is none, or no valid one, a ne
   }));
   http::RequestHead head;
   head.fields = row.fields;
-  head.fields.push_back({"accept", "*/*"});
-  Rng rng(1);
-  std::string text;
-  worker::ensure_traceparent(head, rng, text);
-  if (row.stays) {
-    CHECK(head.fields.size() == 3);
-    return;
-  }
-  REQUIRE(head.fields.size() == 2);
-  CHECK(head.fields[0].name == "accept");
-  CHECK(head.fields[1].name == "traceparent");
-  CHECK(worker::is_traceparent(head.fields[1].value));
-  CHECK(head.fields[1].value.ends_with("-00"));
-  const std::string first = text;
-  head.fields.clear();
-  worker::ensure_traceparent(head, rng, text);
-  CHECK(text != first);
+  const auto span = worker::caller_span(head);
+  REQUIRE(span.has_value() == row.has_span);
+  if (!span) return;
+  std::string printed;
+  trace::print_traceparent(*span, printed);
+  CHECK(printed == good);
 }
 
 }  // namespace trace_context_test

@@ -1,0 +1,167 @@
+#include "daemon/api/key_activity.hpp"
+
+#include <cmath>
+
+#include "daemon/api/json_body.hpp"
+#include "daemon/api/stats.hpp"
+#include "daemon/base/stable_sort.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/ring/hash.hpp"
+
+namespace ringside::api {
+namespace {
+
+double tenths_of_ms(Duration time) {
+  return std::round(std::chrono::duration<double, std::milli>(time).count() * 10) / 10;
+}
+
+Duration mean_of(Duration sum, const obs::KeyTimes& times) {
+  return sum / static_cast<Duration::rep>(times.requests);
+}
+
+Json key_load_json(const View& view, const KeyLoads::value_type& entry) {
+  const auto& [key, load] = entry;
+  Json json;
+  put_key(json, key.second);
+  json.update({{"bytes", load.bytes},
+               {"node", view.name},
+               {"requests", load.times.requests},
+               {"waiting", load.waiting},
+               {"running", load.running},
+               {"waited_ms", tenths_of_ms(mean_of(load.times.waited, load.times))},
+               {"app_ms", tenths_of_ms(mean_of(load.times.app, load.times))},
+               {"commit_ms", tenths_of_ms(mean_of(load.times.commit, load.times))},
+               {"longest_ms", tenths_of_ms(load.times.longest)},
+               {"longest_wait_ms", tenths_of_ms(load.times.longest_wait)}});
+  return json;
+}
+
+std::string_view step_name(obs::Step step) {
+  switch (step) {
+    case obs::Step::turn: return "turn";
+    case obs::Step::queue: return "queue";
+    case obs::Step::app: return "app";
+    case obs::Step::commit: return "commit";
+    case obs::Step::response: return "response";
+    case obs::Step::routing:
+    case obs::Step::owner:
+    case obs::Step::forward:
+    case obs::Step::body: break;  // of these, only `body` occurs at the serving member
+  }
+  return "body";
+}
+
+// Other members' reports may have any shape, so a missing number counts as 0.
+double number_at(const Json& json, const char* name) {
+  const Json& field = field_of(json, name);
+  return field.is_number() ? field.get<double>() : 0;
+}
+
+void append_objects(std::vector<Json>& all, const Json& list) {
+  if (!list.is_array()) return;
+  for (const Json& each : list)
+    if (each.is_object()) all.push_back(each);
+}
+
+}  // namespace
+
+Json slow_keys_json(const View& view, const KeyLoads& loads) {
+  std::vector<const KeyLoads::value_type*> keys;
+  for (const auto& entry : loads)
+    if (entry.second.bytes > 0) keys.push_back(&entry);
+  const auto slowness = [](const KeyLoads::value_type* entry) {
+    const obs::KeyTimes& times = entry->second.times;
+    return mean_of(times.waited + times.app + times.commit, times);
+  };
+  stable_sort(keys, [&](const auto* a, const auto* b) { return slowness(a) > slowness(b); });
+  keys.resize(std::min(keys.size(), limits::slow_keys_shown));
+  Json list = Json::array();
+  for (const auto* entry : keys) list.push_back(key_load_json(view, *entry));
+  return list;
+}
+
+double longest_wait_ms(const KeyLoads& loads) {
+  Duration longest{};
+  for (const auto& [key, load] : loads) longest = std::max(longest, load.times.longest_wait);
+  return tenths_of_ms(longest);
+}
+
+Json slowest_keys_of(const std::vector<Json>& reports) {
+  std::vector<Json> keys;
+  for (const Json& report : reports) append_objects(keys, field_of(report, "slow_keys"));
+  const auto slowness = [](const Json& key) {
+    return number_at(key, "waited_ms") + number_at(key, "app_ms") + number_at(key, "commit_ms");
+  };
+  stable_sort(keys, [&](const Json& a, const Json& b) { return slowness(a) > slowness(b); });
+  keys.resize(std::min(keys.size(), limits::slow_keys_shown));
+  return keys;
+}
+
+std::string to_json(const KeyQuestion& question) {
+  return dump({{"key", http::percent_encode(question.key)}, {"at", rfc3339(question.at)}});
+}
+
+std::optional<KeyQuestion> read_key_question(std::string_view text) {
+  const Json json = parse_json(text.substr(0, limits::tchannel_tool_bytes));
+  auto key = http::percent_decode(text_at(json, "key"));
+  const auto at = parse_rfc3339(text_at(json, "at"));
+  if (!key || key->empty() || key->size() > limits::key_bytes || !at) return std::nullopt;
+  return KeyQuestion{std::move(*key), *at};
+}
+
+std::string key_report(const View& view, const Stats& stats) {
+  std::vector<OpenRequest> open = stats.inquiry->requests;
+  stable_sort(open, [](const OpenRequest& a, const OpenRequest& b) { return a.age > b.age; });
+  Json requests = Json::array();
+  for (const OpenRequest& request : std::span(open).first(std::min(open.size(), limits::key_requests_shown)))
+    requests.push_back({{"node", view.name},
+                        {"request_id", request.id},
+                        {"method", request.method},
+                        {"path", request.path},
+                        {"step", step_name(request.step)},
+                        {"age_ms", tenths_of_ms(request.age)},
+                        {"step_ms", tenths_of_ms(request.in_step)}});
+  return dump({{"holds", stats.inquiry->is_held},
+               {"slow_keys", slow_keys_json(view, stats.key_loads)},
+               {"requests", std::move(requests)}});
+}
+
+Response key_answer(const View& view, std::string_view key, const Result<WallTime, std::string>& alarm,
+                    std::span<const Reported> all) {
+  Json holder, silent = Json::array();
+  std::vector<Json> reports, requests;
+  for (const Reported& each : all) {
+    const MemberView* const member = member_at(view, each.address);
+    const std::string& name = member == nullptr ? each.address : member->name;
+    const Json& report = reports.emplace_back(parse_json(each.report.value_or("")));
+    if (!report.is_object()) silent.push_back(name);
+    if (field_of(report, "holds") == true) holder = name;
+    append_objects(requests, field_of(report, "requests"));
+  }
+  stable_sort(requests,
+              [](const Json& a, const Json& b) { return number_at(a, "age_ms") > number_at(b, "age_ms"); });
+  const Json loads = slowest_keys_of(reports);
+  const auto sum_of = [&](const char* name) {
+    std::uint64_t sum = 0;
+    for (const Json& load : loads)
+      if (const Json& count = field_of(load, name); count.is_number_unsigned())
+        sum += count.get<std::uint64_t>();
+    return sum;
+  };
+  const auto owner = view.ring->owner(key);
+  Json body;
+  put_key(body, key);
+  body.update({{"hash", hex32(ring::fingerprint32(key))},
+               {"owner", owner ? Json(view.ring->server(*owner).name) : Json()},
+               {"holder", std::move(holder)},
+               {"alarm", alarm && *alarm != WallTime{} ? Json(rfc3339(*alarm)) : Json()},
+               {"waiting", sum_of("waiting")},
+               {"running", sum_of("running")},
+               {"recent", loads.empty() ? Json() : loads.front()},
+               {"requests", requests},
+               {"silent", std::move(silent)}});
+  if (!alarm) body["alarm_error"] = alarm.error();
+  return json_response(body);
+}
+
+}  // namespace ringside::api

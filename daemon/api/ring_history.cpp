@@ -1,0 +1,174 @@
+#include "daemon/api/ring_history.hpp"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+
+#include "daemon/api/json_body.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/ring/hash.hpp"
+
+namespace ringside::api {
+namespace {
+
+using Move = RingHistory::Move;
+
+std::vector<ring::Server> servers_only_in(const ring::Snapshot& ring, const ring::Snapshot& other) {
+  std::vector<ring::Server> only;
+  const auto order = [](const ring::Server& server) {
+    return std::tie(server.address, server.name, server.weight);
+  };
+  std::ranges::set_difference(ring.servers(), other.servers(), std::back_inserter(only), {}, order, order);
+  return only;
+}
+
+bool has_other_weight(const ring::Server& server, const ring::Snapshot& other) {
+  const auto same = other.find_name(server.name);
+  return same && other.server(*same).weight != server.weight;
+}
+
+std::string cause_of_departure(const ring::Server& server, const View& after) {
+  const MemberView* const member = member_at(after, server.address);
+  if (member == nullptr || member->status == ringpop::Status::tombstone) return server.name + " was removed";
+  if (member->status == ringpop::Status::faulty) return server.name + " failed";
+  if (member->damped) return server.name + " was damped";
+  if (member->unreachable) return server.name + " could not be reached";
+  if (member->app == MemberApp::down) return "the app of " + server.name + " went down";
+  return server.name + " left";
+}
+
+// The servers of a ring, in the order in which they would own one hash.
+class Successors {
+ public:
+  Successors(const View& view, std::uint32_t hash)
+      : points_each_(static_cast<std::uint32_t>(view.points)), hash_(hash) {
+    for (const ring::Server& server : view.ring->servers()) add(server);
+  }
+
+  void add(const ring::Server& server) { all_.insert(entry_of(server)); }
+  void remove(const ring::Server& server) { all_.erase(entry_of(server)); }
+  [[nodiscard]] std::string owner() const {
+    return all_.empty() ? "" : std::get<2>(*all_.begin());
+  }  // its name
+
+ private:
+  using Entry = std::tuple<std::uint32_t, std::string,
+                           std::string>;  // distance, address, name; as the ring breaks ties
+
+  [[nodiscard]] Entry entry_of(const ring::Server& server) const {
+    std::vector<ring::Point> points;
+    ring::append_points(server, {}, points_each_ * static_cast<std::uint32_t>(server.weight), points);
+    std::uint32_t nearest = ~std::uint32_t{0};
+    for (const ring::Point& point : points) nearest = std::min(nearest, point.hash - hash_);
+    return {nearest, server.address, server.name};
+  }
+
+  std::uint32_t points_each_, hash_;
+  std::set<Entry> all_;
+};
+
+// A key moves because its owner has departed, or else because its new owner has arrived.
+std::string cause_of_move(const RingHistory::Change& change, const std::string& from, const std::string& to) {
+  for (const auto& [moves, name] : {std::tie(change.departures, from), std::tie(change.arrivals, to)})
+    for (const Move& move : moves)
+      if (move.server.name == name) return move.cause;
+  return {};
+}
+
+Json name_or_null(const std::string& name) {
+  return name.empty() ? Json() : Json(name);
+}
+
+}  // namespace
+
+std::shared_ptr<const RingHistory> RingHistory::next(const View& before, const View& after, WallTime now) {
+  if (!before.history)
+    return after.has_joined ? std::make_shared<const RingHistory>(RingHistory{now}) : nullptr;
+  if (before.ring == after.ring) return before.history;
+
+  Change change{now};
+  const auto new_weight = [](const ring::Server& server) {
+    return "the weight of " + server.name + " changed";
+  };
+  for (const ring::Server& server : servers_only_in(*before.ring, *after.ring))
+    change.departures.push_back({server, has_other_weight(server, *after.ring)
+                                             ? new_weight(server)
+                                             : cause_of_departure(server, after)});
+  for (const ring::Server& server : servers_only_in(*after.ring, *before.ring))
+    change.arrivals.push_back(
+        {server, has_other_weight(server, *before.ring) ? new_weight(server) : server.name + " joined"});
+  if (change.departures.empty() && change.arrivals.empty()) return before.history;
+
+  RingHistory history = *before.history;
+  history.changes.push_back(std::make_shared<const Change>(std::move(change)));
+  std::size_t moves = 0;
+  const auto too_old = std::find_if(history.changes.rbegin(), history.changes.rend(), [&](const auto& each) {
+    moves += each->departures.size() + each->arrivals.size();
+    return moves > limits::ring_history_moves;
+  });
+  if (too_old != history.changes.rend()) history.since = (*too_old)->at;
+  history.changes.erase(history.changes.begin(), too_old.base());
+  return std::make_shared<const RingHistory>(std::move(history));
+}
+
+bool reaches_back(const View& view, WallTime at) {
+  return view.history && view.history->since <= at;
+}
+
+// Undoes the changes from the newest on, up to the one that gave the key to its owner at that time.
+std::string past_owner_report(const View& view, std::string_view key, WallTime at) {
+  Json report{{"node", view.name},
+              {"known_since", view.history ? Json(rfc3339(view.history->since)) : Json()}};
+  if (!reaches_back(view, at)) return dump(report);
+
+  Successors ring(view, ring::fingerprint32(key));
+  std::string owner = ring.owner();
+  std::vector<Json> changes;
+  std::size_t later = 0;
+  for (auto each = view.history->changes.rbegin(); each != view.history->changes.rend(); ++each) {
+    const RingHistory::Change& change = **each;
+    for (const Move& move : change.arrivals) ring.remove(move.server);
+    for (const Move& move : change.departures) ring.add(move.server);
+    const std::string former = ring.owner();
+    if (former == owner) continue;
+    changes.push_back({{"at", rfc3339(change.at)},
+                       {"from", name_or_null(former)},
+                       {"to", name_or_null(owner)},
+                       {"cause", cause_of_move(change, former, owner)}});
+    if (change.at <= at) break;
+    owner = former;
+    ++later;
+  }
+  const std::size_t more = later - std::min(later, limits::owner_changes_shown);
+  report.update(
+      {{"owner", name_or_null(owner)},
+       {"may_stay", view.routes && routes::have_keys_that_stay(*view.routes)},
+       {"changes", std::vector(changes.rbegin(), changes.rend() - static_cast<std::ptrdiff_t>(more))},
+       {"more", more}});
+  return dump(report);
+}
+
+Response past_owner_answer(std::string_view key, WallTime at, std::span<const Reported> all) {
+  std::string earliest;  // times in UTC sort as texts
+  for (const Reported& each : all) {
+    const Json report = parse_json(each.report.value_or(""));
+    if (field_of(report, "changes").is_array()) {
+      Json body;
+      put_key(body, key);
+      body.update({{"hash", hex32(ring::fingerprint32(key))}, {"at", rfc3339(at)}});
+      body.update(report);
+      return json_response(body);
+    }
+    if (const std::string since = text_at(report, "known_since");
+        !since.empty() && (earliest.empty() || since < earliest))
+      earliest = since;
+  }
+  return render({.code = Code::not_found,
+                 .detail = "no member remembers the ring of " + rfc3339(at) +
+                           (earliest.empty() ? "" : "; the earliest known time is " + earliest),
+                 .key = std::string(key),
+                 .remedy = "Ask for a later time. A member remembers the ring since its start; the access "
+                           "log has older owners."});
+}
+
+}  // namespace ringside::api

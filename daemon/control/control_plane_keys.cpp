@@ -1,0 +1,55 @@
+// Questions about one key that need the other members: what the key does now, and who owned it earlier.
+#include <boost/asio/steady_timer.hpp>
+
+#include "daemon/api/ring_history.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/control/control_plane.hpp"
+#include "daemon/control/peer_calls.hpp"
+
+namespace ringside::control {
+
+void ControlPlane::inspect_key(const std::string& key, api::Reply reply) {
+  const auto ask_members = [this, key, reply = std::move(reply)](const Alarm& alarm) {
+    report_key(key, [=, this](std::string own) {
+      ask_ringsides(api::key_endpoint, api::to_json(api::KeyQuestion{key}), std::move(own),
+                    [=, shown = view](const auto& all) { reply(api::key_answer(*shown, key, alarm, all)); });
+    });
+  };
+  // A store that hangs is a reason to ask about a key, so it must not hold back the answer.
+  const auto alarm =
+      std::make_shared<Alarm>("the store has not answered within " + print_duration(limits::member_ask_time));
+  const auto timer = std::make_shared<boost::asio::steady_timer>(io, limits::member_ask_time);
+  timer->async_wait(unless_stopped([timer, alarm, ask_members](const auto&) { ask_members(*alarm); }));
+  workers_.read_alarm(key, [this, waits = std::weak_ptr(timer), alarm](Alarm found) {
+    post([waits, alarm, found] {
+      *alarm = found;
+      if (const auto still = waits.lock()) still->cancel();
+    });
+  });
+}
+
+void ControlPlane::report_key(const std::string& key, std::function<void(std::string)> done) {
+  workers_.inquire({key}, [this, done = std::move(done)](const std::shared_ptr<const api::Stats>& stats) {
+    post([this, stats, done] { done(api::key_report(*view, *stats)); });
+  });
+}
+
+void ControlPlane::find_past_owner(const std::string& key, WallTime at, api::Reply reply) {
+  publish();
+  const api::Reported own{view->address, api::past_owner_report(*view, key, at)};
+  if (api::reaches_back(*view, at)) return reply(api::past_owner_answer(key, at, {&own, 1}));
+  ask_ringsides(
+      api::past_owner_endpoint, api::to_json(api::KeyQuestion{key, at}), *own.report,
+      [key, at, reply = std::move(reply)](const auto& all) { reply(api::past_owner_answer(key, at, all)); });
+}
+
+void ControlPlane::receive_key_question(const net::IncomingCall& call) {
+  const auto question = api::read_key_question(call.request.arg3);
+  if (!question) return reject(call.responder, "ringside.bad-request", "the body names no valid key");
+  if (call.request.arg1 == api::past_owner_endpoint)
+    return call.responder.answer(0, api::past_owner_report(*view, question->key, question->at));
+  report_key(question->key,
+             [responder = call.responder](std::string own) { responder.answer(0, std::move(own)); });
+}
+
+}  // namespace ringside::control

@@ -1,0 +1,135 @@
+#include "daemon/control/span_exporter.hpp"
+
+#include "daemon/obs/log.hpp"
+#include "daemon/security/secret.hpp"
+
+namespace ringside::control {
+namespace {
+
+constexpr std::size_t export_answer_bytes = 4096;  // enough for the message of a partial success
+
+Result<security::TlsPtr, std::string> tls_for(const trace::Settings& settings) {
+  if (!settings.address.tls) return security::TlsPtr();
+  auto tls = client_tls(settings.ca_file);
+  if (!tls) return tls.error() + " (OTEL_EXPORTER_OTLP_CERTIFICATE)";
+  return tls;
+}
+
+// The statuses after which the specification has a client try again. 0: there was no response.
+bool is_retryable_export(int status) {
+  return status == 0 || status == 429 || status == 502 || status == 503 || status == 504;
+}
+
+std::string_view remedy_for_export(int status, std::string_view cause) {
+  if (cause.starts_with("no answer within"))
+    return "check the receiver, or raise OTEL_EXPORTER_OTLP_TIMEOUT, which is in milliseconds";
+  if (cause.find("certificate") != cause.npos)
+    return "name the authority of the receiver's certificate in OTEL_EXPORTER_OTLP_CERTIFICATE";
+  if (status == 401 || status == 403) return "check OTEL_EXPORTER_OTLP_HEADERS";
+  if (status != 0 && is_retryable_export(status)) return "see the receiver's log";
+  return "check that OTEL_EXPORTER_OTLP_ENDPOINT names a receiver of OTLP over HTTP; its usual port is 4318, "
+         "and 4317 is for gRPC";
+}
+
+}  // namespace
+
+std::unique_ptr<SpanExporter> SpanExporter::start(
+    std::span<const std::pair<std::string, std::string>> environment, const std::string& node,
+    obs::ControlMetrics& metrics) {
+  auto settings = trace::read_settings(environment, node, RINGSIDE_VERSION);
+  if (settings && !*settings) return nullptr;
+  auto tls = settings ? tls_for(**settings) : settings.error();
+  if (!tls) {
+    obs::log(obs::Level::warn, "traces_off", {{"cause", tls.error()}});
+    return nullptr;
+  }
+  return std::unique_ptr<SpanExporter>(new SpanExporter(std::move(**settings), std::move(*tls), metrics));
+}
+
+SpanExporter::SpanExporter(trace::Settings settings, security::TlsPtr tls, obs::ControlMetrics& metrics)
+    : settings_(std::move(settings)), tls_(std::move(tls)), metrics_(metrics) {
+  obs::log(obs::Level::info, "tracing", {{"receiver", receiver()}, {"protocol", "http/protobuf"}});
+  host_.follow(settings_.address);
+  tick_.after(limits::span_export_period);
+  thread_.start();
+}
+
+SpanExporter::~SpanExporter() {
+  thread_.stop_and_join();
+  is_stopping_ = true;
+  retry_at_ = {};
+  thread_.context().restart();
+  send(false);
+  const Instant deadline = Clock::now() + limits::last_spans_time;
+  while (export_ && Clock::now() < deadline) thread_.context().run_one_until(deadline);
+
+  std::uint64_t unsent = 0;
+  for (; batch_.count > 0; batch_ = queue_.take(false)) unsent += batch_.count;
+  if (unsent > 0)
+    obs::log(obs::Level::warn, "spans_dropped",
+             {{"spans", unsent}, {"cause", "the receiver has not taken them before the daemon's end"}});
+}
+
+void SpanExporter::on_tick() {
+  tick_.after(limits::span_export_period);
+  const std::uint64_t dropped = queue_.take_dropped();
+  metrics_.spans_dropped.add(dropped);
+  if (dropped > 0 && pause_ == Duration::zero() && losses_.due(Clock::now()))
+    obs::log(obs::Level::warn, "spans_dropped",
+             {{"spans", dropped},
+              {"cause", "the receiver takes spans more slowly than they come"},
+              {"remedy", "sample fewer requests (OTEL_TRACES_SAMPLER), or use a collector on this host"}});
+  send(false);
+}
+
+void SpanExporter::send(bool only_full) {
+  if (export_ || Clock::now() < retry_at_) return;
+  if (batch_.count == 0) batch_ = queue_.take(only_full);
+  if (batch_.count == 0) return;
+  if (host_.addresses().empty()) return on_failure(0, host_.trouble());
+  export_ = std::make_unique<AskOnce>(
+      thread_.context(), timers_,
+      AskOnce::Question{.at = host_.addresses(),
+                        .bytes = http_post(settings_.authority, settings_.path, settings_.fields,
+                                           trace::export_request(settings_.resource, batch_.spans),
+                                           "application/x-protobuf"),
+                        .read = http_answer(export_answer_bytes, true),
+                        .connect_timeout = settings_.timeout,
+                        .timeout = settings_.timeout,
+                        .tls = tls_ ? tls_->dial_server(settings_.address.host) : nullptr},
+      [this](const AskOnce::Answer& answer) { on_answer(answer); });
+}
+
+void SpanExporter::on_answer(const AskOnce::Answer& answer) {
+  finished_ = std::move(export_);
+  if (answer.at == Address{}) host_.doubt();
+  if (answer.status / 100 != 2) {
+    if (!is_retryable_export(answer.status)) metrics_.spans_refused.add(std::exchange(batch_, {}).count);
+    return on_failure(answer.status,
+                      answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status));
+  }
+  const auto rejections = trace::rejections_in(answer.start);
+  const std::uint64_t count = std::exchange(batch_, {}).count, refused = std::min(count, rejections.spans);
+  metrics_.spans_sent.add(count - refused);
+  metrics_.spans_refused.add(refused);
+  if (refused > 0 && losses_.due(Clock::now()))
+    obs::log(obs::Level::warn, "spans_refused", {{"spans", refused}, {"cause", rejections.message}});
+  if (std::exchange(pause_, {}) != Duration::zero())
+    obs::log(obs::Level::info, "traces_back", {{"receiver", receiver()}});
+  send(!is_stopping_);
+}
+
+// Only the first failure in a row is a warning.
+void SpanExporter::on_failure(int status, const std::string& cause) {
+  obs::log(pause_ == Duration::zero() ? obs::Level::warn : obs::Level::debug, "traces_failed",
+           {{"receiver", receiver()}, {"cause", cause}, {"remedy", remedy_for_export(status, cause)}});
+  pause_ = std::clamp<Duration>(2 * pause_, limits::span_export_period, limits::span_export_pause_max);
+  retry_at_ = Clock::now() + pause_;
+}
+
+std::string SpanExporter::receiver() const {
+  return (tls_ ? "https://" : "http://") + settings_.authority +
+         settings_.path.substr(0, settings_.path.find('?'));
+}
+
+}  // namespace ringside::control

@@ -1,0 +1,51 @@
+// Sends spans to an OpenTelemetry receiver (specification: "OTLP/HTTP"), with one export in flight. It has a thread
+// of its own, so that megabytes of spans delay neither requests nor gossip.
+#pragma once
+
+#include "daemon/control/ask_once.hpp"
+#include "daemon/net/host_watch.hpp"
+#include "daemon/net/io_thread.hpp"
+#include "daemon/obs/catalog.hpp"
+#include "daemon/obs/log_pace.hpp"
+#include "daemon/security/tls.hpp"
+#include "daemon/trace/span_queue.hpp"
+
+namespace ringside::control {
+
+class SpanExporter {
+ public:
+  // Returns null if the environment asks for no traces. So it does, with a warning, if ringside cannot follow the
+  // settings: they may be meant for the app. The exporter is the only writer of its metrics.
+  [[nodiscard]] static std::unique_ptr<SpanExporter> start(
+      std::span<const std::pair<std::string, std::string>> environment, const std::string& node,
+      obs::ControlMetrics&);
+  // Sends the remaining spans, for at most limits::last_spans_time. The workers must have stopped.
+  ~SpanExporter();
+
+  [[nodiscard]] trace::SpanQueue& queue() { return queue_; }
+
+ private:
+  SpanExporter(trace::Settings, security::TlsPtr, obs::ControlMetrics&);
+  void on_tick();
+  void send(bool only_full);
+  void on_answer(const AskOnce::Answer&);
+  void on_failure(int status, const std::string& cause);  // status 0: there was no response
+  [[nodiscard]] std::string receiver() const;             // the URL without its query, which may be a secret
+
+  const trace::Settings settings_;
+  const security::TlsPtr tls_;  // null: the URL is not https
+  obs::ControlMetrics& metrics_;
+  trace::SpanQueue queue_{settings_.sampler};
+  net::IoThread thread_{"traces"};
+  net::Timers timers_{thread_.context()};
+  net::HostWatch host_{thread_.context(), timers_, [this] { send(false); }};
+  net::Timer tick_{timers_, [this] { on_tick(); }};
+  trace::SpanQueue::Batch batch_;               // in flight, or to be sent again
+  std::unique_ptr<AskOnce> export_, finished_;  // `finished_` outlives its callback
+  Duration pause_{};                            // since the last failure; 0: the last export was accepted
+  Instant retry_at_{};
+  obs::LogPace losses_;
+  bool is_stopping_ = false;
+};
+
+}  // namespace ringside::control

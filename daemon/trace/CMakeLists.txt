@@ -1,0 +1,1 @@
+ringside_library(ringside_trace SMALL LINK ringside_base proto_http)

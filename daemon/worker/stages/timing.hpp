@@ -1,0 +1,113 @@
+// Times the steps of a request (obs::Step). The times go to the slow keys, the metrics, Server-Timing and the
+// request's trace. The stages that make a request wait call enter(); the hooks show the other steps.
+//
+// Every request passes this stage, so it reads the clock only where somebody needs the time.
+#pragma once
+
+#include "daemon/worker/exchange/http_exchange.hpp"
+#include "daemon/worker/exchange/load.hpp"
+
+namespace ringside::worker {
+
+class TimingStage final : public Stage, TimedRequest {
+ public:
+  class Observer {
+   public:
+    virtual void on_step(obs::Step, Instant begins) = 0;
+
+   protected:
+    ~Observer() = default;
+  };
+
+  explicit TimingStage(HttpExchange& exchange) : Stage(exchange), TimedRequest(exchange) {}
+
+  void observe(Observer& observer) { observer_ = &observer; }  // until the end of this request
+
+  void enter(obs::Step next) {
+    const bool needs_time = observer_ != nullptr || is_measured(step) || is_measured(next);
+    enter(next, needs_time ? Clock::now() : since);
+  }
+
+  Next on_app() override {
+    if (is_linked() || request_.metadata.of_state) return Next::go;
+    context_.load->at_app.push_back(*this);
+    counts = !request_.waits_for_events(context_);
+    return Next::go;
+  }
+
+  // A request that has not waited is sent within microseconds of its start.
+  void on_send(UpstreamHead&) override {
+    enter(obs::Step::app,
+          step == obs::Step::routing && observer_ == nullptr ? exchange_.started() : Clock::now());
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (std::holds_alternative<forward::SendToPeer>(action)) leave_app(obs::Step::forward);
+    if (std::holds_alternative<forward::Wait>(action)) leave_app(obs::Step::owner);
+    if (std::holds_alternative<forward::AwaitApp>(action)) enter(obs::Step::queue);
+    return Next::go;
+  }
+
+  // With `turn: body` the key is taken until the end of the response, so all of that is the app's time.
+  Next on_response(Response& response) override {
+    enter(obs::Step::response);
+    if (counts && request_.metadata.turn != routes::Turn::body) count();
+    if (context_.config.observability.server_timing)
+      response.head.fields.push_back({"Server-Timing", response.values.emplace_front(server_timing())});
+    return Next::go;
+  }
+
+  void on_end() override {
+    observer_ = nullptr;
+    enter(obs::Step::routing);
+    if (counts) count();
+    unlink();
+    spent = {};
+  }
+
+ private:
+  void enter(obs::Step next, Instant now) {
+    if (is_measured(step)) spent.of(step) += now - since;
+    if (step == obs::Step::turn) context_.metrics.turn_waiting.add(-1);
+    if (next == obs::Step::turn) context_.metrics.turn_waiting.add(1);
+    step = next;
+    since = now;
+    if (observer_ != nullptr) observer_->on_step(next, now);
+  }
+
+  void leave_app(obs::Step next) {
+    enter(next);
+    counts = false;
+    unlink();
+  }
+
+  // A request that was refused at once has no time. A flood of these would make a slow key look fast.
+  void count() {
+    counts = false;
+    const obs::KeyTimes times = spent.times();
+    if (times.longest == Duration::zero()) return;
+    if (spent.turn > Duration::zero()) context_.metrics.turn_wait_seconds.observe(spent.turn);
+    if (spent.app > Duration::zero()) context_.metrics.app_seconds.observe(spent.app);
+    context_.load->slow_keys.count(key(), key_hash(), times, since);
+  }
+
+  // Server-Timing (W3C): the steps at the member that has served the request, and each member's whole time.
+  [[nodiscard]] std::string server_timing() const {
+    const auto entry = [](const std::string& name, Duration time) {
+      const auto took = std::chrono::duration_cast<std::chrono::microseconds>(time).count();
+      return name + ";dur=" + std::to_string(took / 1000) + "." +
+             std::to_string(1000 + took % 1000).substr(1);
+    };
+    std::string text;
+    for (const auto& [name, time] : {std::pair("turn", spent.turn),
+                                     {"queue", spent.queue},
+                                     {"app", spent.app},
+                                     {"commit", spent.commit}})
+      if (time > Duration::zero()) text += entry(name, time) + ", ";
+    return text + entry("ringside;desc=\"" + context_.view->name + "\"", Clock::now() - exchange_.started());
+  }
+
+  Observer* observer_ = nullptr;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,153 @@
+// Makes the spans of a sampled request: one for all its time at this member, and a child for each step (timing.hpp).
+// The names of attributes are those of OpenTelemetry's semantic conventions for HTTP (decisions/0091).
+#pragma once
+
+#include "daemon/trace/span_queue.hpp"
+#include "daemon/worker/stages/gate.hpp"
+
+namespace ringside::worker {
+
+class TraceStage final : public Stage, TimingStage::Observer {
+ public:
+  TraceStage(HttpExchange& exchange, TimingStage& timing, const GateStage& gate)
+      : Stage(exchange), timing_(timing), gate_(gate) {}
+
+  // A new trace is passed on even if it is not sampled, so that the next member and the app follow the decision.
+  Next on_start() override {
+    const auto caller = caller_span(request_.http());
+    trace::SpanContext own =
+        caller ? caller->new_span(context_.rng) : trace::SpanContext::new_trace(context_.rng);
+    own.sampled = context_.spans->sampler.samples(own, caller.has_value());
+    if (caller && !own.sampled) return Next::go;
+    trace::print_traceparent(own, sent_);
+    put_traceparent(request_.head.get(), sent_, !caller);
+    if (!own.sampled) return Next::go;
+
+    const auto wall = std::chrono::system_clock::now();
+    whole_ = Whole{own, caller ? caller->span : 0, wall - Clock::now().time_since_epoch()};
+    request_.span = sent_;
+    timing_.observe(*this);
+    return Next::go;
+  }
+
+  void on_send(UpstreamHead&) override {
+    if (!whole_ || !request_.alarm || !gate_.turn.seen) return;
+    if (const keys::ValuePtr& setter = gate_.turn.seen->alarm_trace)
+      whole_->link = trace::parse_traceparent(setter->bytes());
+  }
+
+  Next on_response(Response& response) override {
+    if (!whole_) return Next::go;
+    whole_->status = response.head.status;
+    whole_->error = response.notes.error;
+    return Next::go;
+  }
+
+  void on_error(int status, std::string_view name) override {
+    if (!whole_) return;
+    if (whole_->status == 0) whole_->status = status;
+    whole_->error = name;
+  }
+
+  void on_end() override {
+    if (!whole_) return;
+    const Instant now = Clock::now();
+    end_part(now);
+    add_whole(now);
+    whole_.reset();
+    request_.span.clear();
+  }
+
+ private:
+  using Kind = trace::Span::Kind;
+
+  struct Whole {
+    trace::SpanContext context;
+    std::uint64_t caller;                   // 0: the trace begins here
+    std::chrono::sys_time<Duration> epoch;  // the wall time at the steady clock's 0
+    std::optional<trace::SpanContext> link{};
+    int status = 0;       // 0: there is no response
+    std::string error{};  // the code of ringside's own error, or "aborted"
+  };
+  struct Part {
+    obs::Step step;
+    trace::SpanContext context;
+    Instant began;
+    std::string member;  // the receiver of Step::forward
+  };
+
+  static std::string_view name_of(obs::Step step) {
+    switch (step) {
+      case obs::Step::owner: return "wait for owner";
+      case obs::Step::forward: return "forward";
+      case obs::Step::body: return "wait for body";
+      case obs::Step::turn: return "wait for turn";
+      case obs::Step::queue: return "wait for app";
+      case obs::Step::app: return "app";
+      case obs::Step::commit: return "commit";
+      case obs::Step::routing:
+      case obs::Step::response: break;
+    }
+    return "response";
+  }
+  static bool is_attempt(obs::Step step) { return step == obs::Step::forward || step == obs::Step::app; }
+
+  // An attempt's span includes the body of its response, as the span of its receiver does. The request's field is a
+  // view of `sent_`, so each attempt names its own span as the parent.
+  void on_step(obs::Step step, Instant begins) override {
+    if (part_ && (is_attempt(part_->step) ? step == obs::Step::response : step == part_->step)) return;
+    end_part(begins);
+    part_ = Part{step, whole_->context.new_span(context_.rng), begins,
+                 step == obs::Step::forward ? forwarding_.routing().owner() : ""};
+    if (is_attempt(step)) trace::print_traceparent(part_->context, sent_);
+  }
+
+  void end_part(Instant now) {
+    if (!part_) return;
+    const trace::Attribute attributes[] = {{"ringside.member", std::string_view(part_->member)}};
+    context_.spans->add({.context = part_->context,
+                         .parent = whole_->context.span,
+                         .name = name_of(part_->step),
+                         .kind = is_attempt(part_->step) ? Kind::client : Kind::internal,
+                         .start = whole_->epoch + part_->began.time_since_epoch(),
+                         .end = whole_->epoch + now.time_since_epoch(),
+                         .attributes = attributes});
+    part_.reset();
+  }
+
+  // The query is left out, and so are the path and key of a session, because they may contain secrets.
+  void add_whole(Instant now) {
+    Whole& whole = *whole_;
+    const bool has_failed = whole.status >= 500 || whole.error == "aborted";
+    if (whole.error.empty() && whole.status == 0) whole.error = "client_left";
+    if (whole.error.empty() && has_failed) whole.error = std::to_string(whole.status);
+    const std::string_view method = request_.http().method, target = request_.http().target;
+    const auto shown = [this](std::string_view text) {
+      return request_.metadata.session ? std::string_view() : text;
+    };
+    const trace::Attribute attributes[] = {
+        {"http.request.method", method},
+        {"url.path", shown(target.substr(0, target.find('?')))},
+        {"http.response.status_code", std::int64_t{whole.status}},
+        {"error.type", std::string_view(whole.error)},
+        {"ringside.key", shown(request_.has_key() ? std::string_view(request_.key) : "")},
+        {"ringside.request_id", std::string_view(request_.metadata.request_id)}};
+    context_.spans->add({.context = whole.context,
+                         .parent = whole.caller,
+                         .name = request_.alarm ? "alarm" : method,
+                         .kind = request_.alarm ? Kind::consumer : Kind::server,
+                         .start = whole.epoch + exchange_.started().time_since_epoch(),
+                         .end = whole.epoch + now.time_since_epoch(),
+                         .attributes = attributes,
+                         .link = whole.link,
+                         .has_failed = has_failed});
+  }
+
+  TimingStage& timing_;
+  const GateStage& gate_;
+  std::optional<Whole> whole_;  // nullopt: the request is not sampled
+  std::optional<Part> part_;    // the step in progress
+  std::string sent_;            // the traceparent for the present attempt
+};
+
+}  // namespace ringside::worker
