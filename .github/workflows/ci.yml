@@ -12,7 +12,7 @@ jobs:
       matrix:
         include:
           - {debian: 12, command: .ci/run}
-          - {debian: 13, command: scripts/test}
+          - {debian: 13, command: scripts/bootstrap all && scripts/test}  # with all packages, since CI refuses skips
     container:
       image: debian:${{ matrix.debian }}
       options: --privileged  # the scenarios make network namespaces; without it they are skipped
