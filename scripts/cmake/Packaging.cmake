@@ -11,6 +11,8 @@ file(GLOB documents CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/config/*.md)
 install(FILES ${documents} DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY config/guide config/images config/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY config/compose config/kubernetes config/prometheus config/grafana DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+# The binary contains this library, whose licence asks for its notice.
+install(FILES /usr/share/doc/libyaml-cpp-dev/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME yaml-cpp.copyright OPTIONAL)
 
 if(RINGSIDE_SCDOC AND RINGSIDE_PYTHON AND NOT RINGSIDE_SANITIZE)
   set(pages ${share}/ringside.1.gz ${share}/ringside.yaml.5.gz)

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""The instructions of a request in this build and in another ringside: `scripts/dev bench instructions PROGRAM`.
+
+A request enters at one member and is served by a second one. Both run under callgrind, which counts the instructions of all their
+threads outside the kernel. Unlike a time, the count does not depend on what else the machine does. It does depend on how many requests
+share an iteration of the event loop, so the row with 64 clients differs by about 1 % between runs, and those with one client by 0.1 %.
+"""
+import argparse
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path[:0] = [str(ROOT / "scripts" / "lib")]
+import measure  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from processes import Process, accepts, free_port, wait_until  # noqa: E402
+from proxies import Scenario  # noqa: E402
+from writes import go_app  # noqa: E402
+
+KEYS = [f"key-{n}" for n in range(200)]
+ROWS = {"get": ("GET", 1, False), "get-64": ("GET", 64, False), "state": ("POST", 1, True)}  # method, clients, with a store
+# Under callgrind a member is slow, and it would run its periodic work more often for each request.
+FLAGS = ["--workers", "1", "--net-io", "epoll", "--gossip-period", "5s"]
+
+
+def dumped(folder, host):
+    """The instructions since the last dump."""
+    subprocess.run(["callgrind_control", "--dump", str(host.daemon.pid)], check=True, capture_output=True)
+    newest = max(folder.glob(f"{host.name}.out.*"), key=lambda file: int(file.suffix[1:]))
+    return int(re.search(r"^totals: (\d+)", newest.read_text(), re.MULTILINE)[1])
+
+
+def count(program, row, app_port, options):
+    """The instructions of a request at its entry and at its owner."""
+    method, clients, has_store = ROWS[row]
+    with tempfile.TemporaryDirectory(prefix="ringside-bench-") as name, Cluster(program, name) as cluster:
+        folder = pathlib.Path(name)
+        flags = FLAGS + (["--state-store", f"file:{folder}/state.db"] if has_store else [])
+        entry, owner = cluster.add("a", flags=flags), cluster.add("b", app_address=f"127.0.0.1:{app_port}", flags=flags)
+        for host in (owner, entry):
+            host.seeds = [owner.peer]
+            callgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={folder}/{host.name}.out"]
+            host.daemon = Process(f"ringside {host.name}", callgrind + host.agent_command(), folder / f"{host.name}.log")
+            cluster.wait_ready(host, 120)
+        cluster.wait_agreed(60)
+
+        def load(seconds):
+            result = measure.measure(Scenario(row, entry.api_port, KEYS), [options.build / "bench_load", entry.api_port, clients, 0, seconds, method])
+            if result["errors"]:
+                sys.exit(f"{result['errors']} requests were not answered well: these figures mean nothing")
+            return result["total"]
+
+        warm = 0
+        while warm < 2 * len(KEYS):
+            warm += load(1)
+        for host in cluster.hosts:
+            dumped(folder, host)
+        requests = load(options.seconds)
+        return [dumped(folder, host) / requests for host in cluster.hosts]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", type=pathlib.Path, help="the other ringside")
+    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release")
+    parser.add_argument("--seconds", type=float, default=8, help="of each measurement")
+    parser.add_argument("--only", default=",".join(ROWS), help="the rows")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="ringside-bench-") as folder:
+        port = free_port()
+        app = Process("app", [*go_app(folder), port], pathlib.Path(folder) / "app.log")
+        try:
+            wait_until(lambda: accepts(port), 60, "the app listens", [app])
+            print(f"{'row':8}{'this: entry':>13}{'owner':>9}{'other: entry':>14}{'owner':>9}{'this / other':>14}")
+            for row in options.only.split(","):
+                this, other = (count(program.resolve(), row, port, options) for program in (options.build / "ringside", options.program))
+                print(f"{row:8}{this[0]:13,.0f}{this[1]:9,.0f}{other[0]:14,.0f}{other[1]:9,.0f}{sum(this) / sum(other):14.4f}", flush=True)
+        finally:
+            app.kill()
+
+
+if __name__ == "__main__":
+    main()
