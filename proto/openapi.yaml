@@ -1384,11 +1384,11 @@ components:
               path: {type: string, description: without the query}
               step:
                 type: string
-                enum: [turn, queue, app, commit, response]
+                enum: [body, turn, queue, app, commit, response]
                 description: >-
-                  turn: it waits for the key's turn or value. queue: it waits for a slot of app.max_concurrency, or for an
-                  app that restarts. app: the app has it. commit: its response waits for the store. response: the body, stream or
-                  WebSocket is being passed on
+                  body: ringside waits for the body of the request. turn: it waits for the key's turn or value.
+                  queue: it waits for a slot of app.max_concurrency, or for an app that restarts. app: the app has it.
+                  commit: its response waits for the store. response: the body, stream or WebSocket is being passed on
               age_ms: {type: number, minimum: 0}
               step_ms: {type: number, minimum: 0, description: time in this step}
         silent: {type: array, items: {type: string}, description: names of the members that did not answer}
