@@ -5,22 +5,39 @@
 #include "proto/http/message.hpp"
 
 namespace ringside::api {
+namespace {
+
+std::string page_after(std::string_view key, std::string_view prefix, int limit) {
+  return "/v1/state?prefix=" + http::percent_encode(prefix) + "&limit=" + std::to_string(limit) +
+         "&after=" + http::percent_encode(key);
+}
+
+}  // namespace
 
 std::string state_keys(const std::vector<store::Listed>& listed, std::string_view prefix, int limit) {
   Json keys = Json::array();
-  for (const auto& [key, row] : listed) {
+  for (const auto& [key, row, changed] : listed) {
     Json& each = keys.emplace_back();
     put_key(each, key);
     each["version"] = keys::to_string(row.version);
     each["bytes"] = row.value ? row.value->bytes().size() : 0;
+    each["changed"] = rfc3339(changed);
     if (row.value && !row.value->type().empty()) each["type"] = row.value->type();
     if (row.value && row.expires != WallTime{}) each["expires"] = rfc3339(row.expires);
     if (row.alarm != WallTime{}) each["alarm"] = rfc3339(row.alarm);
   }
   Json body{{"keys", std::move(keys)}};
+  if (static_cast<int>(listed.size()) == limit) body["next"] = page_after(listed.back().key, prefix, limit);
+  return dump(body) + "\n";
+}
+
+// The list has a name of its own, because an earlier version ignores the parameter and lists the values.
+std::string answered_keys(const std::vector<std::string>& listed, std::string_view prefix, int limit) {
+  Json keys = Json::array();
+  for (const std::string& key : listed) put_key(keys.emplace_back(), key);
+  Json body{{"answered", std::move(keys)}};
   if (static_cast<int>(listed.size()) == limit)
-    body["next"] = "/v1/state?prefix=" + http::percent_encode(prefix) + "&limit=" + std::to_string(limit) +
-                   "&after=" + http::percent_encode(listed.back().key);
+    body["next"] = page_after(listed.back(), prefix, limit) + "&answered=true";
   return dump(body) + "\n";
 }
 

@@ -10,9 +10,9 @@
 
 namespace ringside::api {
 
-// Both functions render one page as JSON. A full page, with `limit` entries, links to the next page.
+// These functions render one page as JSON. A full page, with `limit` entries, links to the next page.
 [[nodiscard]] std::string state_keys(const std::vector<store::Listed>&, std::string_view prefix, int limit);
-
+[[nodiscard]] std::string answered_keys(const std::vector<std::string>&, std::string_view prefix, int limit);
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
 // Parses the `after` parameter in the URL of the next page of alarms; nullopt: invalid.
 [[nodiscard]] std::optional<keys::Alarm> parse_after(std::string_view);

@@ -139,6 +139,9 @@ inline constexpr auto tchannel_init_time = 5s;
 inline constexpr auto tchannel_drain_time = 10s;    // time for open calls to end on a draining connection
 inline constexpr auto tchannel_farewell_time = 1s;  // time to send the last frame before the close
 
+// Apps and seeds start in any order. One that is missing is logged as a warning only after this time.
+inline constexpr auto start_patience = 30s;
+
 // The app's health
 inline constexpr auto app_probe_fast = 200ms;  // probe interval while the app does not answer
 inline constexpr auto app_quiet_time = 4s;     // an app that is up is probed once it is silent this long
@@ -149,6 +152,7 @@ inline constexpr auto app_half_close_time = 700ms;  // an unanswered probe sends
 // Some probes open a second, idle connection, to detect an app that serves several connections at once. That
 // connection stays idle for this long.
 inline constexpr auto app_silence_time = 300ms;
+inline constexpr auto app_port_search_pause = 1s;      // between two searches for the ports of a starting app
 inline constexpr int app_looks_beside = 3;             // most probes that open a second, idle connection
 inline constexpr std::size_t app_refusal_bytes = 200;  // most bytes logged of a failed probe's response
 inline constexpr std::size_t app_causes_told = 8;      // most distinct causes logged while the app is not up

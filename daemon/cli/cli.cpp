@@ -34,8 +34,9 @@ run the daemon
             .text = R"(run [FLAGS] -- CMD...
 run an app together with its daemon
 
-Starts the daemon and the app CMD. The app gets PORT, the port to listen on (not with --app-port or --app-address),
-RINGSIDE_ADDR and RINGSIDE_NODE_NAME. With --dapr it also gets what `dapr run` sets: DAPR_HTTP_PORT, DAPR_GRPC_PORT,
+Starts the daemon and the app CMD. The app gets PORT, the port to listen on, RINGSIDE_ADDR and RINGSIDE_NODE_NAME.
+For an app that ignores PORT, {port} in CMD is replaced by that port; --app-port names a fixed one.
+With --dapr it also gets what `dapr run` sets: DAPR_HTTP_PORT, DAPR_GRPC_PORT,
 APP_PORT and APP_ID. Instances with the same --app-id on this machine form a cluster; name other
 hosts with --join. The addresses of other members and the keys are stored in ~/.local/state/ringside
 ($XDG_STATE_HOME). SIGTERM and Ctrl-C first drain the node and then stop the app.
@@ -45,6 +46,7 @@ Also takes every flag of `ringside agent`.
 Exit code: that of the app, 128+N if signal N ended it, 126 or 127 if it cannot be started, 125 if the daemon failed.
 
   ringside run --app-port 5000 -- python3 app.py
+  ringside run --state -- uvicorn app:app --port {port}
   ringside run --listen-peer 0.0.0.0:7601 --insecure --join dns://app:7601 -- gunicorn app:app
   ringside run --dapr --state -- python3 counter.py
 
@@ -153,6 +155,8 @@ node at --addr; without a node it is unknown. Exit code 1 if the request would b
     Command{.run = state, .text = R"(state get|set|rm|ls|check|copy|import [KEY|PREFIX] [VALUE...]
 read or change the state of keys, check or copy a store, or take over the actors of Dapr
 
+`rm` deletes the value and the alarm. To remove a person's data, add --all. Exit code 4 if there was nothing to remove.
+
 `check` takes a store as state.store names it, and needs no node. It says whether members can use the store from this host
 and as this user, and whether a failover can lose changes. Exit code 1 if the store is not fit for use.
 
@@ -169,6 +173,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
   ringside state set user:42 '{"cart": []}' --ttl 30m
   ringside state rm user:42
   ringside state rm --all user:42
+  ringside state rm --all --prefix conv:eve:
   ringside state ls user:
   ringside state check postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db postgres://app@db/shop
@@ -178,6 +183,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
       --all                   with rm: also erase the answers that are stored for repeated requests
+      --prefix PREFIX         with rm: every key that begins with PREFIX, one after the other
       --replace               with copy: make a target that has keys already the same as the source; with import:
                               replace actors that it has already
       --password-file FILE    with check, copy and import: as state.password_file

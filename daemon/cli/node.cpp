@@ -83,7 +83,14 @@ Condition parse_condition(const Context& cli, const std::string& text) {
   if (!count || *count < 1)
     throw Stop(usage, "--for takes ready, outbound, stable or members=N, not " + quote(text));
   return [wanted = *count](const Endpoint& at, Millis timeout) {
-    return check_members(read_members(at, timeout), wanted);
+    const Json page = read_members(at, timeout);
+    const std::string why_not = check_members(page, wanted);
+    const bool own_app_is_down = std::ranges::any_of(page.at("members"), [](const Json& member) {
+      return member.at("self").get<bool>() && member.at("app") == "down";
+    });
+    const std::string own =
+        !why_not.empty() && own_app_is_down ? check_health("/v1/readyz", at, timeout) : "";
+    return own.empty() ? why_not : why_not + "; this member is " + own;
   };
 }
 
@@ -207,7 +214,11 @@ void wait(const Context& cli) {
     const bool cut_short = !checked && checked.error().code() == timed_out && left < slow_poll;
     if (cut_short && !printed.empty()) why_not = printed;
     if (why_not.empty()) return;
-    if (std::exchange(printed, why_not) != why_not) cli.err << "waiting: " << why_not << "\n" << std::flush;
+    // The remedy for a daemon that cannot be reached follows a semicolon. It is wrong while the daemon starts.
+    const bool is_absent = !checked && checked.error().code() == not_reachable;
+    if (std::exchange(printed, why_not) != why_not)
+      cli.err << "waiting: " << why_not.substr(0, is_absent ? why_not.find("; ") : why_not.npos) << "\n"
+              << std::flush;
     if (cli.now() + poll_interval >= deadline)
       throw Stop(timed_out, "gave up after " + print_duration(timeout) + ": " + why_not);
   }

@@ -212,6 +212,7 @@ void run_with_app(const Context& cli) {
       plan_instance({cli.rest, loaded, cli.environment, id, group, run::host_name(),
                      slot ? slot->number() : 1, found_by != nullptr ? found_by->seeds_file() : "", data_dir},
                     {is_free, run::free_port});
+  const run::Command app{value_of(run::app_command(cli.command, plan)), plan.app_environment, SIGTERM};
   if (slot) slot->announce(plan.name, found_by != nullptr ? plan.peer : "", plan.api);
   if (found_by != nullptr) found_by->write_seeds();
   print_start(cli, id, plan, loaded, found_by);
@@ -220,7 +221,6 @@ void run_with_app(const Context& cli) {
   run::Command daemon{{run::own_program(), "agent"}, cli.environment, SIGQUIT};
   if (slot) daemon.inherited = slot->daemon_lock();
   daemon.words.insert(daemon.words.end(), plan.daemon_arguments.begin(), plan.daemon_arguments.end());
-  const run::Command app{cli.command, plan.app_environment, SIGTERM};
   const run::Supervisor::Settings settings{cli.has("--restart"), loaded.config.drain.timeout,
                                            loaded.config.app.grace};
   throw Stop(Exit{Runner(daemon, app, settings, found_by, cli.err).supervise()});

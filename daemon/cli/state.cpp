@@ -5,6 +5,7 @@
 #include <array>
 #include <filesystem>
 #include <random>
+#include <set>
 
 #include "daemon/base/text.hpp"
 #include "daemon/cli/http_client.hpp"
@@ -19,11 +20,15 @@ void expect_words(const Context& cli, std::size_t count, const std::string& form
   if (cli.words.size() != count + 1) throw Stop(usage, "usage: ringside state " + form);
 }
 
-// Builds a GET of the state of the KEY argument. Throws Stop unless `count` words follow the subcommand.
-HttpRequest request_for_key(const Context& cli, std::size_t count, const std::string& form) {
+// Returns the KEY argument. Throws Stop unless `count` words follow the subcommand.
+const std::string& key_argument(const Context& cli, std::size_t count, const char* form) {
   expect_words(cli, count, form);
   if (cli.words[1].empty()) throw Stop(usage, "the key is empty");
-  return {"/v1/state/" + http::percent_encode(cli.words[1])};
+  return cli.words[1];
+}
+
+HttpRequest request_for_key(const std::string& key) {
+  return {"/v1/state/" + http::percent_encode(key)};
 }
 
 std::string ask_owner(const Context& cli, const HttpRequest& request) {
@@ -36,11 +41,11 @@ std::string ask_owner(const Context& cli, const HttpRequest& request) {
 }
 
 void get_value(const Context& cli) {
-  cli.out << ask_owner(cli, request_for_key(cli, 1, "get KEY")) << std::flush;
+  cli.out << ask_owner(cli, request_for_key(key_argument(cli, 1, "get KEY"))) << std::flush;
 }
 
 void set_value(const Context& cli) {
-  HttpRequest request = request_for_key(cli, 2, "set KEY VALUE");
+  HttpRequest request = request_for_key(key_argument(cli, 2, "set KEY VALUE"));
   request.method = "PUT";
   request.body = read_data(cli, cli.words[2]);
   if (const auto version = cli.get("--version-is"))
@@ -51,23 +56,91 @@ void set_value(const Context& cli) {
   ask_owner(cli, request);
 }
 
-void remove_value(const Context& cli) {
-  HttpRequest request = request_for_key(cli, 1, "rm [--all] KEY");
-  const bool erases = cli.has("--all");
-  request.method = erases ? "POST" : "DELETE";
-  if (erases) request.target += "?erase=true";
-  ask_owner(cli, request);
-}
-
-// Fetches all pages of the list at `path`, and prints the entries of each page's array `field`.
-void list_all(const Context& cli, std::string path, const char* field, const std::vector<Column>& columns) {
+// Fetches all pages of the list at `path`, and returns the entries of each page's array `field`.
+Json fetch_all(const Context& cli, std::string path, const char* field) {
   Json all = Json::array();
   while (!path.empty()) {
     const Json part = ask(cli, {path});
     for (const Json& each : part.at(field)) all.push_back(each);
     path = part.value("next", "");
   }
+  return all;
+}
+
+void list_all(const Context& cli, const std::string& path, const char* field,
+              const std::vector<Column>& columns) {
+  const Json all = fetch_all(cli, path, field);
   print(cli, Json{{field, all}}.dump(), field, [&] { return table_of(all, columns); });
+}
+
+// --- removal
+
+struct KeyList {
+  const char *field, *parameters;
+
+  [[nodiscard]] std::string path(const std::string& prefix) const {
+    return "/v1/state?prefix=" + http::percent_encode(prefix) + parameters;
+  }
+};
+constexpr KeyList keys_with_state{"keys", ""}, keys_with_answers{"answered", "&answered=true"};
+
+std::string listed_key(const Json& entry) {
+  const std::string text = entry.at("key");
+  return entry.contains("key_encoding") ? http::percent_decode(text).value() : text;
+}
+
+// A key sorts before all other keys that begin with it.
+bool is_listed(const Context& cli, const KeyList& list, const std::string& key) {
+  const Json first = ask(cli, {list.path(key) + "&limit=1"}).at(list.field);
+  return !first.empty() && listed_key(first.front()) == key;
+}
+
+void remove_key(const Context& cli, const std::string& key) {
+  HttpRequest request = request_for_key(key);
+  const bool erases = cli.has("--all");
+  request.method = erases ? "POST" : "DELETE";
+  if (erases) request.target += "?erase=true";
+  ask_owner(cli, request);
+}
+
+// The key is removed even if no list has it, because it may have a change that is not stored yet. Erased
+// answers stay listed, so that slower list is read last.
+void remove_one(const Context& cli) {
+  const std::string& key = key_argument(cli, 1, "rm [--all] KEY, or rm [--all] --prefix PREFIX");
+  const bool had_state = is_listed(cli, keys_with_state, key);
+  remove_key(cli, key);
+  if (had_state || (cli.has("--all") && is_listed(cli, keys_with_answers, key))) return;
+  const std::string prefix = key.substr(0, key.find('*'));
+  const bool means_prefix = !prefix.empty() && (prefix != key || key.ends_with(':') || key.ends_with('/'));
+  throw Stop(not_found, "the key " + quote(key) + " has no state" +
+                            (means_prefix ? "; to remove all keys that begin with " + quote(prefix) +
+                                                ", use --prefix " + quote(prefix)
+                                          : ""));
+}
+
+void remove_by_prefix(const Context& cli, const std::string& prefix) {
+  expect_words(cli, 0, "rm [--all] --prefix PREFIX");
+  if (prefix.empty()) throw Stop(usage, "the prefix is empty; nothing was removed");
+  std::set<std::string> found;
+  const auto add = [&](const KeyList& list) {
+    for (const Json& entry : fetch_all(cli, list.path(prefix), list.field)) found.insert(listed_key(entry));
+  };
+  add(keys_with_state);
+  if (cli.has("--all")) add(keys_with_answers);  // a key's answers outlive its value
+  if (found.empty())
+    throw Stop(not_found, "no key with state begins with " + quote(prefix) +
+                              (prefix.ends_with('*') ? "; a prefix is no pattern, so leave out the *" : ""));
+  std::uint64_t removed = 0;
+  try {
+    for (const std::string& key : found) {
+      remove_key(cli, key);
+      ++removed;
+    }
+  } catch (const Stop& stop) {
+    throw Stop(stop.code(), "removed only " + std::to_string(removed) + " of " + plural(found.size(), "key") +
+                                ", so repeat the command: " + stop.what());
+  }
+  cli.err << "removed " << plural(removed, "key") << "\n";
 }
 
 // --- copies of stores
@@ -213,12 +286,15 @@ void alarms(const Context& cli) {
 void state(const Context& cli) {
   const auto& words = cli.words;
   const std::string& what = words.front();
+  const auto prefix = cli.get("--prefix");
+  if (prefix && what != "rm")
+    throw Stop(usage, "--prefix is for rm; to list keys, use `ringside state ls PREFIX`");
   if (what == "get") return get_value(cli);
   if (what == "set") return set_value(cli);
-  if (what == "rm") return remove_value(cli);
+  if (what == "rm") return prefix ? remove_by_prefix(cli, *prefix) : remove_one(cli);
   if (what == "ls" && words.size() <= 2)
-    return list_all(cli, "/v1/state?prefix=" + http::percent_encode(words.size() == 2 ? words[1] : ""),
-                    "keys", {{"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}});
+    return list_all(cli, keys_with_state.path(words.size() == 2 ? words[1] : ""), keys_with_state.field,
+                    {{"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}, {"CHANGED", "changed"}});
   if (what == "check") return check_store(cli);
   if (what == "copy") return copy_store(cli);
   if (what == "import") return import_state(cli);

@@ -168,8 +168,30 @@ void ControlPlane::carry_out(swim::Outbox& outbox) {
   rearm();
 }
 
+// A seed that refuses this node is a fault at once. A seed that does not answer may only start later. With
+// join.alone, members that are only remembered may be missing for good, as when fewer instances are run.
+void ControlPlane::log_join_failure(const swim::JoinRound& round) {
+  const bool expects_others =
+      !config.join.alone || (seeds && std::ranges::any_of(seeds->addresses(), [&](const std::string& seed) {
+                               return seed != self;
+                             }));
+  const bool is_refused = node->joining().turned_away;
+  if (round.joined > 0 || round.failed == 0 || (!expects_others && !is_refused)) {
+    join_fails_since = never;
+    return;
+  }
+  const bool is_first = join_fails_since == never;
+  if (is_first) join_fails_since = Clock::now();
+  const bool warns = is_refused || Clock::now() - join_fails_since >= limits::start_patience;
+  if (warns || is_first)
+    obs::log(warns ? obs::Level::warn : obs::Level::info, "join_failing",
+             {{"cause", round.last_error},
+              {"remedy", "check join.seeds, and that a ringside of this cluster runs there; retrying"}});
+}
+
 void ControlPlane::on_notice(const swim::Notice& notice) {
   obs::note(notice, metrics);
+  if (const auto* round = std::get_if<swim::JoinRound>(&notice)) log_join_failure(*round);
   if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();
   if (std::holds_alternative<swim::HealDue>(notice)) heal_with_seeds(nullptr);
   if (const auto* refuted = std::get_if<swim::Refuted>(&notice); refuted != nullptr && refuted->was_alive)

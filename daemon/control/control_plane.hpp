@@ -157,6 +157,7 @@ class ControlPlane final : api::Admin, ControlState {
   void carry_out(swim::Outbox&);
   [[nodiscard]] TicketId ticket(TaskDone done);
   void on_notice(const swim::Notice&);
+  void log_join_failure(const swim::JoinRound&);
   void on_app();
   [[nodiscard]] std::string find_other_store() const;
   void rearm();

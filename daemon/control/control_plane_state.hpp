@@ -96,6 +96,7 @@ struct ControlState {
   obs::LogPace address_claims;
   bool address_confirmed_taken = false;  // the other process has responded since the last check
   Instant first_member_at = never;       // when this node may start a cluster if no seed responds
+  Instant join_fails_since = never;      // the first of the latest join rounds that no seed has answered
 
   api::Words words{config.node.labels, config.node.weight};  // the current labels and weight
   struct {

@@ -361,7 +361,7 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   obs::log(obs::Level::info, "serving", {{"address", view.address}, {"members", std::uint64_t{known}}});
   if (input.seeds > 0 && !input.joined)
     obs::log(
-        obs::Level::warn, "serving_alone",
+        obs::Level::info, "serving_alone",
         {{"cause", "no seed has answered" + (input.last_error.empty() ? "" : ": " + input.last_error)},
          {"meaning", "this node owns every key until it meets another one; it goes on trying"},
          {"remedy", "check that the seeds of join.seeds run and can be reached, or set join.min_members"}});

@@ -80,6 +80,12 @@ void StoreThreads::list(std::string prefix, std::string after, int most, OnList 
       std::move(answer), false);
 }
 
+void StoreThreads::list_answered(std::string prefix, std::string after, int most,
+                                 std::function<void(store::Answer<std::vector<std::string>>)> answer) {
+  servers_[0]->query([=](store::Store& store) { return store.list_answered(prefix, after, most); },
+                     std::move(answer), false);
+}
+
 void StoreThreads::alarms(Alarm after, WallTime until, int most, OnAlarms answer) {
   servers_[0]->query([=](store::Store& store) { return store.alarms(after, until, most); }, std::move(answer),
                      false);

@@ -25,10 +25,12 @@ class StoreThreads {
 
   // --- from workers, after start(). The callbacks run on any thread.
 
-  // list() and alarms() queue the Store method of the same name. They fail if limits::state_lists are queued.
+  // These three queue the Store method of the same name. They fail if limits::state_lists are queued.
   using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
   using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
   void list(std::string prefix, std::string after, int most, OnList);
+  void list_answered(std::string prefix, std::string after, int most,
+                     std::function<void(store::Answer<std::vector<std::string>>)>);
   void alarms(Alarm after, WallTime until, int most, OnAlarms);
   // Queues a read of the key's row in the same way, which bypasses the key's record.
   void read(std::string key, std::function<void(store::Answer<std::vector<Row>>)>);

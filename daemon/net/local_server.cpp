@@ -13,7 +13,7 @@
 namespace ringside::net {
 namespace {
 
-// Calls `take` with the inet_diag_msg of each TCP socket that has this local port and one of these states.
+// Calls `take` with the inet_diag_msg of each TCP socket that has one of these states and this port (0: any).
 template <class Take>
 void for_each_socket(std::uint16_t port, std::uint32_t states, Take take) {
   const int netlink = ::socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
@@ -69,6 +69,14 @@ std::uint64_t oldest_listener(std::uint16_t port) {
     if (oldest == 0 || cookie < oldest) oldest = cookie;
   });
   return oldest;
+}
+
+std::set<std::uint16_t> listening_ports(const std::set<std::uint64_t>& inodes) {
+  std::set<std::uint16_t> ports;
+  for_each_socket(0, 1U << TCP_LISTEN, [&](const inet_diag_msg& listener) {
+    if (inodes.contains(listener.idiag_inode)) ports.insert(ntohs(listener.id.idiag_sport));
+  });
+  return ports;
 }
 
 }  // namespace ringside::net

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 
 namespace ringside::net {
 
@@ -14,5 +15,8 @@ namespace ringside::net {
 // Returns the cookie (the kernel's id) of the oldest socket that listens on this port, or 0 if none is
 // visible. The kernel does not reuse a cookie until it reboots.
 [[nodiscard]] std::uint64_t oldest_listener(std::uint16_t port);
+
+// Returns the ports of those sockets among `inodes` that listen for TCP connections.
+[[nodiscard]] std::set<std::uint16_t> listening_ports(const std::set<std::uint64_t>& inodes);
 
 }  // namespace ringside::net

@@ -36,16 +36,9 @@ struct NoticeLogger {
   void operator()(const swim::JoinRound& n) const {
     if (n.failed == 0)
       log(Level::info, "join_round", {{"asked", n.asked}, {"joined", n.joined}, {"failed", n.failed}});
-    else if (n.joined > 0)
-      log(Level::info, "join_round",
+    else  // control/control_plane.cpp reports a series of rounds that no seed has answered
+      log(n.joined > 0 ? Level::info : Level::debug, "join_round",
           {{"asked", n.asked}, {"joined", n.joined}, {"failed", n.failed}, {"error", n.last_error}});
-    else
-      log(Level::warn, "join_round",
-          {{"asked", n.asked},
-           {"joined", n.joined},
-           {"failed", n.failed},
-           {"error", n.last_error},
-           {"remedy", "no seed answered: check join.seeds and that a ringside runs there; retrying"}});
   }
 
   void operator()(const swim::JoinComplete& n) const {

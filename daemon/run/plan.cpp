@@ -101,6 +101,20 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
   return plan;
 }
 
+Result<std::vector<std::string>, std::string> app_command(std::vector<std::string> words, const Plan& plan) {
+  constexpr std::string_view mark = "{port}";
+  const auto app = parse_address(plan.app);
+  for (std::string& word : words)
+    for (auto at = word.find(mark); at != word.npos; at = word.find(mark, at + 1)) {
+      if (at > 0 && word[at - 1] == '$') continue;
+      if (!app || app->is_unix())
+        return "the command has {port}, but app.address is " + plan.app +
+               ", which has no port; remove one of them";
+      word.replace(at, mark.size(), std::to_string(app->port));
+    }
+  return words;
+}
+
 std::string as_name(std::string_view text, std::size_t most) {
   std::string result(text.substr(0, most));
   for (char& c : result)

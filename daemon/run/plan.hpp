@@ -53,6 +53,11 @@ struct PlanInput {
 // and the ports 7602 and 7603, or any free ports if those two are in use. The error is one sentence.
 [[nodiscard]] Result<Plan, std::string> make_plan(const PlanInput&, const Ports&);
 
+// Replaces each {port} in the app's command by the app's port. ${port} stays, because it is a variable of a
+// script. The error is one sentence.
+[[nodiscard]] Result<std::vector<std::string>, std::string> app_command(std::vector<std::string> words,
+                                                                        const Plan&);
+
 [[nodiscard]] bool is_set(const config::Loaded&, std::string_view path);  // whether the user set the option
 
 // Makes a valid member name or app-id of at most `most` characters. Invalid characters become '-'.

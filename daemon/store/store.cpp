@@ -66,15 +66,29 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
 Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) {
   constexpr const char* sql =
-      R"(SELECT key, version, value, type, expires, alarm FROM ringside_state
+      R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
          WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
            AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))
          ORDER BY key LIMIT $6)";
   const std::string begin = key_text(prefix), last = key_text(after);
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;
-  auto done = select(sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most},
-                     [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row_of(row)}); });
+  auto done =
+      select(sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most},
+             [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row_of(row), row.time(6)}); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+// In PostgreSQL this column has the collation of the database, in which a prefix is not a range of keys.
+Answer<std::vector<std::string>> SqlStore::list_answered(std::string_view prefix, std::string_view after,
+                                                         int most) {
+  constexpr const char* sql =
+      R"(SELECT DISTINCT key FROM ringside_answers
+         WHERE key > $1 AND substr(key, 1, length($2)) = $2 ORDER BY key LIMIT $3)";
+  std::vector<std::string> found;
+  auto done = select(sql, {key_text(after), key_text(prefix), most},
+                     [&](const ResultRow& row) { found.push_back(key_of(row.text(0))); });
   if (!done) return std::move(done).error();
   return found;
 }

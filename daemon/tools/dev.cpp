@@ -368,7 +368,7 @@ class Dev {
                                     {take_port, any_port});
     const std::string log = folder_.path() + "/" + name + ".log";
     Host added{.daemon = {plan.daemon_arguments, cli_.environment, SIGKILL, log},
-               .app = {cli_.command, plan.app_environment, SIGKILL, log},
+               .app = {value_of(run::app_command(cli_.command, plan)), plan.app_environment, SIGKILL, log},
                .api = plan.api};
     added.daemon.words.insert(added.daemon.words.begin(), {run::own_program(), "agent"});
     if (added.app.words.empty()) added.app.words = {run::own_program(), "echo"};

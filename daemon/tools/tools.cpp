@@ -66,7 +66,7 @@ The JSON has the name of the app (RINGSIDE_NODE_NAME), method, path, headers and
 start a test cluster in this terminal
 
 Starts nodes n1, n2, ... with an app each: CMD, which gets PORT, RINGSIDE_ADDR and RINGSIDE_NODE_NAME, or by default
-`ringside echo`. Also takes every flag of `ringside agent`, for all nodes.
+`ringside echo`. {port} in CMD is replaced by the value of PORT. Also takes every flag of `ringside agent`, for all nodes.
 
 Keys:
 

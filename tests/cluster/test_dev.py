@@ -151,7 +151,7 @@ class Dev(unittest.TestCase):
         self.quit(dev)
 
     def test_a_command_is_the_app_of_every_node(self):
-        dev = self.start("-n", "2", "--", "sh", "-c", 'echo "I am $RINGSIDE_NODE_NAME"; exec ' + str(BINARY) + " echo")
+        dev = self.start("-n", "2", "--", "sh", "-c", 'echo "I am $RINGSIDE_NODE_NAME"; PORT={port} exec ' + str(BINARY) + " echo")
         logs = pathlib.Path(dev.expect(r"are in (\S+) until")[1])
         dev.expect(r"2 answering, one view: n1 alive, n2 alive\n")
         for name in ("n1", "n2"):

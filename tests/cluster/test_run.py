@@ -124,6 +124,21 @@ class Run(unittest.TestCase):
         c = self.start(ECHO)
         self.assertIn(names[1] + ", an instance of shop", c.log())
 
+    def test_the_port_in_the_command_is_replaced_but_not_a_variable_of_a_script(self):
+        a = self.start(["sh", "-c", 'port=mine; echo "got $0 and ${port} with $PORT"; exec "$@"', "--port={port},{port}", *ECHO])
+        self.ready(a)
+        self.assertRegex(a.log(), r"got --port=(\d+),\1 and mine with \1\n")
+
+    def test_an_app_on_another_port_is_named_in_the_log_and_by_wait(self):
+        port = free_port()
+        a = self.start(["sh", "-c", f'PORT={port} "$@"; exit', "sh", *ECHO])  # the server is a child of the app
+        self.said(a, "warn app_not_up_yet")
+        advice = rf"listens on port {port}, not on \d+ .*{{port}}.*--app-port {port}"
+        self.assertRegex(a.log(), advice)
+        for condition in ("ready", "members=1"):
+            self.assertRegex(run("wait", "--for", condition, "--timeout", "1s", "--addr", f"127.0.0.1:{a.api}")[2],
+                             "gave up .*" + advice)
+
     def test_instances_of_different_apps_keep_apart(self):
         a, b = self.start(ECHO), self.start(ECHO, "--app-id", "other")
         self.ready(a)
@@ -438,7 +453,8 @@ class Run(unittest.TestCase):
     def test_mistakes_are_exit_2_before_anything_starts(self):
         for words, text in ((["run"], "missing argument"), (["run", "--nmae", "a", "--", "true"], "did you mean --name?"),
                             (["run", "--app-id", "../x", "--", "true"], "--app-id takes 1 to 63"),
-                            (["run", "--listen-api", "127.0.0.1:0", "--", "true"], "needs a port")):
+                            (["run", "--listen-api", "127.0.0.1:0", "--", "true"], "needs a port"),
+                            (["run", "--app-address", "unix:/run/app.sock", "--", "true", "{port}"], "which has no port")):
             code, out, err = run(*words, env=self.environment())
             self.assertEqual((code, out), (2, ""), err)
             self.assertIn(text, err)

@@ -316,6 +316,7 @@ class Api(SharedClusterTest):
 
     def test_keys_are_listed_by_prefix_and_page_by_page(self):
         keys = [f"list:{number}" for number in range(5)] + ["list:ü/ ?"]
+        began = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() - 60))
         for key in keys:
             self.assertEqual(state(self.cluster.hosts[0], key, "PUT", b"12345").status, 204)
         page, found = "/v1/state?prefix=list:&limit=4", []
@@ -323,6 +324,7 @@ class Api(SharedClusterTest):
             listed = self.cluster.hosts[1].get(page).json()
             found.append({each["key"] for each in listed["keys"]})
             self.assertEqual({each["bytes"] for each in listed["keys"]}, {5})
+            self.assertTrue(all(each["changed"] >= began for each in listed["keys"]), listed)
             page = listed.get("next")
         self.assertEqual([len(each) for each in found], [4, 2])
         self.assertEqual(set.union(*found), set(keys))

@@ -27,6 +27,15 @@ class Repeats(TwoHosts):
         reply = host.get(route("k") + path, method="POST", body=body, headers={"Idempotency-Key": name, **headers}, timeout=WAIT_SECONDS)
         return reply.status, reply.body, reply["Ringside-Repeat"] or reply["Ringside-Error"]
 
+    def test_clients_are_told_not_to_repeat_what_may_have_run_and_is_not_harmless(self):
+        hosts = self.start(lambda *_: b"")  # closes without a response
+        for host in hosts:
+            for method, headers, told in (("POST", {}, ["false"]), ("POST", {"Idempotency-Key": "1"}, None), ("GET", {}, None)):
+                reply = host.get(route("k"), method=method, headers=headers, timeout=WAIT_SECONDS)
+                self.assertEqual((reply["Ringside-Executed"], reply.headers.get_all("X-Should-Retry")), ("maybe", told))
+            refused = host.get("/v1/state/k", method="POST", timeout=WAIT_SECONDS)
+            self.assertEqual((refused["Ringside-Executed"], refused["X-Should-Retry"]), ("no", None))
+
     def test_a_response_is_stored_if_only_the_end_of_the_stream_comes_after_it(self):
         host = self.start_alone(lambda *_: ({}, b"paid"))
         size = 100_000  # so large that its turn begins before its end
@@ -287,6 +296,43 @@ class Erasure(TwoHosts):
         self.assert_erased(host)
         self.assertNotIn("Alice", self.rows())
 
+    def check_prefix(self, store=None):
+        host, = self.start(lambda *_: ({"Ringside-State": "1"}, b"Eve"), names="a", store=store)
+        erased, kept = ["eve:1", "eve:2", "eve:ü %"], ["eve", "Eve:1", "eve;1"]
+
+        def send(key):
+            return host.get(route(key), method="POST", headers={"Idempotency-Key": "1"}, timeout=WAIT_SECONDS).status
+
+        def remove(*words):
+            return run("state", "rm", *words, "--addr", host.api_address, timeout=WAIT_SECONDS)[::2]
+
+        self.assertEqual([send(key) for key in erased + kept], [200] * 6)
+        page = host.get("/v1/state?prefix=eve:&answered=true&limit=2").json()
+        self.assertCountEqual([each["key"] for each in page["answered"] + host.get(page["next"]).json()["answered"]], erased)
+        self.assertEqual(remove("--prefix", "eve:1"), (0, "removed 1 key\n"))  # its response stays, and must still be found
+        self.assertEqual(host.get("/v1/state/eve:%FF", method="PUT", body=b"1").status, 204)
+        self.assertEqual(remove("--all", "--prefix", "eve:"), (0, "removed 4 keys\n"))
+        self.assertEqual([send(key) for key in erased + kept], [409] * 3 + [200] * 3)
+        self.assertCountEqual([each["key"] for each in host.get("/v1/state").json()["keys"]], kept)
+
+    def test_keys_are_erased_by_prefix_in_a_file(self):
+        self.check_prefix()
+
+    @unittest.skipUnless(programs(), "PostgreSQL is not installed")
+    def test_keys_are_erased_by_prefix_in_postgresql(self):
+        self.check_prefix(self.enterContext(new_server(fsync=False)).store())
+
+    def test_a_removal_that_finds_nothing_says_so(self):
+        host = self.start_alone(lambda *_: ({"Ringside-Alarm": "1h"}, b""))
+        self.assertEqual(host.get(route("eve:1"), method="POST", timeout=WAIT_SECONDS).status, 200)
+        for words, expected, text in ((["rm", "eve:"], 4, "use --prefix 'eve:'"), (["rm", "--all", "eve:*"], 4, "use --prefix 'eve:'"),
+                                      (["rm", "--prefix", "eve:*"], 4, "leave out the *"), (["rm", "--prefix", ""], 2, "is empty"),
+                                      (["ls", "--prefix", "eve:"], 2, "ls PREFIX"), (["rm", "eve:1"], 0, ""),
+                                      (["rm", "eve:1"], 4, "'eve:1' has no state\n")):
+            code, _, said = run("state", *words, "--addr", host.api_address, timeout=WAIT_SECONDS)
+            self.assertEqual(code, expected, (words, said))
+            self.assertIn(text, said)
+
     def test_a_change_without_a_key_is_refused(self):
         host = self.start_alone(lambda *_: ({}, b""))
         for method, target in (("POST", "/v1/state/?erase=true"), ("DELETE", "/v1/state/"), ("PUT", "/v1/state")):
@@ -349,6 +395,9 @@ class Erasure(TwoHosts):
                 self.end_headers()
 
             do_POST = do_DELETE
+
+            def do_GET(self):
+                self.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n{"keys": []}')
 
             def log_message(self, *_):
                 pass

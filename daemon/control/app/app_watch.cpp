@@ -6,6 +6,7 @@
 
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/control/app/run_app.hpp"
 #include "daemon/control/ask_once.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/net/local_server.hpp"
@@ -169,6 +170,8 @@ void AppWatch::move(const config::AppSettings& to) {
   host_.follow(address_of(to));
   probe_.reset();
   logged_causes_.clear();
+  port_advice_.clear();
+  watched_since_ = Clock::now();
   const AppState before = app().state;
   health_.move(to, net::now());
   note(before);
@@ -226,10 +229,16 @@ void AppWatch::on_probe(Probed probed) {
     host_.doubt();
   }
   const AppState before = app().state;
+  if (before == AppState::starting && probed.result == Probed::Result::refused)
+    look_for_other_ports();
+  else
+    port_advice_.clear();
+  if (!port_advice_.empty()) probed.why = port_advice_;
   if (health_.on_probe(net::now(), signs(), std::move(probed)))
     note(before);
   else if (moved)
     changed_();
+  if (app().state == AppState::starting && !app().reason.empty()) log_cause();  // the level rises with time
   advance();
 }
 
@@ -258,14 +267,35 @@ void AppWatch::note(AppState before) {
               {"cause", app().reason},
               {"meaning", has_place() ? "its keys stay here all the same (app.health.required: false)"
                                       : "its keys go to other members until it is back"}});
-  } else if (state == before && state != AppState::up && logged_causes_.size() < limits::app_causes_told &&
-             logged_causes_.insert(app().reason).second) {
-    obs::log(Level::warn, "app_not_up_yet",
-             {{"app", settings().address},
-              {"cause", app().reason},
-              {"remedy", "start the app at app.address; this member owns keys from then on"}});
+  } else if (state == before && state != AppState::up) {
+    log_cause();
   }
   changed_();
+}
+
+// Logs why the app is not up, once for each cause and level. An app that is just starting is no fault.
+void AppWatch::log_cause() {
+  const bool warns = app().state != AppState::starting || !port_advice_.empty() ||
+                     Clock::now() - watched_since_ >= limits::start_patience;
+  if (std::exchange(warns_, warns) != warns) logged_causes_.clear();
+  if (logged_causes_.size() >= limits::app_causes_told || !logged_causes_.insert(app().reason).second) return;
+  obs::log(warns ? Level::warn : Level::info, "app_not_up_yet",
+           {{"app", settings().address},
+            {"cause", app().reason},
+            {"meaning", "this member owns keys once its app answers at app.address"}});
+}
+
+// Finds out whether the app of `ringside run` listens on other ports than its own. They must be the same for
+// some time, because an app may open a port for debugging or metrics first.
+void AppWatch::look_for_other_ports() {
+  const Instant now = Clock::now();
+  if (now < next_port_search_) return;
+  next_port_search_ = now + limits::app_port_search_pause;
+  const auto& at = host_.addresses();
+  if (at.empty() || at.front().is_unix() || !at.front().is_loopback()) return;
+  const auto before = std::exchange(other_ports_, ports_of_run_app());
+  const bool is_wrong = !before.empty() && before == other_ports_ && !before.contains(at.front().port);
+  port_advice_ = is_wrong ? port_advice(other_ports_, at.front().port) : "";
 }
 
 }  // namespace ringside::control

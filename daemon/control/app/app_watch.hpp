@@ -49,6 +49,8 @@ class AppWatch {
   [[nodiscard]] AppSigns signs() const;
   void on_probe(Probed);
   void note(api::AppState before);
+  void log_cause();
+  void look_for_other_ports();
   [[nodiscard]] std::string find_life() const;
 
   boost::asio::io_context& io_;
@@ -63,6 +65,11 @@ class AppWatch {
   std::unique_ptr<AppProbe> probe_, finished_;  // finished_ keeps a probe alive during its own callback
   AppHealth::Tally counted_;                    // the probe results already added to the metrics
   std::set<std::string> logged_causes_;         // the logged reasons why the app is not up yet
+  bool warns_ = false;                          // logged_causes_ were logged as warnings
+  Instant watched_since_ = Clock::now();
+  Instant next_port_search_{};
+  std::set<std::uint16_t> other_ports_;  // where the app of `ringside run` listened at the last search
+  std::string port_advice_;              // replaces the cause while that app listens on a wrong port
 };
 
 // Lets an adapter query the app, for example for its actor types. Control thread.

@@ -132,11 +132,13 @@ void SeedKeeper::reload(const std::string& file, std::function<void(const std::s
 void SeedKeeper::log_failures(const net::Resolved& resolved) {
   std::map<std::string, std::string> now;
   for (const auto& failure : resolved.failures) now.emplace(failure.seed, failure.cause);
+  // A name often has no record until its first member runs. So errors are warnings only after the start.
+  const bool warned = std::exchange(warns_, Clock::now() - started_ >= limits::start_patience);
   for (const auto& [seed, cause] : now) {
     const auto before = complaints_.find(seed);
-    if (before != complaints_.end() && before->second == cause) continue;
+    if (before != complaints_.end() && before->second == cause && warned == warns_) continue;
     obs::log(
-        obs::Level::warn, "seed_unusable",
+        warns_ ? obs::Level::warn : obs::Level::info, "seed_unusable",
         {{"seed", seed}, {"cause", cause}, {"remedy", "check join.seeds; it is looked up again by itself"}});
   }
   complaints_ = std::move(now);

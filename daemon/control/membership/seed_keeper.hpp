@@ -71,6 +71,7 @@ class SeedKeeper {
   net::Timer timer_{timers_, [this] { look_up(); }};
   const Instant started_ = Clock::now();
   bool looked_up_ = false;
+  bool warns_ = false;  // the errors of the last lookup count as warnings
   std::vector<std::string> addresses_, added_;
   std::map<std::string, std::string> complaints_;  // seed -> its last logged error
 };

@@ -39,6 +39,10 @@ void add_routing_fields(std::vector<http::Field>& fields, const api::View& view,
   fields.push_back({"Ringside-Version", view.ring_version, http::Name::ringside});
 }
 
+void forbid_retry(std::vector<http::Field>& fields, const IncomingRequest& request) {
+  if (!request.from_member && !request.metadata.repeatable) fields.push_back({"X-Should-Retry", "false"});
+}
+
 void send_problem(Downstream& client, api::Problem problem, Context& context, const IncomingRequest& request,
                   const forward::Routing& routing) {
   const api::View& view = *context.view;
@@ -61,6 +65,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   std::vector<http::Field> fields{{"Ringside-Served-By", view.name, http::Name::ringside_served_by}};
   if (!request.from_member) fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
   add_routing_fields(fields, view, request, routing, attempts);
+  if (problem.executed_maybe()) forbid_retry(fields, request);
   fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),
              request.to_head(), fields);

@@ -22,6 +22,9 @@ void add_routing_fields(std::vector<http::Field>&, const api::View&, const Incom
                                     const forward::Routing&, const std::string& last_failure);
 // Names the member that the last attempt was for, as in "the owner b".
 [[nodiscard]] std::string receiver_of(const IncomingRequest&, const forward::Routing&);
+// For an error with `executed: maybe`. Clients like OpenAI's repeat every request after a 5xx unless the
+// response has X-Should-Retry: false. Adds that field if a repeat is not harmless.
+void forbid_retry(std::vector<http::Field>&, const IncomingRequest&);
 // Adds the key and the routing details to the problem, and sends it as an HTTP or gRPC error.
 void send_problem(Downstream&, api::Problem, Context&, const IncomingRequest&, const forward::Routing&);
 

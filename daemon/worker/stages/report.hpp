@@ -95,6 +95,7 @@ class ReportStage final : public Stage {
     if (!at_app && !notes.error.empty()) {
       fields.push_back({"Ringside-Error", notes.error});
       fields.push_back({"Ringside-Executed", notes.executed.empty() ? "maybe" : notes.executed});
+      if (notes.executed != "no") forbid_retry(fields, request_);
     }
     add_routing_fields(fields, *context_.view, request_, forwarding_.routing(), attempts_);
     if (!request_.from_member && !notes.has_request_id)

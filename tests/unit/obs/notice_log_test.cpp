@@ -56,8 +56,7 @@ TEST_CASE("each notice logs one line") {
        "info join_round asked=3 joined=2 failed=1 error=\"timed out\"\n"},
       {swim::JoinRound{3, 3, 0, ""}, "info join_round asked=3 joined=3 failed=0\n"},
       {swim::JoinRound{2, 0, 2, "connection refused"},
-       "warn join_round asked=2 joined=0 failed=2 error=\"connection refused\" remedy=\"no seed answered: "
-       "check join.seeds and that a ringside runs there; retrying\"\n"},
+       "debug join_round asked=2 joined=0 failed=2 error=\"connection refused\"\n"},
       {swim::Overslept{1200},
        "info overslept ms=1200 meaning=\"this process was not scheduled in time; missed answers cause no "
        "suspicion\"\n"},
