@@ -1,5 +1,5 @@
 """The real peers, installed on first use: ringpop-node, npm's tchannel, ringpop-go's testpop, the tool ringpop-admin, porcupine (a
-checker of histories, which linearizable/ uses), and the stateful frameworks of frameworks/.
+checker of histories, which linearizable/ uses), OpenTelemetry's protobuf definitions, and the stateful frameworks of frameworks/.
 
 None of them is in this repository. Packages from npm go to build/interop (or $RINGSIDE_BUILD/interop) and are installed again
 when tests/interop/npm changes. ringpop-go has no module file and old dependencies, so it is not fetched here:
@@ -7,11 +7,11 @@ RINGSIDE_TESTPOP_GO names a built testpop; or its sources and dependencies are o
 never published: RINGSIDE_RINGPOP_ADMIN names a checkout, or it is fetched from GitHub. If a peer is not available, the tests
 that need it are skipped with the reason.
 
-The packages of the frameworks are in ~/.cache/ringside (or $XDG_CACHE_HOME/ringside), which outlives a clean build.
+The packages of OpenTelemetry and the frameworks are in ~/.cache/ringside (or $XDG_CACHE_HOME/ringside), which outlives a clean build.
 
 As a program it installs all of them but the frameworks and prints those that are not available, as JSON. scripts/test runs it
 once and passes the result on in RINGSIDE_MISSING_PEERS. Otherwise each test file would wait again for a registry that cannot be
-reached. Only one test file needs the frameworks, and it installs them itself.
+reached. Each framework is needed by one test file only, which installs it.
 """
 import functools
 import hashlib
@@ -140,8 +140,9 @@ def _install_frameworks(what):
 
 
 _recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin": _fetch_admin, "porcupine": _build_checker,
+            "otlp": functools.partial(_install_frameworks, "otlp"),
             **{f"frameworks/{what}": functools.partial(_install_frameworks, what)
-               for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "counter")}}
+               for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "counter", "fastapi")}}
 
 
 @functools.cache

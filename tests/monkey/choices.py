@@ -14,6 +14,7 @@ CLUSTER = {
 MEMBER = {
     "io": "uring epoll",
     "workers": "plain two-workers",
+    "tracing": "plain traces*3",  # the member sends spans (observers.py)
 }
 # Drawn every few seconds. faults.py has a function for each.
 FAULT = {
@@ -40,6 +41,7 @@ REQUEST = {
     "forgery": "plain*8 forged-header",
     "repeat": "plain*12 idempotency*4 repeat*2 twins*2 repeat-other-body repeat-other-header",
     "timeout": "plain*6 timeout",
+    "caller": "plain*4 sampled unsampled bad-traceparent",
     "client": "plain*14 slow-client*2 not-reading client-close client-reset client-half-close",
 
     "app": "plain*24 slow-head*4 slow-body*4 early-answer*2 app-close*2 app-reset*2 app-half-close app-hang",
@@ -72,6 +74,7 @@ SWITCHES = {
     "endless-post": "the event stream or gRPC stream that answers a POST may stay open",
     "unlimited": "a route has no time limit",
     "poison": "glibc overwrites freed memory",
+    "operator": "an operator asks about the cluster and its keys",
     "turns": "the check that only reads of a key run together",
     "failed-state": "the check that no value of a failed response is stored",
 }

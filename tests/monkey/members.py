@@ -56,13 +56,15 @@ def settings(context, folder, store, certificates):
 class Member(Host):
     """A daemon. Its app runs in the tester's process."""
 
-    def __init__(self, context, binary, folder, name, rng):
+    def __init__(self, context, binary, folder, name, receiver, rng):
         environment = {name: f"{value}:{os.environ.get(name, '')}" for name, value in SANITIZER_OPTIONS.items()}
         if context.choices.is_on("poison"):
             environment["GLIBC_TUNABLES"] = POISON
         super().__init__(binary, folder, name, environment=environment)
         self.context, self.app_port = context, free_port()
         self.chosen = {group: context.choices.pick(rng, group) for group in MEMBER}
+        if self.chosen["tracing"] != PLAIN:
+            self.environment["OTEL_EXPORTER_OTLP_ENDPOINT"] = receiver.url
         self.ports = collections.defaultdict(free_port, {("api", PLAIN): self.api_port})  # by listener and `security`
         self.should_run = False
         self.first_descriptors = None
@@ -131,14 +133,14 @@ class Member(Host):
                     values[name] += float(value)
         return values
 
-    def descriptors(self, store_port):
-        """How many the daemon has, by kind. Listeners and connections to the store are left out."""
+    def descriptors(self, lasting_ports):
+        """How many the daemon has, by kind. Listeners and connections to the store and the receiver of spans are left out."""
         peer_ports = {member.peer_port for member in self.context.members}
         kinds = {}
         for line in pathlib.Path("/proc/net/tcp").read_text(encoding="ascii").splitlines()[1:]:
             _, local, remote, state, *_, inode = line.split()[:10]
             ports = {int(address.partition(":")[2], 16) for address in (local, remote)}
-            is_lasting = state == TCP_LISTEN or store_port in ports
+            is_lasting = state == TCP_LISTEN or ports & lasting_ports
             kinds[f"socket:[{inode}]"] = "lasting" if is_lasting else "links" if ports & peer_ports else "connections"
         counts = collections.Counter()
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
@@ -149,13 +151,13 @@ class Member(Host):
         del counts["lasting"]
         return counts
 
-    async def leftovers(self, store_port):
+    async def leftovers(self, lasting_ports):
         """What the daemon has beyond an idle one."""
         metrics = await self.metrics()
         if not metrics:
             return {"metrics": "no answer"}
         found = collections.Counter({name: metrics[name] for name in (*BUSY_GAUGES, "client_connections")})
-        found.update(self.descriptors(store_port))
+        found.update(self.descriptors(lasting_ports))
         allowed = {"client_connections": 1,  # the one that asks
                    "links": metrics["peer_links"] + metrics["tchannel_connections"],
                    "other sockets": self.first_descriptors["other sockets"],

@@ -12,6 +12,7 @@ ALARM_SPELLINGS = [ALARM_PATH, f"{ALARM_PATH}?x=1", f"{ALARM_PATH}/", f"/{ALARM_
 ACTOR_PATHS = ["/actors/monkey/a0/method/remind/r0", "/actors/monkey/a0/method/timer/t0", "/actors/monkey/a0", "/dapr/config"]
 FORGED = "forged"
 FORGED_NAMES = ["State", "State-Version", "State-Length", "Alarm", "Call-Chain", "Owner-Since", "From", "App-Token", "Unknown"]
+TRACE_FLAGS = {"sampled": "01", "unsampled": "00", "bad-traceparent": "x"}
 CONDITIONS = [("If-Match", "*"), ("If-None-Match", "*"), ("If-Match", '"1-abcdef"')]
 
 
@@ -73,6 +74,8 @@ def request(script, cookies):
     if script.timeout != PLAIN:
         milliseconds = 3 ** script.stage
         fields.append(("grpc-timeout", f"{milliseconds}m") if script.is_grpc else ("Ringside-Timeout", f"{milliseconds}ms"))
+    if script.caller != PLAIN:
+        fields.append(("traceparent", f"00-{script.nonce * 4}-{script.nonce * 2}-{TRACE_FLAGS[script.caller]}"))
     if script.expect != PLAIN and message.body:
         fields.append(("Expect", "100-continue"))
     if script.accept != PLAIN:

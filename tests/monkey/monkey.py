@@ -18,9 +18,11 @@ import signal
 import subprocess
 import sys
 import tempfile
+import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.append(str(ROOT / "scripts" / "lib"))
+sys.path += [str(ROOT / "scripts" / "lib"), str(ROOT / "tests" / "support")]
+import otlp  # noqa: E402
 from choices import NAMES, SWITCHES, Choices  # noqa: E402
 from cluster import clean_environment  # noqa: E402
 from postgres import Postgres, programs  # noqa: E402
@@ -49,6 +51,12 @@ def parse_arguments():
         parser.error(f"{BINARY} does not exist; build it, or set RINGSIDE_BINARY")
     if "postgres" not in options.without and not programs():
         parser.error("PostgreSQL is missing; run `scripts/bootstrap test`, or add `--without postgres`")
+    if "traces" not in options.without:
+        try:
+            otlp.definitions()
+        except unittest.SkipTest as missing:
+            print(f"playing without traces: {missing}")
+            options.without.add("traces")
     return options
 
 
@@ -61,7 +69,8 @@ def play_round(title, certificates, choices, setup, seconds, seed):
     with contextlib.ExitStack() as cleanup:
         folder = pathlib.Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="ringside-monkey-")))
         postgres = cleanup.enter_context(Postgres(fsync=False)) if setup["store"] == "postgres" else None
-        this = Round(BINARY, folder, certificates, postgres, choices, setup, seed)
+        receiver = cleanup.enter_context(otlp.Receiver()).start() if choices.is_on("traces") else None
+        this = Round(BINARY, folder, certificates, postgres, receiver, choices, setup, seed)
         for member in this.members:
             cleanup.callback(member.kill)
         print(f"{title}: {this.describe()}", flush=True)

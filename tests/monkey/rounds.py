@@ -13,6 +13,7 @@ from clients import ask, traffic
 from context import FORWARD_TIMEOUT, Context
 from faults import Faults
 from members import Member, settings
+from observers import check_spans, operator
 from stories import canary, tell_stories
 
 MEMBERS, CANARIES, STORYTELLERS = 3, 3, 2
@@ -28,16 +29,17 @@ def client_tls(certificates, protocol):
 
 
 class Round:
-    def __init__(self, binary, folder, certificates, postgres, choices, setup, seed):
+    def __init__(self, binary, folder, certificates, postgres, receiver, choices, setup, seed):
         self.rng = rng = random.Random(seed)
         self.context = context = Context(choices, setup)
         context.tls = {PLAIN: client_tls(certificates, "http/1.1"), "http2": client_tls(certificates, "h2")}
-        context.members = self.members = [Member(context, binary, folder, f"m{number}", rng) for number in range(MEMBERS)]
+        context.members = self.members = [Member(context, binary, folder, f"m{number}", receiver, rng) for number in range(MEMBERS)]
         for member in self.members:
             member.seeds = [other.peer for other in self.members]
         store = postgres.store() if postgres else f"file:{folder / 'state.db'}"
         (folder / "ringside.yaml").write_text(settings(context, folder, store, certificates), encoding="utf-8")
-        self.store_port = postgres.port if postgres else None
+        self.receiver = receiver
+        self.lasting_ports = {server.port for server in (postgres, receiver) if server}
         self.actors, turns = Actors(context, rng.random()), Turns(context)
         self.apps = [App(context, member, turns, self.actors, rng.random()) for member in self.members]
         self.faults = Faults(context, self.apps, postgres, folder / "state.db", rng.random())
@@ -62,18 +64,20 @@ class Round:
         await asyncio.gather(*(member.start() for member in self.members))
         await self.context.until(self.unsound_members, "the cluster has not formed")
         for member in self.members:
-            member.first_descriptors = member.descriptors(self.store_port)
+            member.first_descriptors = member.descriptors(self.lasting_ports)
         await self.play(seconds)
         await self.context.until(self.unsound_members, "the cluster has not recovered")
         await self.context.until(self.leftovers, "the members are not idle")
         await self.check_keys()
         await asyncio.gather(*(member.stop() for member in self.members))
+        if self.receiver:
+            check_spans(self.context, self.receiver)
 
     async def play(self, seconds):
         context, rng = self.context, self.rng
         self.began = time.monotonic()
         watch = context.spawn(context.calm.watch(context))
-        players = [traffic(context, rng.random()), self.faults.play(),
+        players = [traffic(context, rng.random()), self.faults.play(), operator(context, rng.random()),
                    *(canary(context, f"canary{number}", rng.random()) for number in range(CANARIES)),
                    *(tell_stories(context, f"story{number}", rng.random()) for number in range(STORYTELLERS)),
                    *(self.actors.players(rng) if context.setup["kind"] == "dapr" else [])]
@@ -92,7 +96,7 @@ class Round:
     async def leftovers(self):
         for app in self.apps:
             app.close_idle_http2()
-        found = {member.name: await member.leftovers(self.store_port) for member in self.members}
+        found = {member.name: await member.leftovers(self.lasting_ports) for member in self.members}
         found["at the apps"] = [str(script) for app in self.apps for script in app.running.values()]
         return {where: what for where, what in found.items() if what}
 
