@@ -84,3 +84,34 @@ tests:
             exp_annotations:
               summary: b cannot reach the store of its keys' state
               runbook: Requests that change state get 503 store_unreachable. The log line store_failed has the cause and the remedy.
+
+  - interval: 15s
+    input_series: # a: one slow key among many short waits; b: only short waits; c: a handler hangs; d: idle; e: one long wait
+      - {series: 'ringside_turn_wait_seconds_count{job="ringside", instance="a"}', values: "0+5000x40"}
+      - {series: 'ringside_turn_wait_seconds_bucket{job="ringside", instance="a", le="1.048576"}', values: "0+4985x40"}
+      - {series: 'ringside_turn_waiting{job="ringside", instance="a"}', values: "3x40"}
+      - {series: 'ringside_turn_wait_seconds_count{job="ringside", instance="b"}', values: "0+5000x40"}
+      - {series: 'ringside_turn_wait_seconds_bucket{job="ringside", instance="b", le="1.048576"}', values: "0+5000x40"}
+      - {series: 'ringside_turn_waiting{job="ringside", instance="b"}', values: "3x40"}
+      - {series: 'ringside_turn_wait_seconds_count{job="ringside", instance="c"}', values: "7x40"}
+      - {series: 'ringside_turn_wait_seconds_bucket{job="ringside", instance="c", le="1.048576"}', values: "7x40"}
+      - {series: 'ringside_turn_waiting{job="ringside", instance="c"}', values: "3x40"}
+      - {series: 'ringside_turn_wait_seconds_count{job="ringside", instance="d"}', values: "7x40"}
+      - {series: 'ringside_turn_wait_seconds_bucket{job="ringside", instance="d", le="1.048576"}', values: "7x40"}
+      - {series: 'ringside_turn_waiting{job="ringside", instance="d"}', values: "0x40"}
+      - {series: 'ringside_turn_wait_seconds_count{job="ringside", instance="e"}', values: "0x8 1x31"}
+      - {series: 'ringside_turn_wait_seconds_bucket{job="ringside", instance="e", le="1.048576"}', values: "0x40"}
+      - {series: 'ringside_turn_waiting{job="ringside", instance="e"}', values: "0x40"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RingsideTurnsSlow}
+      - eval_time: 8m
+        alertname: RingsideTurnsSlow
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: ringside, instance: a}
+            exp_annotations:
+              summary: Requests at a wait more than a second for the turn of their key
+              runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."
+          - exp_labels: {severity: ticket, job: ringside, instance: c}
+            exp_annotations:
+              summary: Requests at c wait more than a second for the turn of their key
+              runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."

@@ -85,6 +85,20 @@ groups:
           summary: "{{ $labels.instance }} refuses requests: {{ $labels.limit }} is reached"
           runbook: queue_per_key means one hot key; the other limits mean that the app is too slow or the member too few. See "Too much to do" in the operators' guide.
 
+      # The buckets' bounds double, and 1.048576 s is the one next to a second. A wait is observed when it ends, so the second
+      # condition finds a queue behind a handler that hangs.
+      - alert: RingsideTurnsSlow
+        expr: >-
+          sum by (job, instance) (rate(ringside_turn_wait_seconds_count[2m]))
+          > sum by (job, instance) (rate(ringside_turn_wait_seconds_bucket{le="1.048576"}[2m]))
+          or sum by (job, instance) (min_over_time(ringside_turn_waiting[1m])) > 0
+          and sum by (job, instance) (rate(ringside_turn_wait_seconds_count[1m])) == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Requests at {{ $labels.instance }} wait more than a second for the turn of their key
+          runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."
+
       - alert: RingsideBreakerOpen
         expr: ringside_breakers_open > 0
         for: 1m

@@ -9,6 +9,7 @@ import pathlib
 import shutil
 import sys
 import threading
+import time
 import unittest
 from urllib.parse import urlsplit
 
@@ -16,7 +17,9 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
+from keyed import TwoHosts, state  # noqa: E402
 from support import ClusterTest, SharedClusterTest, free_port, route, wait_until  # noqa: E402
+from load import Load  # noqa: E402
 
 sys.path.append("/usr/lib/python3/dist-packages")  # at the end: python3 may be another one than Debian's
 try:
@@ -35,7 +38,7 @@ COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 MARKUP = "<img src=x>"
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 GONE = 8  # seconds: the promise of the page
-PICTURE_BYTES = 150_000
+PICTURE_BYTES = 160_000
 
 
 class Page:
@@ -50,6 +53,9 @@ class Page:
         test.addCleanup(self.browser.quit)
         self.command("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
         self.command("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
+        self.visit(host)
+
+    def visit(self, host):
         self.browser.get(f"http://127.0.0.1:{host.api_port}/ui")
 
     def command(self, name, **parameters):
@@ -69,6 +75,15 @@ class Page:
         """The row of a member, or nothing."""
         rows = self.run("return [...document.querySelectorAll('#members tr')].map(row => row.innerText)")
         return next((row for row in rows if row.split() and row.split()[0] == name), "")
+
+    def banner(self):
+        """The levels of the notices: good, warn or bad."""
+        return self.run("return [...document.querySelectorAll('#notices li')].map(row => row.className)")
+
+    def enter(self, selector):
+        """Presses Enter on an element. Unlike a click, it cannot hit another row if the order changes meanwhile."""
+        self.run("document.querySelector(arguments[0]).focus()", selector)
+        self.browser.switch_to.active_element.send_keys(Keys.ENTER)
 
     def find_owner(self, key):
         field = self.browser.find_element(By.ID, "key")
@@ -135,7 +150,7 @@ class Shared(SharedClusterTest):
         def press(*keys):
             page.browser.switch_to.active_element.send_keys(*keys)
 
-        for _ in range(30):
+        for _ in range(50):
             press(Keys.TAB)
             if page.run("return document.activeElement.id") == "key":
                 break
@@ -143,7 +158,7 @@ class Shared(SharedClusterTest):
         press("user:7", Keys.ENTER)
         page.shows("#owner", f"{self.a.owner('user:7')} owns user:7")
         press(Keys.TAB)
-        self.assertEqual(page.run("return document.activeElement.innerText"), "Find owner")
+        self.assertEqual(page.run("return document.activeElement.innerText"), "Show key")
 
     def test_a_narrow_window_scrolls_only_down(self):
         page = Page(self, self.a, width=400)
@@ -197,8 +212,81 @@ class Shared(SharedClusterTest):
         self.assertTrue(page.run("return first === document.querySelector('#members tr')"))
         self.assertRegex(page.member("web-199"), r"1,000\s+0\s")  # requests and errors a second
 
+    def test_slow_keys_of_older_members_cut_keys_and_the_focus(self):
+        page = Page(self, self.a)
+        page.shows("#members", "alive")
+        page.run("""
+            clearTimeout(timer);
+            showCluster = (real => { window.inject = real; return () => {}; })(showCluster);  // no more answers of the daemon
+            const entry = (key, bytes) => ({key, bytes, node: "a", requests: 1, waiting: 0, running: 0, waited_ms: 0, app_ms: 5, commit_ms: 0});
+            const members = structuredClone(cluster.members);
+            const {report} = members.find(member => member.name === "b");
+            for (const name of ["slow_keys", "longest_wait_ms"]) delete report[name];
+            for (const name of ["waiting", "app_latency"]) delete report.traffic[name];
+            members[0].report.longest_wait_ms = 1000;  // of a request without a key
+            window.answer = {node: "a", asked: 3, answered: 3, members,
+              slow_keys: [entry("k".repeat(128), 500), entry("k".repeat(128), 500), entry("one", 3), entry("two", 3)]};
+            inject(answer);""")
+        self.assertIn("without b", page.text("#slow-panel"))
+        self.assertEqual(page.text("#notices"), "a: requests have waited up to 1.0 s for their turn, the app or the store.")
+        self.assertNotRegex(page.text("main"), "NaN|undefined")
+        self.assertEqual(page.run("return [...document.querySelectorAll('#slow button')].map(key => key.disabled)"), [True, False, False])
+        self.assertEqual(page.run("""
+            document.querySelector("#slow tr:last-child button").focus();
+            answer.slow_keys.reverse();
+            inject(answer);
+            return document.activeElement.innerText;"""), "two")
+
     def test_the_file_is_small(self):
         self.assertLessEqual((ROOT / "daemon" / "api" / "page.html").stat().st_size, 100_000)
+
+
+@unittest.skipIf(MISSING, f"not installed: {', '.join(MISSING)}")
+class SlowKey(TwoHosts):
+    def test_one_slow_key_among_fifty_is_first_on_the_page_of_every_member(self):
+        key, path = f"{MARKUP}{'w' * 100}", f"/<i>{'x' * 100}"
+        recovered = threading.Event()
+        self.addCleanup(recovered.set)
+
+        def answer(_, headers, __):
+            if headers["Ringside-Key"].endswith("www"):
+                recovered.wait(1)
+            return {}, b"{}"
+
+        hosts = self.start(answer, names="abc")
+        owner = self.owner(key).name
+        self.assertEqual(state(hosts[0], key, "PUT", b"v", Ringside_Alarm="2099-06-15T12:00:00Z").status, 204)
+        page = Page(self, hosts[0], width=400)
+        page.shows("#notices", "No problems found")
+        with Load(route, WAIT_SECONDS, "POST") as fast, Load(lambda key: route(key, path), WAIT_SECONDS, "POST") as slow:
+            began = time.monotonic()
+            fast.send_forever([(f"fast:{i}", hosts[i % 3]) for i in range(50)], threads=1, pause=0.01)
+            slow.send_forever([(key, host) for host in hosts], threads=4)
+            for host in hosts:
+                if host is not hosts[0]:
+                    page.visit(host)
+                page.shows("#slow tr:first-child", key)
+                print(f"\nthe slow key is first on the page of {host.name} after {time.monotonic() - began:.1f} s; it should be within 10 s")
+                page.shows("#slow", "fast:")
+                page.shows("#notices", f"{key} at {owner}")
+                self.assertNotIn("good", page.banner())
+
+            page.enter("#slow button")
+            self.assertEqual(page.run("return document.activeElement.id"), "key-panel")
+            page.shows("#owner", f"{owner} owns {key}")
+            page.shows("#activity", "Waiting\n3\nRunning\n1\nAlarm\n1")
+            page.shows("#activity", "Jun 2099")
+            page.shows("#open-requests tr:first-child", f"at the app\tPOST {path}")
+            page.shows("#open-requests tr:last-child", "waits for turn")
+            self.assertEqual(page.run("return document.querySelectorAll('img, i').length"), 0)
+            self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), 400)
+            recovered.set()
+            for load in (fast, slow):
+                load.finish_soon(0)
+        self.assertEqual((fast.failed(), slow.failed()), (0, 0))
+        page.shows("#activity", "Waiting\n0\nRunning\n0")
+        wait_until(lambda: page.banner() == ["good"], 2 * WAIT_SECONDS, "the banner is green again", pause=0.2)
+        self.assertEqual(page.browser.get_log("browser"), [])
 
 
 @unittest.skipIf(MISSING, f"not installed: {', '.join(MISSING)}")
@@ -219,12 +307,19 @@ class Changes(ClusterTest):
         page.find_owner(key)
         page.shows("#owner", f"b owns {key}")
         wait_until(lambda: "alive" in page.member("b"), WAIT_SECONDS, "the page shows b alive")
+        earlier = a.get(f"/v1/lookup/{key}?at=0s").json()["at"]
         b.kill()
         wait_until(lambda: "faulty" in page.member("b"), GONE, "the page shows b as gone")
         page.shows("#notices", "b: no answer")
         page.shows("#events", "b left the ring")
         page.shows("#owner", f"{a.owner(key)} owns {key}")
-        page.shows("#facts", "before that b")
+        page.shows("#since", "before that by b: b failed")
+        page.browser.find_element(By.ID, "at").send_keys(earlier, Keys.ENTER)
+        page.shows("#past-owner", "the owner was b")
+        page.shows("#changes", f"from b to {a.owner(key)}, because b failed")
+        page.browser.find_element(By.ID, "at").send_keys("?", Keys.ENTER)
+        page.shows("#past-owner", "RFC 3339")
+        self.assertEqual(page.text("#changes"), "")
 
     def test_a_drain_is_asked_about_and_can_be_undone(self):
         a, _ = self.start("ab")
@@ -288,7 +383,7 @@ class Changes(ClusterTest):
             self.cluster.add(f"web-{i}", app_command=COUNTER, flags=[
                 "--state-store", f"file:{self.folder}/state.db", "--workers", "1", "--node-labels", f"zone={zone}"])
         hosts = self.start([])
-        light, dark = Page(self, hosts[0], height=800), Page(self, hosts[0], height=640, dark=True)
+        light, dark = Page(self, hosts[0], height=852), Page(self, hosts[0], height=610, dark=True)
         done = threading.Event()
 
         def traffic(host):
@@ -297,13 +392,18 @@ class Changes(ClusterTest):
                 for i, key in enumerate(keys):
                     host.get(route(key), method="POST" if i % 3 == 0 else "GET", timeout=WAIT_SECONDS)
 
+        def slow(key, seconds):
+            while not done.is_set():
+                hosts[0].get(route(key), method="POST", headers={"X-Pause": seconds}, timeout=WAIT_SECONDS)
+
         clients = [threading.Thread(target=traffic, args=(host,)) for host in hosts]
+        clients += [threading.Thread(target=slow, args=each) for each in [("report:7", "0.04")] * 3 + [("cart:512", "0.012")]]
         for client in clients:
             client.start()
         try:
             wait_until(lambda: light.run("return past.requests.length") >= 16, 90, "the page has drawn half a minute")
             light.picture(folder / "page-light.png")
-            dark.find_owner("user:42")
+            dark.find_owner("report:7")
             wait_until(lambda: dark.text("#value"), WAIT_SECONDS, "the page shows the state of the key")
             dark.run("document.querySelector('#key-panel').scrollIntoView()")
             dark.picture(folder / "page-dark.png")

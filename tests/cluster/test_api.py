@@ -35,6 +35,11 @@ class Api(SharedClusterTest):
         kinds = {"object": dict, "array": list, "string": str, "boolean": bool, "integer": int, "number": (int, float)}
         if value is None and schema.get("nullable"):
             return
+        if "oneOf" in schema:
+            options = [self.resolve(document, option) for option in schema["oneOf"]]
+            complete = [option for option in options if set(option["required"]) <= set(value)]
+            self.assertEqual(len(complete), 1, where)
+            schema = complete[0]
         if "type" in schema:
             self.assertIsInstance(value, kinds[schema["type"]], where)
         if "enum" in schema:
@@ -65,7 +70,8 @@ class Api(SharedClusterTest):
                 continue
             for name, example in EXAMPLES.items():
                 path = path.replace("{" + name + "}", example)
-            query = {"/v1/lookup": "?key=user%3A42", "/v1/owners": "?key=user%3A42", "/v1/events": "?follow=false"}.get(path, "")
+            query = {"/v1/lookup": "?key=user%3A42", "/v1/owners": "?key=user%3A42", "/v1/keys": "?key=user%3A42",
+                     "/v1/events": "?follow=false"}.get(path, "")
             with self.subTest(path=path):
                 answer = self.a.get(path + query, timeout=30)  # /v1/drained waits 10 s for a drain
                 responses = item["get"]["responses"]
@@ -93,6 +99,12 @@ class Api(SharedClusterTest):
         self.assertEqual(answer["owners"][0], answer["owner"])
         self.fits(self.document(), {"$ref": "#/components/schemas/Lookup"}, answer, "lookup")
         self.assertIn(answer["hash"], answer["explain"]["why"])
+
+    def test_an_earlier_owner_and_a_key_with_requests_fit_the_document(self):
+        document = self.document()
+        self.a.get(route("user:42", "/echo"))
+        for path, schema in (("/v1/lookup/user:42?at=0s", "PastOwner"), ("/v1/keys/user:42", "KeyActivity"), ("/v1/cluster", "Cluster")):
+            self.fits(document, document["components"]["schemas"][schema], self.a.get(path).json(), path)
 
     def test_metrics_count_requests(self):
         def value(name):

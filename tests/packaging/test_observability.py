@@ -50,7 +50,7 @@ class Names(TempFolderTest):
                 with self.subTest(where=where, metric=name):
                     self.assertIn(name, catalog)
                     for label, operator, value in re.findall(r'(\w+)(=~|!=|=)"([^"]*)"', selectors):
-                        if label not in OF_PROMETHEUS:
+                        if label not in OF_PROMETHEUS - {"le"}:
                             self.assertIn(label, catalog[name])
                             self.assertIn(value, catalog[name][label], f"{label}{operator}")
         self.assertGreater(count, 50)
