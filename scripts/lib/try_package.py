@@ -39,9 +39,9 @@ class System(DebianRoot):
 
     def serve(self):
         """Runs a daemon with the packaged settings and queries it, as an ordinary user and in its own network namespace."""
-        self.run("mkdir", "-p", "/run/ringside")
-        self.run("chown", "nobody", "/run/ringside")
+        # systemd would make these folders. Here they are mounts, which end with the command.
         return self.run_offline("sh", "-c", """
+            mount -t tmpfs none /run && mount -t tmpfs none /var/lib && install -d -o nobody /run/ringside /var/lib/ringside || exit
             setpriv --reuid=nobody ringside agent -c /etc/ringside/ringside.yaml &
             agent=$!
             ringside wait --timeout 20s && ringside members --addr unix:/run/ringside/api.sock
