@@ -243,7 +243,7 @@ paths:
         - {name: prefix, in: query, schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the key behind which the page begins}
-        - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, also erased ones, in the order of the database; this may read the index of all answers"}
+        - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, also erased ones, in the order of the database; each page searches `limit` keys for the prefix, so it may be empty and still have `next`"}
       responses:
         "200":
           description: In ascending order of their encoded text; `next` is the address of the next page, if there may be one
@@ -1695,8 +1695,8 @@ components:
         waiting: {type: integer, minimum: 0, description: requests that wait for the key's turn or for the app now}
         running: {type: integer, minimum: 0}
         waited_ms: {type: number, minimum: 0, description: mean time that a request waited for its turn and for the app}
-        app_ms: {type: number, minimum: 0, description: "mean time at the app, until the head of the response; until its end with `turn: body`"}
-        commit_ms: {type: number, minimum: 0, description: mean time that a response waited for the store}
+        app_ms: {type: number, minimum: 0, description: "mean time of the requests that have reached the app, until the head of the response; until its end with `turn: body`"}
+        commit_ms: {type: number, minimum: 0, description: mean time of the responses that had to wait for the store}
         longest_ms: {type: number, minimum: 0, description: the largest sum of these three times of one request}
         longest_wait_ms: {$ref: "#/components/schemas/LongestWait"}
     LongestWait:

@@ -46,6 +46,14 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           name: debian-12
+      - uses: actions/download-artifact@v4
+        with:
+          name: archive
+          path: archive
+      - name: Run the archive on a system without its packages
+        run: |
+          tar --extract --file archive/*.tar.gz --directory archive --strip-components 1
+          archive/bin/ringside state check "file:$RUNNER_TEMP/state.db" --write
       - name: Build the image with the binary of the package
         run: |
           version=${GITHUB_REF_NAME#v}

@@ -15,10 +15,6 @@ double tenths_of_ms(Duration time) {
   return std::round(std::chrono::duration<double, std::milli>(time).count() * 10) / 10;
 }
 
-Duration mean_of(Duration sum, const obs::KeyTimes& times) {
-  return sum / static_cast<Duration::rep>(times.requests);
-}
-
 Json key_load_json(const View& view, const KeyLoads::value_type& entry) {
   const auto& [key, load] = entry;
   Json json;
@@ -28,9 +24,9 @@ Json key_load_json(const View& view, const KeyLoads::value_type& entry) {
                {"requests", load.times.requests},
                {"waiting", load.waiting},
                {"running", load.running},
-               {"waited_ms", tenths_of_ms(mean_of(load.times.waited, load.times))},
-               {"app_ms", tenths_of_ms(mean_of(load.times.app, load.times))},
-               {"commit_ms", tenths_of_ms(mean_of(load.times.commit, load.times))},
+               {"waited_ms", tenths_of_ms(load.times.mean_waited())},
+               {"app_ms", tenths_of_ms(load.times.mean_app())},
+               {"commit_ms", tenths_of_ms(load.times.mean_commit())},
                {"longest_ms", tenths_of_ms(load.times.longest)},
                {"longest_wait_ms", tenths_of_ms(load.times.longest_wait)}});
   return json;
@@ -71,7 +67,7 @@ Json slow_keys_json(const View& view, const KeyLoads& loads) {
     if (entry.second.bytes > 0) keys.push_back(&entry);
   const auto slowness = [](const KeyLoads::value_type* entry) {
     const obs::KeyTimes& times = entry->second.times;
-    return mean_of(times.waited + times.app + times.commit, times);
+    return times.mean_waited() + times.mean_app() + times.mean_commit();
   };
   stable_sort(keys, [&](const auto* a, const auto* b) { return slowness(a) > slowness(b); });
   keys.resize(std::min(keys.size(), limits::slow_keys_shown));

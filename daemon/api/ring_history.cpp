@@ -1,6 +1,7 @@
 #include "daemon/api/ring_history.hpp"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <tuple>
 
@@ -27,13 +28,26 @@ bool has_other_weight(const ring::Server& server, const ring::Snapshot& other) {
   return same && other.server(*same).weight != server.weight;
 }
 
+std::string app_went_down(const ring::Server& server) {
+  return "the app of " + server.name + " went down";
+}
+
+std::string cause_of_arrival(const ring::Server& server, const RingHistory& history) {
+  for (auto change = history.changes.rbegin(); change != history.changes.rend(); ++change)
+    for (const Move& last : (*change)->departures)
+      if (last.server.name == server.name)
+        return last.cause == app_went_down(server) ? "the app of " + server.name + " came back"
+                                                   : server.name + " joined";
+  return server.name + " joined";
+}
+
 std::string cause_of_departure(const ring::Server& server, const View& after) {
   const MemberView* const member = member_at(after, server.address);
   if (member == nullptr || member->status == ringpop::Status::tombstone) return server.name + " was removed";
   if (member->status == ringpop::Status::faulty) return server.name + " failed";
   if (member->damped) return server.name + " was damped";
   if (member->unreachable) return server.name + " could not be reached";
-  if (member->app == MemberApp::down) return "the app of " + server.name + " went down";
+  if (member->app == MemberApp::down) return app_went_down(server);
   return server.name + " left";
 }
 
@@ -55,16 +69,18 @@ class Successors {
   using Entry = std::tuple<std::uint32_t, std::string,
                            std::string>;  // distance, address, name; as the ring breaks ties
 
-  [[nodiscard]] Entry entry_of(const ring::Server& server) const {
+  [[nodiscard]] Entry entry_of(const ring::Server& server) {
+    const auto [distance, is_new] = distances_.try_emplace(server, ~std::uint32_t{0});
     std::vector<ring::Point> points;
-    ring::append_points(server, {}, points_each_ * static_cast<std::uint32_t>(server.weight), points);
-    std::uint32_t nearest = ~std::uint32_t{0};
-    for (const ring::Point& point : points) nearest = std::min(nearest, point.hash - hash_);
-    return {nearest, server.address, server.name};
+    if (is_new)
+      ring::append_points(server, {}, points_each_ * static_cast<std::uint32_t>(server.weight), points);
+    for (const ring::Point& point : points) distance->second = std::min(distance->second, point.hash - hash_);
+    return {distance->second, server.address, server.name};
   }
 
   std::uint32_t points_each_, hash_;
   std::set<Entry> all_;
+  std::map<ring::Server, std::uint32_t> distances_;  // a server that comes and goes is hashed once
 };
 
 // A key moves because its owner has departed, or else because its new owner has arrived.
@@ -95,8 +111,9 @@ std::shared_ptr<const RingHistory> RingHistory::next(const View& before, const V
                                              ? new_weight(server)
                                              : cause_of_departure(server, after)});
   for (const ring::Server& server : servers_only_in(*after.ring, *before.ring))
-    change.arrivals.push_back(
-        {server, has_other_weight(server, *before.ring) ? new_weight(server) : server.name + " joined"});
+    change.arrivals.push_back({server, has_other_weight(server, *before.ring)
+                                           ? new_weight(server)
+                                           : cause_of_arrival(server, *before.history)});
   if (change.departures.empty() && change.arrivals.empty()) return before.history;
 
   RingHistory history = *before.history;

@@ -34,7 +34,8 @@ std::string state_keys(const std::vector<store::Listed>& listed, std::string_vie
 // The list has a name of its own, because an earlier version ignores the parameter and lists the values.
 std::string answered_keys(const std::vector<std::string>& listed, std::string_view prefix, int limit) {
   Json keys = Json::array();
-  for (const std::string& key : listed) put_key(keys.emplace_back(), key);
+  for (const std::string& key : listed)
+    if (key.starts_with(prefix)) put_key(keys.emplace_back(), key);
   Json body{{"answered", std::move(keys)}};
   if (static_cast<int>(listed.size()) == limit)
     body["next"] = page_after(listed.back(), prefix, limit) + "&answered=true";

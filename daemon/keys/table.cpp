@@ -50,7 +50,8 @@ const Traffic& Table::traffic_of(std::string_view name) const {
 void Table::rest(Key& key) {
   const ValuePtr& value = key.row.value;
   const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
-                           (value == nullptr ? 0 : value->bytes().size() + value->type().size());
+                           (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
+                           (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0);
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.traffic->idle()) return;

@@ -21,7 +21,7 @@ enum class Step : std::uint8_t {
   routing,   // it has just arrived
   owner,     // it waits for a member that can serve its key
   forward,   // it is at another member
-  body,      // it waits for its own body before it asks for the key's turn
+  body,      // it waits for its own body, before its turn or before a stored response
   turn,      // it waits for the key's turn or value
   queue,     // it waits for a slot at the app, or for an app that restarts
   app,       // it is at this node's app
@@ -32,20 +32,40 @@ enum class Step : std::uint8_t {
 // The sums of some requests' times, at the member that has served them.
 struct KeyTimes {
   std::uint64_t requests = 0;
-  Duration waited{}, app{}, commit{};  // `waited`: Step::turn and Step::queue
-  Duration longest{};                  // all three times of one request
-  Duration longest_wait{};             // `waited` and `commit` of one request
+  std::uint64_t at_app = 0, in_commit = 0;  // how many of them have reached these steps
+  Duration waited{}, app{}, commit{};       // `waited`: Step::turn and Step::queue
+  Duration longest{};                       // all three times of one request
+  Duration longest_wait{};                  // `waited` and `commit` of one request
 
   [[nodiscard]] static KeyTimes of_request(Duration waited, Duration app, Duration commit) {
-    return {1, waited, app, commit, waited + app + commit, waited + commit};
+    return {1,
+            app > Duration::zero(),
+            commit > Duration::zero(),
+            waited,
+            app,
+            commit,
+            waited + app + commit,
+            waited + commit};
   }
   void add(const KeyTimes& more) {
     requests += more.requests;
+    at_app += more.at_app;
+    in_commit += more.in_commit;
     waited += more.waited;
     app += more.app;
     commit += more.commit;
     longest = std::max(longest, more.longest);
     longest_wait = std::max(longest_wait, more.longest_wait);
+  }
+
+  // A request that still waits does not count in the later means, or a long queue would make a handler look fast.
+  [[nodiscard]] Duration mean_waited() const { return mean(waited, requests); }
+  [[nodiscard]] Duration mean_app() const { return mean(app, at_app); }
+  [[nodiscard]] Duration mean_commit() const { return mean(commit, in_commit); }
+
+ private:
+  static Duration mean(Duration sum, std::uint64_t count) {
+    return sum / static_cast<Duration::rep>(std::max<std::uint64_t>(count, 1));
   }
 };
 

@@ -265,10 +265,10 @@ class Postgres final : public SqlStore {
   }
 
   void send_read(const KeyArrays& wanted) {
-    connection().send_prepared(
-        "SELECT key, version, value, type, expires, alarm, alarm_trace, was FROM ringside_state WHERE " +
-            in_slices() + "key = ANY($2)",
-        PgParameters::of(wanted.slices, wanted.texts));
+    const std::string trace = session_.has_alarm_trace() ? "alarm_trace" : "NULL";
+    connection().send_prepared("SELECT key, version, value, type, expires, alarm, " + trace +
+                                   ", was FROM ringside_state WHERE " + in_slices() + "key = ANY($2)",
+                               PgParameters::of(wanted.slices, wanted.texts));
   }
   static std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) {
     std::unordered_map<std::string_view, int> places;

@@ -80,14 +80,13 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
   return found;
 }
 
-// In PostgreSQL this column has the collation of the database, in which a prefix is not a range of keys.
-Answer<std::vector<std::string>> SqlStore::list_answered(std::string_view prefix, std::string_view after,
-                                                         int most) {
+// It takes no prefix: in PostgreSQL this column has the collation of the database, in which a prefix is not a range of
+// keys. A search for a rare prefix would read the whole index in one statement.
+Answer<std::vector<std::string>> SqlStore::list_answered(std::string_view after, int most) {
   constexpr const char* sql =
-      R"(SELECT DISTINCT key FROM ringside_answers
-         WHERE key > $1 AND substr(key, 1, length($2)) = $2 ORDER BY key LIMIT $3)";
+      "SELECT DISTINCT key FROM ringside_answers WHERE key > $1 ORDER BY key LIMIT $2";
   std::vector<std::string> found;
-  auto done = select(sql, {key_text(after), key_text(prefix), most},
+  auto done = select(sql, {key_text(after), most},
                      [&](const ResultRow& row) { found.push_back(key_of(row.text(0))); });
   if (!done) return std::move(done).error();
   return found;

@@ -13,7 +13,7 @@ import tempfile
 from debian_root import RELEASES, DebianRoot, must, say
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-# The app and the commands of the README's quick start. A minimal Debian has Perl and bash, but neither Python nor curl.
+# The quick start with state, as in the guide's tutorial. A minimal Debian has Perl and bash, but neither Python nor curl.
 APP = r"""
 use IO::Socket::INET;
 $SIG{PIPE} = "IGNORE";

@@ -84,6 +84,13 @@ class Conversion:
         self.assertEqual(pay(host, "paid"), (200, b"1", "replayed"))
         self.assertEqual(self.select("SELECT count(*) - count(DISTINCT key) FROM ringside_state"), "0")
 
+    def test_it_replaces_a_copy_without_being_converted(self):
+        self.make_earlier_store()
+        copy = f"file:{self.folder}/copy.db"
+        for words in ([], ["--replace"]):
+            code, _, said = run("state", "copy", *words, self.store, copy)
+            self.assertEqual(code, 0, said)
+
     def test_state_check_converts_only_with_write(self):
         self.make_earlier_store()
         tables, rows = self.tables(), self.select("SELECT * FROM ringside_state ORDER BY key").splitlines()
@@ -91,7 +98,7 @@ class Conversion:
         self.assertEqual((self.tables(), self.select("SELECT * FROM ringside_state ORDER BY key").splitlines()), (tables, rows))
         self.assertEqual(run("state", "check", "--write", self.store)[0], 0)
         converted = self.select("SELECT * FROM ringside_state ORDER BY key").splitlines()
-        self.assertEqual([row.rpartition("|")[0] for row in converted], rows)
+        self.assertEqual([row.rsplit("|", 2)[0] for row in converted], rows)
 
 
 class File(Conversion, FileTest):

@@ -307,8 +307,11 @@ class Erasure(TwoHosts):
             return run("state", "rm", *words, "--addr", host.api_address, timeout=WAIT_SECONDS)[::2]
 
         self.assertEqual([send(key) for key in erased + kept], [200] * 6)
-        page = host.get("/v1/state?prefix=eve:&answered=true&limit=2").json()
-        self.assertCountEqual([each["key"] for each in page["answered"] + host.get(page["next"]).json()["answered"]], erased)
+        pages = [{"next": "/v1/state?prefix=eve:&answered=true&limit=2", "answered": []}]
+        while "next" in pages[-1]:
+            pages.append(host.get(pages[-1]["next"]).json())
+        self.assertCountEqual([each["key"] for page in pages for each in page["answered"]], erased)
+        self.assertEqual(len(pages), 5, "each page searches two of the six keys")
         self.assertEqual(remove("--prefix", "eve:1"), (0, "removed 1 key\n"))  # its response stays, and must still be found
         self.assertEqual(host.get("/v1/state/eve:%FF", method="PUT", body=b"1").status, 204)
         self.assertEqual(remove("--all", "--prefix", "eve:"), (0, "removed 4 keys\n"))

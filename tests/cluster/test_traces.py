@@ -187,6 +187,15 @@ class Spans(Tracing, FileTest):
         self.assertEqual(sorted(span.trace for span in self.receiver.spans if span.is_request), sorted(traces * 2))
         self.assertEqual(sorted(span.trace for span in self.receiver.spans if not span.parent), sorted(set(traces)))
 
+    def test_the_requests_of_a_scatter_are_in_the_trace_of_its_caller(self):
+        host = self.member("c")
+        self.start([host])
+        trace = "5c" * 16
+        reply = host.get("/v1/scatter", method="POST", headers={"traceparent": f"00-{trace}-{'1' * 16}-01"},
+                         body='{"path": "/", "keys": ["k"]}')
+        self.assertEqual(reply.status, 200)
+        self.wait_traces([trace], host)
+
     def test_the_sampler_decides_as_its_name_says(self):
         # Whether a request is traced: with a sampled caller, with an unsampled one, and without one.
         samplers = {("always_on", ""): [True, True, True], ("always_off", ""): [False, False, False],

@@ -16,6 +16,10 @@ bool ApiRequest::begin(const http::RequestHead& head, const Client& client) {
   authority_ = head.authority;
   takes_trailers_ = head.takes_trailers;
   body_.clear();
+  trace_fields_.clear();
+  for (const http::Field& field : head.fields)
+    if (field.known == http::Name::traceparent || field.known == http::Name::tracestate)
+      trace_fields_.emplace_back(field.name, field.value);
   last_event_id_ = http::find(head.fields, "last-event-id").value_or("");
   return head.framing.kind != http::BodyKind::length || head.framing.length <= limits::api_body_bytes;
 }

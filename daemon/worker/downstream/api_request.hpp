@@ -38,9 +38,13 @@ class ApiRequest {
   [[nodiscard]] const Client& client() const { return *client_; }
   [[nodiscard]] const std::string& authority() const { return authority_; }
   [[nodiscard]] bool takes_trailers() const { return takes_trailers_; }
+  // The caller's traceparent and tracestate, with their names, for the requests of a scatter.
+  using TraceFields = std::vector<std::pair<std::string, std::string>>;
+  [[nodiscard]] const TraceFields& trace_fields() const { return trace_fields_; }
 
  private:
   std::string method_, target_, authority_, body_, last_event_id_;
+  TraceFields trace_fields_;
   bool takes_trailers_ = false;
   const Client* client_ = nullptr;  // owned by the connection, which outlives its requests
 };

@@ -84,6 +84,8 @@ void ScatterCall::Part::ask(const std::string& target) {
   head.target = ask.path;
   head.authority = call_.authority_;
   for (const auto& [name, value] : ask.headers) head.fields.push_back({name, value});
+  if (!http::find(head.fields, http::Name::traceparent))
+    for (const auto& [name, value] : call_.trace_fields_) head.fields.push_back({name, value});
   head.fields.push_back({"Ringside-Timeout", timeout});
   if (!ask.body.empty() || !http::is_safe(ask.method))
     head.framing = {http::BodyKind::length, ask.body.size()};
@@ -185,6 +187,7 @@ ScatterCall::ScatterCall(Context& context, Downstream& client, const ApiRequest&
       client_(client),
       from_(request.client()),
       authority_(request.authority()),
+      trace_fields_(request.trace_fields()),
       takes_trailers_(request.takes_trailers()),
       ask_(std::move(ask)),
       deadline_(Clock::now() + ask_->timeout),

@@ -60,6 +60,7 @@ class ScatterCall {
   Downstream& client_;
   const Client& from_;
   std::string authority_;
+  ApiRequest::TraceFields trace_fields_;
   bool takes_trailers_;
   std::shared_ptr<const api::Scatter> ask_;
   Phase phase_ = Phase::gathering;

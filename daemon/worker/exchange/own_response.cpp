@@ -130,8 +130,8 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
       return problem(
           Code::overloaded,
           "the request's time ended while it waited for earlier requests of its key, or for the key's value",
-          "Send it again with a longer timeout; if it lasts, find the slow request of this key in the access "
-          "log.");
+          "Send it again with a longer timeout; if it lasts, `ringside lookup KEY --activity` shows the slow "
+          "request.");
     case Failure::not_stored:
       return problem(Code::timeout, "the app has answered, and the store did not confirm the state in time");
     case Failure::app_down:

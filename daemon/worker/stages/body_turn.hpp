@@ -11,9 +11,10 @@ namespace ringside::worker {
 
 class BodyTurnStage final : public Stage, keys::Lease::Listener {
  public:
-  BodyTurnStage(HttpExchange& exchange, const GateStage& gate)
+  BodyTurnStage(HttpExchange& exchange, const GateStage& gate, TimingStage& timing)
       : Stage(exchange),
         gate_(gate),
+        timing_(timing),
         resume_(context_.timers, [this] { exchange_.attempt().more_reply(); }),
         lease_(*context_.leases, *this) {}
 
@@ -40,6 +41,7 @@ class BodyTurnStage final : public Stage, keys::Lease::Listener {
 
   Next on_response(Response& response) override {
     if (exchange_.has_client() || response.end || response.head.status == 101) return Next::go;
+    timing_.enter(obs::Step::response);  // the stages above do not get this response
     exchange_.divert(this);
     return Next::stop;
   }
@@ -64,6 +66,7 @@ class BodyTurnStage final : public Stage, keys::Lease::Listener {
   void on_settled(const keys::Settled&) override {}
 
   const GateStage& gate_;
+  TimingStage& timing_;
   net::Timer resume_;
   keys::Lease lease_;
 };

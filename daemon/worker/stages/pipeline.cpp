@@ -18,11 +18,11 @@ struct TurnStages {
   TurnStages(HttpExchange& exchange, WaitsStage& waits, TimingStage& timing)
       : gate(exchange, waits, timing),
         small_body(exchange, gate, timing),
-        body_turn(exchange, gate),
+        body_turn(exchange, gate, timing),
         state(exchange, gate),
         commit(exchange, gate, state,
                [this](auto& response, auto& replayable) { return replay.record(response, replayable); }),
-        replay(exchange, gate, commit) {}
+        replay(exchange, gate, commit, timing) {}
 
   GateStage gate;
   SmallBodyStage small_body;

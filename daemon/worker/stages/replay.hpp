@@ -9,8 +9,8 @@ namespace ringside::worker {
 // While a repeat's body arrives, this stage acts as the Upstream. It keeps only the body's digest.
 class ReplayStage final : public Stage, Upstream {
  public:
-  ReplayStage(HttpExchange& exchange, const GateStage& gate, CommitStage& commit)
-      : Stage(exchange), gate_(gate), commit_(commit) {}
+  ReplayStage(HttpExchange& exchange, const GateStage& gate, CommitStage& commit, TimingStage& timing)
+      : Stage(exchange), gate_(gate), commit_(commit), timing_(timing) {}
 
   // Builds the response to store (CommitStage::Record). A response that came before the end of the request's
   // body cannot be replayed, because the body of a repeat could not be compared.
@@ -70,6 +70,7 @@ class ReplayStage final : public Stage, Upstream {
     const bool has_digest = response && http::find(response->head.get().fields, Fingerprint::body_field);
     if (!exchange_.body_finished() && (has_digest || !gate_.is_grpc_call())) {
       attach(exchange_.attempt());
+      timing_.enter(obs::Step::body);
       forwarding_.allow_body();
       return exchange_.accepted();
     }
@@ -121,6 +122,7 @@ class ReplayStage final : public Stage, Upstream {
 
   const GateStage& gate_;
   CommitStage& commit_;
+  TimingStage& timing_;
   std::unique_ptr<Fingerprint> fingerprint_;  // null: the response is not stored
 };
 

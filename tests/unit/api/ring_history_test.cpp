@@ -80,6 +80,10 @@ TEST_CASE("the changes begin with the one that made the owner, and each has its 
           {{{"at", rfc3339(second(10))}, {"from", nullptr}, {"to", "laptop-3"}, {"cause", "laptop-3 joined"}},
            {{"at", rfc3339(second(20))}, {"from", "laptop-3"}, {"to", "laptop-1"}, {"cause", cause}}}));
   CHECK(member.past("k", 20)["changes"].size() == 1);
+  member.set_ring(25, {});
+  member.set_ring(30, {third});
+  CHECK(member.past("k", 30)["changes"][0]["cause"] ==
+        (app == api::MemberApp::down ? "the app of laptop-3 came back" : "laptop-3 joined"));
 }
 
 TEST_CASE("a history begins with the join, and forgets its oldest changes") {

@@ -34,6 +34,7 @@ TEST_CASE("the times of a key's requests add up, and a wait includes the commit"
   keys.count("k", 1, obs::KeyTimes::of_request(0s, 7s, 0s), start);
   const obs::KeyTimes sum = kept(keys).at("k");
   CHECK(std::tuple(sum.requests, sum.waited, sum.app, sum.commit) == std::tuple(2U, 3s, 8s, 2s));
+  CHECK(std::tuple(sum.mean_waited(), sum.mean_app(), sum.mean_commit()) == std::tuple(1500ms, 4s, 2s));
   CHECK(std::tuple(sum.longest, sum.longest_wait) == std::tuple(7s, 5s));
 }
 

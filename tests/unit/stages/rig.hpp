@@ -10,6 +10,7 @@
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/exchange/load.hpp"
 #include "daemon/worker/exchange/restart_queue.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/pipeline.hpp"

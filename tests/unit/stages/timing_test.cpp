@@ -82,6 +82,29 @@ TEST_CASE("a response's body counts for its key only with turn: body") {
   CHECK(load_of(rig).times.requests == 1);
 }
 
+TEST_CASE(
+    "the commit of a request with turn: body ends with the store's answer, even if the client has left") {
+  Rig rig(with_store);
+  rig.send({.fields = {{"Ringside-Turn", "body"}}, .from_peer = true}).exchange.leave();
+  rig.at(0).begin(200, {{"Ringside-State", "1"}});
+  rig.serve_writes();
+  CHECK(stats_of(rig, api::KeyInquiry{"k"}).inquiry->requests.at(0).step == obs::Step::response);
+}
+
+TEST_CASE("a repeat that waits for its own body does not wait for the turn") {
+  Rig rig([](Config& config) {
+    with_store(config);
+    config.forward.retry.buffer = 1;
+  });
+  const Fields id{{"Idempotency-Key", "1"}};
+  rig.send({.fields = id, .body = "a"});
+  rig.at(0).respond();
+  rig.serve_writes();
+  rig.send({.fields = id, .body = "a", .missing = 1});
+  CHECK(stats_of(rig, api::KeyInquiry{"k"}).inquiry->requests.at(0).step == obs::Step::body);
+  CHECK(rig.metrics.turn_waiting.value() == 0);
+}
+
 TEST_CASE("event streams, refused requests and requests for other members do not count for a key") {
   Rig rig([](Config& config) {
     with_turns(config);
