@@ -243,7 +243,7 @@ paths:
         - {name: prefix, in: query, schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the key behind which the page begins}
-        - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, also erased ones, in the order of the database; each page searches `limit` keys for the prefix, so it may be empty and still have `next`"}
+        - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, without erased ones, in the order of the database; each page searches `limit` keys for the prefix, so it may be empty and still have `next`"}
       responses:
         "200":
           description: In ascending order of their encoded text; `next` is the address of the next page, if there may be one
@@ -1098,7 +1098,7 @@ components:
       in: query
       description: >-
         Names the owner of an earlier time: a duration before now, such as 10m, or an RFC 3339 time. Each member keeps
-        the last 2,048 arrivals and departures on its ring in memory. A member whose record is too short asks the others.
+        the last 2,048 arrivals and departures on its ring in memory. All members are asked, and most of them decide.
         If no record reaches back that far, the answer is 404 not_found and names the earliest known time.
       schema: {type: string, example: 10m}
 
@@ -1338,7 +1338,7 @@ components:
     PastOwner:
       type: object
       additionalProperties: false
-      required: [key, hash, at, node, known_since, owner, may_stay, changes, more]
+      required: [key, hash, at, node, known_since, owner, may_stay, changes, disagreeing, more]
       properties:
         key: {type: string}
         key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
@@ -1360,6 +1360,10 @@ components:
               from: {type: string, nullable: true}
               to: {type: string, nullable: true}
               cause: {type: string, description: 'in words, such as "b joined" or "b failed"'}
+        disagreeing:
+          type: array
+          description: the members whose records name another owner, as after a partition
+          items: {type: object, required: [node, owner], properties: {node: {type: string}, owner: {type: string, nullable: true}}}
         more: {type: integer, minimum: 0, description: number of later changes that are left out}
     KeyActivity:
       type: object

@@ -128,15 +128,11 @@ std::shared_ptr<const RingHistory> RingHistory::next(const View& before, const V
   return std::make_shared<const RingHistory>(std::move(history));
 }
 
-bool reaches_back(const View& view, WallTime at) {
-  return view.history && view.history->since <= at;
-}
-
 // Undoes the changes from the newest on, up to the one that gave the key to its owner at that time.
 std::string past_owner_report(const View& view, std::string_view key, WallTime at) {
   Json report{{"node", view.name},
               {"known_since", view.history ? Json(rfc3339(view.history->since)) : Json()}};
-  if (!reaches_back(view, at)) return dump(report);
+  if (!view.history || at < view.history->since) return dump(report);
 
   Successors ring(view, ring::fingerprint32(key));
   std::string owner = ring.owner();
@@ -166,19 +162,32 @@ std::string past_owner_report(const View& view, std::string_view key, WallTime a
 }
 
 Response past_owner_answer(std::string_view key, WallTime at, std::span<const Reported> all) {
+  std::vector<Json> known;
+  std::map<std::string, std::size_t> votes;
   std::string earliest;  // times in UTC sort as texts
   for (const Reported& each : all) {
-    const Json report = parse_json(each.report.value_or(""));
-    if (field_of(report, "changes").is_array()) {
-      Json body;
-      put_key(body, key);
-      body.update({{"hash", hex32(ring::fingerprint32(key))}, {"at", rfc3339(at)}});
-      body.update(report);
-      return json_response(body);
-    }
-    if (const std::string since = text_at(report, "known_since");
-        !since.empty() && (earliest.empty() || since < earliest))
-      earliest = since;
+    Json report = parse_json(each.report.value_or(""));
+    const std::string since = text_at(report, "known_since");
+    if (!since.empty() && (earliest.empty() || since < earliest)) earliest = since;
+    if (!field_of(report, "changes").is_array()) continue;
+    ++votes[text_at(report, "owner")];
+    known.push_back(std::move(report));
+  }
+  // A member that was frozen has missed its own failure. So among equal votes, the record with more changes counts.
+  const auto best = std::ranges::max_element(known, {}, [&](const Json& report) {
+    return std::pair(votes[text_at(report, "owner")], report["changes"].size());
+  });
+  if (best != known.end()) {
+    Json body, others = Json::array();
+    for (const Json& report : known)
+      if (text_at(report, "owner") != text_at(*best, "owner"))
+        others.push_back(
+            {{"node", text_at(report, "node")}, {"owner", name_or_null(text_at(report, "owner"))}});
+    put_key(body, key);
+    body.update({{"hash", hex32(ring::fingerprint32(key))}, {"at", rfc3339(at)}});
+    body.update(*best);
+    body["disagreeing"] = std::move(others);
+    return json_response(body);
   }
   return render({.code = Code::not_found,
                  .detail = "no member remembers the ring of " + rfc3339(at) +

@@ -31,13 +31,13 @@ struct RingHistory {
   std::vector<std::shared_ptr<const Change>> changes{};  // oldest first
 };
 
-// A member whose own history is too short asks the others, at this endpoint of the TChannel service `ringside`.
+// A member asks the others too, because its own history may be too short or wrong. It calls this endpoint of
+// the TChannel service `ringside`.
 inline constexpr std::string_view past_owner_endpoint = "/past-owner";
 
 // This member's answer, as JSON. It has only `known_since` if the history begins after `at`.
 [[nodiscard]] std::string past_owner_report(const View&, std::string_view key, WallTime at);
-[[nodiscard]] bool reaches_back(const View&, WallTime at);
-// The response to the client: the first report that knows the owner, or else an error.
+// The response to the client: the owner that most reports name, or an error if none knows one.
 [[nodiscard]] Response past_owner_answer(std::string_view key, WallTime at, std::span<const Reported>);
 
 }  // namespace ringside::api

@@ -155,7 +155,7 @@ node at --addr; without a node it is unknown. Exit code 1 if the request would b
     Command{.run = state, .text = R"(state get|set|rm|ls|check|copy|import [KEY|PREFIX] [VALUE...]
 read or change the state of keys, check or copy a store, or take over the actors of Dapr
 
-`rm` deletes the value and the alarm. To remove a person's data, add --all. Exit code 4 if there was neither.
+`rm` deletes the value and the alarm. To remove a person's data, add --all. Exit code 4 if there was nothing to remove.
 
 `check` takes a store as state.store names it, and needs no node. It says whether members can use the store from this host
 and as this user, and whether a failover can lose changes. Exit code 1 if the store is not fit for use.

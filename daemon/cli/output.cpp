@@ -66,6 +66,16 @@ std::string padded(std::string text, std::size_t bytes) {
 std::string printable(std::string text) {
   for (char& c : text)
     if (static_cast<unsigned char>(c) < 0x20 || c == 0x7F) c = '?';
+  // In UTF-8: the controls U+0080 to U+009F, which terminals obey too, and the characters that reorder text.
+  const auto replace = [&](std::string_view start, unsigned char first, unsigned char last) {
+    for (auto at = text.find(start); at != text.npos; at = text.find(start, at + 1))
+      if (const auto next = static_cast<unsigned char>(text[at + start.size()]);
+          next >= first && next <= last)
+        text.replace(at, start.size() + 1, "?");
+  };
+  replace("\xC2", 0x80, 0x9F);
+  replace("\xE2\x80", 0xAA, 0xAE);
+  replace("\xE2\x81", 0xA6, 0xA9);
   return text;
 }
 

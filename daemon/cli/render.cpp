@@ -147,6 +147,9 @@ std::string render_past_owner(const Json& json) {
   std::string out = printable(text_at(json, "key") + " -> " + text_or(json, "owner", "(none)") + "  (at " +
                               text_at(json, "at") + ", as recorded by " + text_at(json, "node") + ")") +
                     "\n";
+  for (const Json& other : json.at("disagreeing"))
+    out += printable(text_at(other, "node") + " took " + text_or(other, "owner", "nobody")) +
+           " for the owner at that time\n";
   if (json.at("may_stay") == true)
     out += "this was its owner on the ring; a route with stay may have kept the key at another member\n";
   if (json.at("changes").empty())

@@ -91,9 +91,9 @@ std::string listed_key(const Json& entry) {
 
 // A key sorts before all other keys that begin with it. A list needs all servers of the store, and a removal only one.
 // So a list that fails proves nothing.
-bool may_have_state(const Context& cli, const std::string& key) {
+bool may_be_listed(const Context& cli, const KeyList& list, const std::string& key) {
   const auto is_listed = attempt([&] {
-    const Json first = ask(cli, {keys_with_state.path(key) + "&limit=1"}).at(keys_with_state.field);
+    const Json first = ask(cli, {list.path(key) + "&limit=1"}).at(list.field);
     return !first.empty() && listed_key(first.front()) == key;
   });
   return !is_listed || *is_listed;
@@ -110,13 +110,13 @@ void remove_key(const Context& cli, const std::string& key) {
 // The key is removed even if no list has it, because it may have a change that is not stored yet.
 void remove_one(const Context& cli) {
   const std::string& key = key_argument(cli, 1, "rm [--all] KEY, or rm [--all] --prefix PREFIX");
-  const bool had_state = may_have_state(cli, key);
+  const bool had_state = may_be_listed(cli, keys_with_state, key) ||
+                         (cli.has("--all") && may_be_listed(cli, keys_with_answers, key));
   remove_key(cli, key);
   if (had_state) return;
   const std::string prefix = key.substr(0, key.find('*'));
   const bool means_prefix = !prefix.empty() && (prefix != key || key.ends_with(':') || key.ends_with('/'));
   throw Stop(not_found, "the key " + quote(key) + " has no state" +
-                            (cli.has("--all") ? "; its stored answers, if it had any, are erased" : "") +
                             (means_prefix ? "; to remove all keys that begin with " + quote(prefix) +
                                                 ", use --prefix " + quote(prefix)
                                           : ""));

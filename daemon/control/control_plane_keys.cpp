@@ -36,11 +36,10 @@ void ControlPlane::report_key(const std::string& key, std::function<void(std::st
 
 void ControlPlane::find_past_owner(const std::string& key, WallTime at, api::Reply reply) {
   publish();
-  const api::Reported own{view->address, api::past_owner_report(*view, key, at)};
-  if (api::reaches_back(*view, at)) return reply(api::past_owner_answer(key, at, {&own, 1}));
-  ask_ringsides(
-      api::past_owner_endpoint, api::to_json(api::KeyQuestion{key, at}), *own.report,
-      [key, at, reply = std::move(reply)](const auto& all) { reply(api::past_owner_answer(key, at, all)); });
+  ask_ringsides(api::past_owner_endpoint, api::to_json(api::KeyQuestion{key, at}),
+                api::past_owner_report(*view, key, at), [key, at, reply = std::move(reply)](const auto& all) {
+                  reply(api::past_owner_answer(key, at, all));
+                });
 }
 
 void ControlPlane::receive_key_question(const net::IncomingCall& call) {

@@ -80,10 +80,10 @@ void StoreThreads::list(std::string prefix, std::string after, int most, OnList 
       std::move(answer), false);
 }
 
-void StoreThreads::list_answered(std::string after, int most,
+void StoreThreads::list_answered(std::string first, std::string after, int most,
                                  std::function<void(store::Answer<std::vector<std::string>>)> answer) {
-  servers_[0]->query([=](store::Store& store) { return store.list_answered(after, most); }, std::move(answer),
-                     false);
+  servers_[0]->query([=](store::Store& store) { return store.list_answered(first, after, most); },
+                     std::move(answer), false);
 }
 
 void StoreThreads::alarms(Alarm after, WallTime until, int most, OnAlarms answer) {

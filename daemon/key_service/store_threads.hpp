@@ -29,7 +29,7 @@ class StoreThreads {
   using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
   using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
   void list(std::string prefix, std::string after, int most, OnList);
-  void list_answered(std::string after, int most,
+  void list_answered(std::string first, std::string after, int most,
                      std::function<void(store::Answer<std::vector<std::string>>)>);
   void alarms(Alarm after, WallTime until, int most, OnAlarms);
   // Queues a read of the key's row in the same way, which bypasses the key's record.

@@ -67,7 +67,8 @@ class SqlStore : public Store {
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
   Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                    WallTime now) final;
-  Answer<std::vector<std::string>> list_answered(std::string_view after, int most) final;
+  Answer<std::vector<std::string>> list_answered(std::string_view first, std::string_view after,
+                                                 int most) final;
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
   Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) final;
 

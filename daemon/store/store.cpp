@@ -80,14 +80,17 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
   return found;
 }
 
-// It takes no prefix: in PostgreSQL this column has the collation of the database, in which a prefix is not a range of
-// keys. A search for a rare prefix would read the whole index in one statement.
-Answer<std::vector<std::string>> SqlStore::list_answered(std::string_view after, int most) {
+// In PostgreSQL this column has the collation of the database. There a prefix sorts before the keys that begin with
+// it, but other keys may be between them. A filter for a rare prefix would read the whole index in one statement.
+Answer<std::vector<std::string>> SqlStore::list_answered(std::string_view first, std::string_view after,
+                                                         int most) {
   constexpr const char* sql =
-      "SELECT DISTINCT key FROM ringside_answers WHERE key > $1 ORDER BY key LIMIT $2";
+      "SELECT DISTINCT key FROM ringside_answers WHERE key >= $1 AND key <> $2 AND answer <> $3 ORDER BY key "
+      "LIMIT $4";
   std::vector<std::string> found;
-  auto done = select(sql, {key_text(after), most},
-                     [&](const ResultRow& row) { found.push_back(key_of(row.text(0))); });
+  auto done = select(
+      sql, {key_text(after.empty() ? first : after), key_text(after), Bytes{keys::erased_response}, most},
+      [&](const ResultRow& row) { found.push_back(key_of(row.text(0))); });
   if (!done) return std::move(done).error();
   return found;
 }

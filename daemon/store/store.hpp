@@ -88,8 +88,10 @@ class Store {
   // Returns up to `most` keys after `after` that have a value or an alarm, ordered by their encoded text.
   virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) = 0;
-  // Returns up to `most` keys after `after` that have stored responses, in the order of the database.
-  virtual Answer<std::vector<std::string>> list_answered(std::string_view after, int most) = 0;
+  // Returns up to `most` keys that have responses which are not erased, in the order of the database. They
+  // follow `after`, or begin at `first` if that is empty.
+  virtual Answer<std::vector<std::string>> list_answered(std::string_view first, std::string_view after,
+                                                         int most) = 0;
   // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
   // Returns the next page of a scan, with up to `most` alarms. It reads no rows of other slices.

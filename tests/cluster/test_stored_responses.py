@@ -311,10 +311,11 @@ class Erasure(TwoHosts):
         while "next" in pages[-1]:
             pages.append(host.get(pages[-1]["next"]).json())
         self.assertCountEqual([each["key"] for page in pages for each in page["answered"]], erased)
-        self.assertEqual(len(pages), 5, "each page searches two of the six keys")
+        self.assertLessEqual(max(len(page["answered"]) for page in pages), 2)
         self.assertEqual(remove("--prefix", "eve:1"), (0, "removed 1 key\n"))  # its response stays, and must still be found
         self.assertEqual(host.get("/v1/state/eve:%FF", method="PUT", body=b"1").status, 204)
         self.assertEqual(remove("--all", "--prefix", "eve:"), (0, "removed 4 keys\n"))
+        self.assertEqual(remove("--all", "--prefix", "eve:")[0], 4)
         self.assertEqual([send(key) for key in erased + kept], [409] * 3 + [200] * 3)
         self.assertCountEqual([each["key"] for each in host.get("/v1/state").json()["keys"]], kept)
 

@@ -59,7 +59,7 @@ def links(document):
 
 def kills_by_pattern(text):
     """Commands that select processes by name. They would also end the reader's other processes. `pgrep -P` selects by parent."""
-    return re.findall(r"\b(?:pkill|killall|pidof|pgrep(?! -P \$\S+\))|ps\b[^|\n]*\| *grep)\b.*", text)
+    return re.findall(r"\b(?:pkill|killall|pidof|pgrep(?! -P \$\S+(?:\)| \|))|ps\b[^|\n]*\| *grep)\b.*", text)
 
 
 class Documents(unittest.TestCase):

@@ -231,7 +231,8 @@ void StateCall::list(std::string_view target) {
   const std::string prefix(query->get("prefix").value_or(""));
   if (query->flag("answered"))
     return context_.store->list_answered(
-        after, most, [prefix, most, answer, failed](const store::Answer<std::vector<std::string>>& found) {
+        prefix, after, most,
+        [prefix, most, answer, failed](const store::Answer<std::vector<std::string>>& found) {
           answer(found ? Page(api::answered_keys(*found, prefix, most)) : Page(failed(found.error())));
         });
   context_.store->list(

@@ -90,7 +90,7 @@ TEST_CASE("a history begins with the join, and forgets its oldest changes") {
   Member member;
   member.view.has_joined = false;
   member.set_ring(-1, {third});
-  CHECK(!api::reaches_back(member.view, second(0)));
+  CHECK(member.past("k", 0)["known_since"].is_null());
   member.view.has_joined = true;
   const int kept = limits::ring_history_moves / 2;
   for (int at = 0; at <= kept + 5; ++at) member.set_ring(at, {at % 2 == 0 ? first : third});
@@ -102,7 +102,7 @@ TEST_CASE("a history begins with the join, and forgets its oldest changes") {
   CHECK(oldest["more"] == kept - static_cast<int>(limits::owner_changes_shown));
 }
 
-TEST_CASE("the first member that remembers gives the answer; if none does, the earliest time is named") {
+TEST_CASE("a member that remembers gives the answer; if none does, the earliest time is named") {
   Member young, older;
   young.set_ring(20, {first});
   older.set_ring(10, {third});
@@ -115,6 +115,20 @@ TEST_CASE("the first member that remembers gives the answer; if none does, the e
   CHECK(test::json_of(answer(15))["owner"] == "laptop-3");
   CHECK(answer(5).status == 404);
   CHECK_THAT(answer(5).body, Catch::Contains(rfc3339(second(10))));
+}
+
+TEST_CASE("if members disagree, most of them decide, and else the one that has seen more") {
+  Member frozen, awake;
+  frozen.view.name = "laptop-3";
+  frozen.set_ring(0, {third});
+  awake.set_ring(0, {third});
+  awake.set_ring(10, {first});
+  const api::Reported missed{"", frozen.past("k", 15).dump()}, seen{"", awake.past("k", 15).dump()};
+  const Json tie = test::json_of(api::past_owner_answer("k", second(15), std::vector{missed, seen}));
+  CHECK(tie["owner"] == "laptop-1");
+  CHECK(tie["disagreeing"] == Json::array({{{"node", "laptop-3"}, {"owner", "laptop-3"}}}));
+  CHECK(test::json_of(api::past_owner_answer("k", second(15), std::vector{seen, missed, missed}))["owner"] ==
+        "laptop-3");
 }
 
 TEST_CASE("at is a duration before now or a time, and not in the future") {

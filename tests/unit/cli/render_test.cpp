@@ -9,6 +9,7 @@ namespace render_test {
 using namespace ringside::cli;
 
 TEST_CASE("columns line up by characters, lines end without blanks, control characters are shown as '?'") {
+  CHECK(printable("\u009B \u00A0 \xE2\x80\xAE \u2026 \xE2\x81\xA6 \xC2") == "? \u00A0 ? \u2026 ? \xC2");
   CHECK(table({{"NAME", "X", ""}, {"gr\xC3\xBC\xC3\x9F", "1", ""}, {"a\x1b[2Jb\n", "2", "z"}}) ==
         "NAME     X\n"
         "gr\xC3\xBC\xC3\x9F     1\n"

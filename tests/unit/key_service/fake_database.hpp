@@ -118,7 +118,9 @@ class FakeDatabase {
     Answer<std::vector<store::Listed>> list(std::string_view, std::string_view, int, WallTime) override {
       return unsupported_;
     }
-    Answer<std::vector<std::string>> list_answered(std::string_view, int) override { return unsupported_; }
+    Answer<std::vector<std::string>> list_answered(std::string_view, std::string_view, int) override {
+      return unsupported_;
+    }
     Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm&, WallTime, int) override {
       return unsupported_;
     }
