@@ -56,11 +56,21 @@ void set_value(const Context& cli) {
   ask_owner(cli, request);
 }
 
+// An earlier version ignores a parameter that it does not know, and answers with another list.
+Json fetch_page(const Context& cli, const std::string& path, const char* field) {
+  Json part = ask(cli, {path});
+  if (!part.contains(field))
+    throw Stop(failed,
+               "this member is an earlier version of ringside, which cannot do this; nothing was changed. "
+               "Upgrade it, and try again");
+  return part;
+}
+
 // Fetches all pages of the list at `path`, and returns the entries of each page's array `field`.
 Json fetch_all(const Context& cli, std::string path, const char* field) {
   Json all = Json::array();
   while (!path.empty()) {
-    const Json part = ask(cli, {path});
+    const Json part = fetch_page(cli, path, field);
     for (const Json& each : part.at(field)) all.push_back(each);
     path = part.value("next", "");
   }
@@ -93,7 +103,7 @@ std::string listed_key(const Json& entry) {
 // So a list that fails proves nothing.
 bool may_be_listed(const Context& cli, const KeyList& list, const std::string& key) {
   const auto is_listed = attempt([&] {
-    const Json first = ask(cli, {list.path(key) + "&limit=1"}).at(list.field);
+    const Json first = fetch_page(cli, list.path(key) + "&limit=1", list.field).at(list.field);
     return !first.empty() && listed_key(first.front()) == key;
   });
   return !is_listed || *is_listed;
