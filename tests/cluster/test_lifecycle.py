@@ -1,10 +1,18 @@
 """Starting, stopping and idling of a daemon."""
+import pathlib
+import re
 import signal
 import socket
 import subprocess
 import time
 
 from support import ClusterTest, ECHO, cpu_seconds, fetch, free_port, metric, resident_bytes, route, run, sanitized, wait_until
+
+
+def resident_bytes_of_openssl(pid):
+    """Loading it takes 1.7 MB on Debian 12. On Debian 13 it takes 2.2 MB, with libzstd, which only OpenSSL needs."""
+    mappings = pathlib.Path(f"/proc/{pid}/smaps").read_text(encoding="utf-8")
+    return 1024 * sum(map(int, re.findall(r"/lib(?:crypto|ssl|zstd)\.so.*\n(?:.*\n)*?Rss: +(\d+) kB", mappings)))
 
 
 class Lifecycle(ClusterTest):
@@ -188,7 +196,8 @@ class Lifecycle(ClusterTest):
         for host, cpu in zip((a, b), before):
             share = (cpu_seconds(host.daemon.pid) - cpu) / took
             memory = resident_bytes(host.daemon.pid) / 1e6
-            print(f"[idle {host.name}: {memory:.1f} MB, {100 * share:.2f} % of a core] ", end="", flush=True)
-            # 10 of them are the code of the program and its libraries, 1.7 OpenSSL, and 1.5 the daemon's data.
-            self.assertLess(memory, 13.5, "megabytes")
+            openssl = resident_bytes_of_openssl(host.daemon.pid) / 1e6
+            print(f"[idle {host.name}: {memory:.1f} MB, {openssl:.1f} of them OpenSSL, {100 * share:.2f} % of a core] ", end="", flush=True)
+            # The rest is 9.5 MB of code of the program and its libraries, and 1.5 MB of the daemon's data.
+            self.assertLess(memory - openssl, 11.75, "megabytes")
             self.assertLess(share, 0.005, "share of a core")
