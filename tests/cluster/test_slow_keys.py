@@ -130,7 +130,9 @@ class Waits(TwoHosts):
         self.assertEqual(c.get("/v1/cluster").json()["slow_keys"][0]["key"], key)  # requests that have ended count as well
 
     def test_a_request_that_waits_for_a_busy_app_does_not_wait_for_a_turn(self):
-        host = self.start_alone(self.answer, "--app-max-concurrency", "1", "--observability-server-timing", "true")
+        # The request must wait until the test releases the app, however slow the machine is.
+        host = self.start_alone(self.answer, "--app-max-concurrency", "1", "--forward-queue-wait", "20s",
+                                "--observability-server-timing", "true")
         clients = [*self.block(host, "busy", behind=0), self.post(host, "other", "r1")]
         wait_until(lambda: [request["step"] for request in activity(host, "other")["requests"]] == ["queue"], WAIT_SECONDS,
                    "the request waits for the app")
