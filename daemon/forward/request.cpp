@@ -99,7 +99,7 @@ Instant Request::last_moment(Instant now) const {
 
 Action Request::app_restarts(const Facts& facts) {
   assert(allows(Event::app_restarts) && at_app());
-  if (owner_is_other()) return failed(facts, Outcome::not_executed);
+  if (owner_is_other(facts)) return failed(facts, Outcome::not_executed);
   enter(AwaitingApp{}, last_moment(facts.now));
   return AwaitApp{};
 }
@@ -228,7 +228,7 @@ Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
     wake_at_ = last_moment(facts.now);
     return facts.now < deadline() ? Proceed{Proceed::From::connection} : give_up(Failure::no_connection);
   }
-  if (owner_is_other() && facts.replayable) return failed(facts, Outcome::not_executed);
+  if (owner_is_other(facts) && facts.replayable) return failed(facts, Outcome::not_executed);
   if (!may_wait) return give_up(Failure::app_down);
   enter(AwaitingApp{}, last_moment(facts.now));
   return AwaitApp{};

@@ -237,7 +237,10 @@ class Request {
 
   Action follow(const Step&);
   // Whether the attempt is for this node's app although another member owns the key and could serve it.
-  [[nodiscard]] bool owner_is_other() const { return routing_.preferred() || routing_.substitutes(); }
+  // Such a request must not wait for the app: no further change of the ring would end that wait.
+  [[nodiscard]] bool owner_is_other(const Facts& facts) const {
+    return routing_.preferred() || routing_.substitutes() || !routing_.is_ours(facts.cluster);
+  }
   Action give_up(Failure);
   Action proceed(const Facts&, Proceed::From);
   Action body_timeout(Instant now);

@@ -246,6 +246,30 @@ class Run(unittest.TestCase):
         self.assertEqual([each for each in failed if each[0] == "GET" or b'"executed":"maybe"' not in each[2]], [])
         self.assertLessEqual(len(failed), 4, failed)
 
+    def test_a_get_goes_to_the_next_owner_if_its_key_has_moved_before_its_app_is_lost(self):
+        holds = app("Handler.protocol_version = 'HTTP/1.1'", "answer = Handler.do_GET",
+                    "Handler.do_GET = lambda self: (say('holding'), signal.pause()) if self.path == '/hold' else answer(self)",
+                    "serve()")
+        a, b = self.start(ECHO, "--name", "a"), self.start(holds, "--name", "b", "--app-grace", "1m")
+
+        def ring_has(count):
+            wait_until(lambda: all(len(fetch(each.api, "/v1/ring").json()["members"]) == count for each in (a, b)), 15,
+                       f"the ring has {count} members", [a, b])
+
+        for process in (a, b):
+            self.ready(process)
+        ring_has(2)
+        # This leaves a kept connection. A request that is lost on one is sent to the same app again.
+        key = next(f"k{i}" for i in range(100) if fetch(a.api, route(f"k{i}", "/x"))["Ringside-Served-By"] == "b")
+        with concurrent.futures.ThreadPoolExecutor(1) as client:
+            asking = client.submit(fetch, a.api, route(key, "/hold"), timeout=30)
+            self.said(b, "holding")
+            fetch(b.api, "/v1/drain", method="POST")
+            ring_has(1)
+            os.kill(self.daemon_and_app(b)[1], signal.SIGKILL)
+            answer = asking.result()
+        self.assertEqual((answer.status, answer["Ringside-Served-By"]), (200, "a"), answer.body)
+
     def test_an_app_that_dies_of_a_signal_is_128_and_its_number(self):
         a = self.start(app("serve()"))
         self.ready(a)

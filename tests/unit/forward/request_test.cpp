@@ -221,6 +221,19 @@ TEST_CASE("a request for this node's app waits while the app restarts, and goes 
   }
 }
 
+TEST_CASE("a request whose key has moved during its attempt does not wait for this node's app") {
+  Request request = attempting(our_key);
+  const Facts moved = at(1s, without_a());
+  const Action to_next_owner = SendToPeer{{"b", "b:1"}, 2};
+  SECTION("the app refuses the connection") {
+    const bool may_wait = GENERATE(false, true);
+    CHECK(request.app_unreachable(moved, false, may_wait) == to_next_owner);
+  }
+  SECTION("the app is known to restart") {
+    CHECK(request.app_restarts(moved) == to_next_owner);
+  }
+}
+
 TEST_CASE("a member that served a key for its new owner does not wait for its own app") {
   PastRings past;
   past.note(start_of_time, usual_ring());  // a owned the key until now
