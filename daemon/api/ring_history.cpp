@@ -95,6 +95,45 @@ Json name_or_null(const std::string& name) {
   return name.empty() ? Json() : Json(name);
 }
 
+// Ranks the reports of members (past_owner_report) by how many others confirm them.
+class Votes {
+ public:
+  explicit Votes(std::span<const Json> reports) {
+    for (const Json& report : reports) {
+      ++by_owner_[text_at(report, "owner")];
+      by_moves_[moves_of(report)].push_back(text_at(report, "known_since"));
+    }
+    for (auto& [moves, starts] : by_moves_) std::ranges::sort(starts);
+  }
+
+  // The owner counts first. The moves count next, because a member that was cut off has recorded failures that did
+  // not happen. Among equal votes the longer record wins, because a frozen member has missed its own failure.
+  [[nodiscard]] auto rank(const Json& report) const {
+    const Moves moves = moves_of(report);
+    auto same = std::ssize(by_moves_.at(moves));
+    if (!moves.empty())  // members that joined after the first move can confirm only the others
+      same += joined_after(text_at(report["changes"][0], "at"), {moves.begin() + 1, moves.end()});
+    return std::tuple(by_owner_.at(text_at(report, "owner")), same, moves.size());
+  }
+
+ private:
+  using Moves = std::vector<std::string>;  // the key's owner after each change
+
+  static Moves moves_of(const Json& report) {
+    Moves moves;
+    for (const Json& change : report["changes"]) moves.push_back(text_at(change, "to"));
+    return moves;
+  }
+
+  [[nodiscard]] std::ptrdiff_t joined_after(const std::string& time, const Moves& moves) const {
+    const auto found = by_moves_.find(moves);
+    return found == by_moves_.end() ? 0 : found->second.end() - std::ranges::lower_bound(found->second, time);
+  }
+
+  std::map<std::string, std::size_t> by_owner_;
+  std::map<Moves, std::vector<std::string>> by_moves_;  // when the records with these moves begin; sorted
+};
+
 }  // namespace
 
 std::shared_ptr<const RingHistory> RingHistory::next(const View& before, const View& after, WallTime now) {
@@ -163,20 +202,16 @@ std::string past_owner_report(const View& view, std::string_view key, WallTime a
 
 Response past_owner_answer(std::string_view key, WallTime at, std::span<const Reported> all) {
   std::vector<Json> known;
-  std::map<std::string, std::size_t> votes;
   std::string earliest;  // times in UTC sort as texts
   for (const Reported& each : all) {
     Json report = parse_json(each.report.value_or(""));
     const std::string since = text_at(report, "known_since");
     if (!since.empty() && (earliest.empty() || since < earliest)) earliest = since;
-    if (!field_of(report, "changes").is_array()) continue;
-    ++votes[text_at(report, "owner")];
-    known.push_back(std::move(report));
+    if (field_of(report, "changes").is_array()) known.push_back(std::move(report));
   }
-  // A member that was frozen has missed its own failure. So among equal votes, the record with more changes counts.
-  const auto best = std::ranges::max_element(known, {}, [&](const Json& report) {
-    return std::pair(votes[text_at(report, "owner")], report["changes"].size());
-  });
+  const Votes votes(known);
+  const auto best =
+      std::ranges::max_element(known, {}, [&](const Json& report) { return votes.rank(report); });
   if (best != known.end()) {
     Json body, others = Json::array();
     for (const Json& report : known)

@@ -321,6 +321,23 @@ class Changes(ClusterTest):
         page.shows("#past-owner", "RFC 3339")
         self.assertEqual(page.text("#changes"), "")
 
+    def test_members_that_disagree_about_an_owner_are_named_until_they_agree(self):
+        a, = self.start("a")
+        page = Page(self, a)
+        page.run("""window.realFetch = fetch;
+            window.fetch = async (url, options) => {
+              const response = await realFetch(url, options);
+              if (!String(url).includes("&at=")) return response;
+              return Response.json({...await response.json(), disagreeing: [{node: "c", owner: "b"}]});
+            };""")
+        page.find_owner("k")
+        page.shows("#since", "According to c, it was b.")
+        page.browser.find_element(By.ID, "at").send_keys("0s", Keys.ENTER)
+        page.shows("#past-owner", "the owner was a. According to c, it was b.")
+        page.run("window.fetch = realFetch")
+        wait_until(lambda: "According" not in page.text("#since"), WAIT_SECONDS, "the page has asked again")
+        page.shows("#since", "Owned by a")
+
     def test_a_drain_is_asked_about_and_can_be_undone(self):
         a, _ = self.start("ab")
         page = Page(self, a)

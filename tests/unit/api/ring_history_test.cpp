@@ -131,6 +131,19 @@ TEST_CASE("if members disagree, most of them decide, and else the one that has s
         "laptop-3");
 }
 
+TEST_CASE("changes that only one member has seen are shown only if the others have joined after them") {
+  const auto [others_joined, at, changes] =
+      GENERATE(table<int, int, std::size_t>({{0, 5, 0}, {0, 40, 0}, {30, 40, 1}}));
+  Member one, other;
+  one.set_ring(0, {first});
+  one.set_ring(10, {third});
+  one.set_ring(20, {first});
+  other.set_ring(others_joined, {first});
+  const api::Reported flapped{"", one.past("k", at).dump()}, quiet{"", other.past("k", at).dump()};
+  for (const auto& all : {std::vector{flapped, quiet, quiet}, std::vector{quiet, quiet, flapped}})
+    CHECK(test::json_of(api::past_owner_answer("k", second(at), all))["changes"].size() == changes);
+}
+
 TEST_CASE("at is a duration before now or a time, and not in the future") {
   const auto ask = [](const std::string& at) {
     return test::call_api(test::sample_view(), "GET", "/v1/lookup/k?at=" + at);
