@@ -4,11 +4,13 @@ import collections
 import contextlib
 import http.client
 import json
+import math
 import os
 import pathlib
 import re
 import signal
 import subprocess
+import time
 
 from choices import MEMBER, PLAIN
 from cluster import Host
@@ -67,6 +69,7 @@ class Member(Host):
             self.environment["OTEL_EXPORTER_OTLP_ENDPOINT"] = receiver.url
         self.ports = collections.defaultdict(free_port, {("api", PLAIN): self.api_port})  # by listener and `security`
         self.should_run = False
+        self.ready_at = math.inf  # when the latest daemon was first seen ready
         self.first_descriptors = None
 
     def agent_command(self):
@@ -97,9 +100,11 @@ class Member(Host):
         await self.context.until(refusal, f"{method} {path} still fails at {self.name}")
 
     async def start(self):
+        self.ready_at = math.inf
         self.start_daemon()
         self.should_run = True
         await self.order("GET", "/v1/readyz")
+        self.ready_at = time.monotonic()
 
     async def stop(self, how=signal.SIGTERM):
         async def is_running():

@@ -1,5 +1,6 @@
 """What watches a cluster while it plays: an operator who asks about keys, and the receiver of the spans."""
 import random
+import time
 
 from choices import PLAIN
 
@@ -12,12 +13,14 @@ async def operator(context, seed):
     while context.choices.is_on("operator") and await context.rest(0.2):
         key = next((script.key for script in reversed(context.scripts.values()) if script.route != "dapr"), "k0")
         path = rng.choice(["/v1/cluster", f"/v1/keys/{key}", f"/v1/keys/{key}", f"/v1/lookup/{key}?at={rng.randrange(1, 20)}s"])
-        answer = await rng.choice(context.members).call("GET", path)
+        member, asked_at = rng.choice(context.members), time.monotonic()
+        answer = await member.call("GET", path)
         if not answer:  # the member is stopped
             continue
         context.counts["questions"] += 1
         is_too_early = answer.status == 404 and "?at=" in path
-        context.check(answer.status == 200 or is_too_early, f"GET {path}: {answer.status} {answer.body}")
+        is_joining = asked_at < member.ready_at and answer.status == 503 and answer.json()["code"] == "not_joined"
+        context.check(answer.status == 200 or is_too_early or is_joining, f"GET {path}: {answer.status} {answer.body}")
         for request in answer.json().get("requests", []):
             script = context.scripts.get(request["request_id"])
             is_right = request["step"] in KEY_STEPS and (not script or script.key == key or script.route == "scatter")
