@@ -31,7 +31,12 @@ def cli(host, *arguments):
 
 
 def activity(host, key):
-    return host.get(f"/v1/keys/{quote(key, safe='')}", timeout=WAIT_SECONDS).json()
+    """A complete answer. The members and the store have only a second for their parts."""
+    def complete():
+        seen = host.get(f"/v1/keys/{quote(key, safe='')}", timeout=WAIT_SECONDS).json()
+        return not seen["silent"] and not seen.get("alarm_error") and seen
+
+    return wait_until(complete, WAIT_SECONDS, "all members and the store report on the key")
 
 
 def response_of(client):
@@ -86,24 +91,23 @@ class Waits(TwoHosts):
         key, = self.keys_of(b, 1)
         self.assertNotIn("waited", cli(b, "status")[1])
         clients = self.block(a, key, behind=3)
-        for number in range(50):
-            self.assertEqual(hosts[number % 3].get(route(f"fast:{number}"), timeout=WAIT_SECONDS).status, 200)
         wait_until(lambda: b.get("/v1/stats").json()["longest_wait_ms"] >= 1000, WAIT_SECONDS, "a request has waited for a second")
 
         for host in hosts:
+            for number in range(50):  # for each member again, because a key is listed only for seconds
+                self.assertEqual(host.get(route(f"fast:{number}"), timeout=WAIT_SECONDS).status, 200)
             with self.subTest("top", asked=host.name):
                 code, out, err = cli(host, "top", "--times", "1", "--every", "100ms", "-o", "json")
                 self.assertEqual(code, 0, err)
                 first, *others = json.loads(out)["slow_keys"]
                 self.assertEqual([first[name] for name in ("key", "node", "requests", "waiting", "running")], [key, "b", 4, 3, 1])
                 self.assertGreaterEqual(first["longest_wait_ms"], 1000)
-                self.assertGreaterEqual(first["app_ms"], 1000 / 4)
+                self.assertGreaterEqual(first["app_ms"], 1000)
                 self.assertGreaterEqual(first["waited_ms"], 1000 / 4)
                 self.assertEqual({entry["key"].partition(":")[0] for entry in others}, {"fast"})
             with self.subTest("/v1/keys", asked=host.name):
                 seen = activity(host, key)
-                self.assertEqual([seen[name] for name in ("owner", "holder", "alarm", "waiting", "running", "silent")],
-                                 ["b", None, None, 3, 1, []])
+                self.assertEqual([seen[name] for name in ("owner", "holder", "alarm", "waiting", "running")], ["b", None, None, 3, 1])
                 self.assertEqual([[request[name] for name in ("node", "request_id", "method", "path", "step")] for request in seen["requests"]],
                                  [["b", f"r{i}", "POST", "/", "turn" if i else "app"] for i in range(4)])
                 self.assertGreaterEqual(seen["requests"][0]["step_ms"], 1000)
@@ -167,7 +171,7 @@ class Waits(TwoHosts):
     def test_a_member_that_does_not_answer_is_named(self):
         a, b = self.start(self.answer)
         b.daemon.kill(signal.SIGSTOP)
-        self.assertEqual(activity(a, "k")["silent"], ["b"])
+        self.assertEqual(a.get("/v1/keys/k", timeout=WAIT_SECONDS).json()["silent"], ["b"])
 
     def test_the_alarm_of_a_key_is_shown_also_if_the_key_is_not_in_memory(self):
         a, b = self.start(self.answer)

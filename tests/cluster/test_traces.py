@@ -139,9 +139,10 @@ class Spans(Tracing, FileTest):
     def test_a_span_tells_how_its_request_failed(self):
         [a] = self.start_members("a")
         cases = [({"X-Status": "404"}, 404, None, False), ({"X-Status": "503"}, 503, "503", True), ({"X-Break": "1"}, 200, "aborted", True),
-                 ({"X-Hold": "1", "Ringside-Timeout": "100ms"}, 504, "timeout", True), ({"X-Hold": "1"}, None, "client_left", False)]
+                 ({"X-Hold": "1", "Ringside-Timeout": "1s"}, 504, "timeout", True), ({"X-Hold": "1"}, None, "client_left", False)]
         traces = [new_trace() for _ in cases]
         for trace, (headers, status, *_) in zip(traces, cases):
+            self.warm_up(a, trace)
             head = "".join(f"{name}: {value}\r\n" for name, value in {**headers, **traceparent(trace)}.items())
             with socket.create_connection(("127.0.0.1", a.api_port), timeout=WAIT_SECONDS) as client:
                 client.sendall(f"GET {route(trace)} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{head}\r\n".encode())
@@ -232,6 +233,7 @@ class Spans(Tracing, FileTest):
         [a], trace = self.start_members("a"), new_trace()
         state(a, "k", **traceparent(trace))
         self.stop(a)
+        self.wait_traces([trace], a)  # the receiver may still be decoding
         self.assertEqual([span.trace for span in self.receiver.spans], [trace])
 
 
