@@ -84,7 +84,8 @@ def main():
     # /var/tmp, since /tmp may be in memory and forbid devices.
     with tempfile.TemporaryDirectory(prefix="ringside-systems-", dir="/var/tmp") as name:
         folder = pathlib.Path(name)
-        for version in [version for version in RELEASES if everything or version == options.debian]:
+        # The newest comes first: it is the likelier to fail, and the whole run takes an hour.
+        for version in [version for version in reversed(RELEASES) if everything or version == options.debian]:
             system = DebianRoot(folder / version, RELEASES[version], ["git"])
             packaging = ["scripts/dev package"] if everything and version == "12" else []
             failed += try_commands(system, version, ["scripts/demo", "scripts/test", *packaging])
