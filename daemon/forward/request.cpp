@@ -224,7 +224,8 @@ Action Request::begin_anew(const Facts& facts) {
 // connection is only busy. Nothing of the request has been sent.
 Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
   assert(allows(Event::app_unreachable) && at_app());
-  if (busy && !routing_.preferred()) {
+  const bool follows_key = !routing_.is_ours(facts.cluster) && facts.replayable && facts.now < deadline();
+  if (busy && !routing_.preferred() && !follows_key) {
     wake_at_ = last_moment(facts.now);
     return facts.now < deadline() ? Proceed{Proceed::From::connection} : give_up(Failure::no_connection);
   }

@@ -169,7 +169,7 @@ struct Worker::State {
     else if (keys_moved)
       end_moved();
     restart_queue.on_view(ring_moved);
-    if (ring_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
+    if (keys_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
     if (adapter) adapter->on_view();
     watches.on_view();
   }

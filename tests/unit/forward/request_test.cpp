@@ -229,6 +229,9 @@ TEST_CASE("a request whose key has moved during its attempt does not wait for th
     const bool may_wait = GENERATE(false, true);
     CHECK(request.app_unreachable(moved, false, may_wait) == to_next_owner);
   }
+  SECTION("the app is too busy to accept the connection") {
+    CHECK(request.app_unreachable(moved, true, false) == to_next_owner);
+  }
   SECTION("the app is known to restart") {
     CHECK(request.app_restarts(moved) == to_next_owner);
   }
