@@ -134,11 +134,18 @@ void ControlPlane::advance_drain() {
 
 void ControlPlane::take(Drain::Step step) {
   const auto cut = [this](bool all) {
-    obs::log(Level::warn, "drain_timed_out",
-             {{"requests", drain_seen().at_app},
-              {"sessions", drain_seen().sessions},
-              {"meaning", "the requests still in flight are cut"},
-              {"remedy", "raise drain.timeout if requests take longer"}});
+    using Gauges = obs::WorkerMetrics;
+    const Drain::Seen seen = drain_seen();
+    std::int64_t open = seen.at_app + seen.sessions;
+    for (const auto gauge :
+         {&Gauges::in_flight, &Gauges::streams, &Gauges::owner_waiting, &Gauges::calls_in_flight})
+      open += all_metrics.sum(gauge);
+    if (open > 0)  // SIGQUIT brings an idle member here, too
+      obs::log(Level::warn, "drain_timed_out",
+               {{"requests", seen.at_app},
+                {"sessions", seen.sessions},
+                {"meaning", "the requests still in flight are cut"},
+                {"remedy", "raise drain.timeout if requests take longer"}});
     workers_.cut(all);
   };
   switch (step) {

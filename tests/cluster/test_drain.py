@@ -121,6 +121,26 @@ class Drain(ClusterTest):
         self.assertEqual(metric(b, "ringside_drain_cut_total"), 1)
         self.assert_logs(b.daemon, "drain_timed_out")
 
+    def test_a_get_leaves_an_app_that_is_found_to_hang_during_the_drain(self):
+        a, b = self.two("--workers", "1", "--app-grace", "0s")
+        key = self.key_of(b, a)
+        b.app.kill(signal.SIGSTOP)
+        with concurrent.futures.ThreadPoolExecutor() as clients:
+            try:
+                asking = [clients.submit(a.get, route(key, "/echo"), timeout=2 * WAIT_SECONDS) for _ in range(2)]  # the older one stays
+                wait_until(lambda: metric(b, "ringside_app_requests_open") == 2 or a.owner(key) == "a", WAIT_SECONDS, "both are at the app")
+                b.get("/v1/drain", method="POST", body='{"timeout":"10m"}')
+                answer = next(concurrent.futures.as_completed(asking, WAIT_SECONDS)).result()
+            finally:
+                b.app.kill(signal.SIGCONT)
+        self.assertEqual((answer.status, answer["Ringside-Served-By"]), (200, "a"))
+
+    def test_an_idle_member_that_leaves_at_once_does_not_warn_of_aborted_requests(self):
+        _, b = self.two()
+        b.daemon.kill(signal.SIGQUIT)
+        self.assertEqual(b.daemon.wait(30), 0)
+        self.assertNotIn("drain_timed_out", b.daemon.log())
+
     def test_a_leaving_member_serves_its_apps_calls_until_the_last_request_is_done(self):
         a, b = self.app_of_last(self.two())
         thread, answers = self.in_background(a, route(self.key_of(b, a), "/slow/4"))
