@@ -364,7 +364,7 @@ paths:
     get:
       tags: [operation]
       summary: "The queue of a key, its running requests, its alarm and its holder"
-      description: Asks every member that is alive or suspect. The request does not wait for the key's turn.
+      description: Asks every member that is alive, suspect or draining. The request does not wait for the key's turn.
       parameters:
         - {$ref: "#/components/parameters/key_path"}
       responses: &activity_responses
@@ -769,7 +769,7 @@ paths:
       tags: [members]
       summary: The members, with what each says of itself
       description: >-
-        Asks every member that is alive or suspect, and waits one second for each. A member that does not answer has no
+        Asks every member that is alive, suspect or draining, and waits one second for each. A member that does not answer has no
         report. Two answers show the traffic between them.
       responses:
         "200":
@@ -1726,7 +1726,7 @@ components:
       required: [node, asked, answered, members, slow_keys]
       properties:
         node: {type: string, description: the member that asked the others}
-        asked: {type: integer, description: "members that are alive or suspect and run ringside, itself included"}
+        asked: {type: integer, description: "members that are alive, suspect or draining and run ringside, itself included"}
         answered: {type: integer}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         slow_keys: {$ref: "#/components/schemas/SlowKeys"}

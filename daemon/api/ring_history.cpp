@@ -117,11 +117,12 @@ class Votes {
   }
 
  private:
-  using Moves = std::vector<std::string>;  // the key's owner after each change
+  using Moves = std::vector<std::pair<std::string, std::string>>;  // the owners before and after each change
 
   static Moves moves_of(const Json& report) {
     Moves moves;
-    for (const Json& change : report["changes"]) moves.push_back(text_at(change, "to"));
+    for (const Json& change : report["changes"])
+      moves.emplace_back(text_at(change, "from"), text_at(change, "to"));
     return moves;
   }
 

@@ -170,8 +170,11 @@ void ControlPlane::ask_owners(const std::string& key, api::Reply reply) {
 void ControlPlane::ask_ringsides(std::string_view endpoint, std::string question, std::string own,
                                  std::function<void(std::vector<api::Reported>&)> done) {
   std::vector<api::Reported> rows{{view->address, std::move(own)}};
-  for (const auto& member : view->members)
-    if (can_be_asked(member) && !is_ringpop(member.kind)) rows.push_back({member.address});
+  for (const auto& member : view->members) {
+    // A member that drains has left the ring, but still has requests and holds keys.
+    const bool serves = !member.self && api::still_serves(*view, member);
+    if ((can_be_asked(member) || serves) && !is_ringpop(member.kind)) rows.push_back({member.address});
+  }
   const auto take = [](api::Reported& row, const net::CallResult& result) {
     if (result && result->code == 0) row.report = result->arg3;
   };

@@ -143,6 +143,19 @@ class Waits(TwoHosts):
         self.assertEqual((activity(host, "other")["waiting"], metric(host, "ringside_turn_waiting")), (1, 0))
         self.assertIn("queue", steps_of(self.finish(clients)[1]))
 
+    def test_the_requests_of_a_draining_member_are_seen_from_the_others(self):
+        a, b = self.start(self.answer)
+        key, = self.keys_of(b, 1)
+        clients = self.block(a, key, behind=0)
+        b.daemon.kill(signal.SIGTERM)
+        wait_until(lambda: a.owner(key) == "a", WAIT_SECONDS, "a owns the key")
+        self.assertEqual([(request["node"], request["step"]) for request in activity(a, key)["requests"]], [("b", "app")])
+        slowest, = wait_until(lambda: a.get("/v1/cluster").json()["slow_keys"], WAIT_SECONDS, "a key is listed")
+        self.assertEqual((slowest["key"], slowest["node"]), (key, "b"))
+        self.finish(clients)
+        self.assertEqual(b.daemon.wait(WAIT_SECONDS), 0)
+        wait_until(lambda: a.get("/v1/cluster").json()["asked"] == 1, WAIT_SECONDS, "b is not asked any more")
+
     def test_a_request_that_gives_up_leaves_the_queue(self):
         host = self.start_alone(self.answer)
         running, leaving = self.block(host, "k", behind=1)

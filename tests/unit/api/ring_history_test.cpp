@@ -144,6 +144,20 @@ TEST_CASE("changes that only one member has seen are shown only if the others ha
     CHECK(test::json_of(api::past_owner_answer("k", second(at), all))["changes"].size() == changes);
 }
 
+TEST_CASE("members that agree on the owner also vote on the owner before") {
+  Member cut_off, other;
+  for (Member* member : {&cut_off, &other}) {
+    member->set_ring(0, {});
+    member->set_ring(1, {first});
+  }
+  cut_off.set_ring(10, {third});
+  cut_off.set_ring(20, {first});
+  const api::Reported flapped{"", cut_off.past("k", 30).dump()}, quiet{"", other.past("k", 30).dump()};
+  CHECK(
+      test::json_of(api::past_owner_answer("k", second(30), std::vector{flapped, quiet, quiet}))["changes"] ==
+      other.past("k", 30)["changes"]);
+}
+
 TEST_CASE("at is a duration before now or a time, and not in the future") {
   const auto ask = [](const std::string& at) {
     return test::call_api(test::sample_view(), "GET", "/v1/lookup/k?at=" + at);
