@@ -258,6 +258,26 @@ void check_store(const Context& cli) {
   if (!is_fit) throw Stop(failed, "the store is not fit for use");
 }
 
+// An ignored flag could do harm: `rm --version-is` would delete any version.
+void refuse_flags_of_other_verbs(const Context& cli, std::string_view verb) {
+  const std::pair<std::string, std::vector<std::string>> verbs_by_flag[] = {
+      {"--ttl", {"set"}},
+      {"--version-is", {"set"}},
+      {"--all", {"rm"}},
+      {"--prefix", {"rm"}},
+      {"--replace", {"copy", "import"}},
+      {"--password-file", {"check", "copy", "import"}},
+      {"--write", {"check", "import"}},
+      {"--dapr-app", {"import"}},
+      {"--incomplete", {"import"}},
+      {"--no-reminders", {"import"}},
+      {"--value-max", {"import"}}};
+  for (const auto& [flag, verbs] : verbs_by_flag)
+    if (cli.has(flag) && std::ranges::find(verbs, verb) == verbs.end())
+      throw Stop(usage, flag + " is for " + joined(verbs, " or ") + ", not for " + quote(verb) +
+                            (flag == "--prefix" ? "; to list keys, use `ringside state ls PREFIX`" : ""));
+}
+
 }  // namespace
 
 WallTime time_of(store::Store& store) {
@@ -301,8 +321,7 @@ void state(const Context& cli) {
   const auto& words = cli.words;
   const std::string& what = words.front();
   const auto prefix = cli.get("--prefix");
-  if (prefix && what != "rm")
-    throw Stop(usage, "--prefix is for rm; to list keys, use `ringside state ls PREFIX`");
+  refuse_flags_of_other_verbs(cli, what);
   if (what == "get") return get_value(cli);
   if (what == "set") return set_value(cli);
   if (what == "rm") return prefix ? remove_by_prefix(cli, *prefix) : remove_one(cli);
