@@ -446,6 +446,13 @@ const std::vector<std::string>& TlsSession::peer_names() const noexcept {
 }
 
 std::string TlsSession::why() const {
+  // The messages of these errors give advice on cluster keys, which a server of HTTPS does not have.
+  if (impl_->tls->proof == Proof::server && SSL_is_server(impl_->ssl.get()) == 0) {
+    if (impl_->error == TlsErrc::not_tls)
+      return "the server does not speak TLS; use http://, or another port";
+    if (impl_->error == TlsErrc::refused || impl_->error == TlsErrc::oneself)
+      return "the server has refused the TLS connection; its log says why";
+  }
   std::string text = impl_->error.message();
   if (impl_->error == TlsErrc::unknown_key) text += "; the id of its key is " + impl_->peers_key;
   if (!impl_->expected.empty()) text += "; expected " + impl_->expected;

@@ -136,6 +136,17 @@ class Spans(Tracing, FileTest):
             self.released.set()
         self.assertEqual(self.steps(self.request_span(trace, a)), ["wait for app", "app"])
 
+    def test_a_change_by_the_api_has_a_span_for_its_commit_at_the_owner(self):
+        a, b = self.start_members("ab")
+        [key] = keys_of(b, 1)
+        self.warm_up(a, key)
+        for method, body, steps in (("PUT", b"v" * 500_000, ["wait for body", "commit", "response"]), ("GET", None, ["response"]),
+                                    ("DELETE", None, ["commit", "response"])):
+            with self.subTest(method):
+                trace = new_trace()
+                self.assertLess(state(a, key, method, body, **traceparent(trace)).status, 300)
+                self.assertEqual([self.steps(self.request_span(trace, host)) for host in (a, b)], [["forward"], steps])
+
     def test_a_span_tells_how_its_request_failed(self):
         [a] = self.start_members("a")
         cases = [({"X-Status": "404"}, 404, None, False), ({"X-Status": "503"}, 503, "503", True), ({"X-Break": "1"}, 200, "aborted", True),
@@ -313,6 +324,23 @@ class Settings(Tracing, FileTest):
         for host in bad:
             self.wait_logged(host, "traces_failed", "OTEL_EXPORTER_OTLP_CERTIFICATE")
         self.assertEqual(({span.member for span in self.receiver.spans}, self.receiver.posts[0].path), ({"good"}, "/base/v1/traces"))
+
+    def test_a_failed_tls_handshake_is_logged_with_its_cause(self):
+        handshake_failure = bytes([21, 3, 3, 0, 2, 2, 40])  # an alert, RFC 8446 6
+        cases = {"plain": (b"HTTP/1.1 400 Bad Request\r\n\r\n", "use http://"), "closes": (b"", "closed the connection during"),
+                 "refuses": (handshake_failure, "refused the TLS connection")}
+        servers = [self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in cases]
+        hosts = [self.member(name, EXPORTER_OTLP_ENDPOINT=f"https://127.0.0.1:{server.getsockname()[1]}") for name, server in zip(cases, servers)]
+        self.start()
+        for host, server, (reply, cause) in zip(hosts, servers, cases.values()):
+            with self.subTest(host.name):
+                self.ask(host, keys_of(host, 1)[0])
+                server.settimeout(WAIT_SECONDS)
+                with server.accept()[0] as connection:
+                    connection.sendall(reply)
+                    connection.shutdown(socket.SHUT_WR)
+                    self.assert_logs(host.daemon, "traces_failed")
+                self.assertIn(cause, logged(host, "traces_failed")[0])
 
     def test_a_setting_that_cannot_be_followed_ends_the_traces_and_not_the_daemon(self):
         self.receiver.start()

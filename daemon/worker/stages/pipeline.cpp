@@ -86,7 +86,7 @@ class Stages {
   }
 
   StateApiStage& state_api() {
-    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_);
+    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_);
     return *state_api_;
   }
 

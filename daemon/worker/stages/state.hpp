@@ -141,14 +141,27 @@ class StateStage final : public Stage {
 
 class StateApiStage final : public Stage {
  public:
-  explicit StateApiStage(HttpExchange& exchange) : Stage(exchange), call_(exchange) {}
+  StateApiStage(HttpExchange& exchange, TimingStage& timing)
+      : Stage(exchange), timing_(timing), call_(exchange) {}
 
   Next on_app() override {
+    enter_step();
     call_.serve();
     return Next::stop;
   }
 
+  Next on_body_end() override {
+    if (call_.is_active()) enter_step();
+    return Next::go;
+  }
+
  private:
+  // A change takes no turn. It waits for its body, and then for the store.
+  void enter_step() {
+    if (!request_.is_read()) timing_.enter(exchange_.body_finished() ? obs::Step::commit : obs::Step::body);
+  }
+
+  TimingStage& timing_;
   StateCall call_;
 };
 

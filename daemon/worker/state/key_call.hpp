@@ -14,6 +14,7 @@ class KeyCall : public Upstream {
   ~KeyCall() override = default;
 
   void serve();  // serves the exchange's current attempt
+  [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
 
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }
   [[nodiscard]] bool sent() const override { return true; }
@@ -25,7 +26,6 @@ class KeyCall : public Upstream {
   // Called by serve() to begin handling the request. `end` means that the request has no body.
   virtual void start(const IncomingRequest&, bool end) = 0;
 
-  [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
   [[nodiscard]] bool is_replying() const { return replying_; }
   // Sends the response and ends the call. `head` has all fields except the framing.
   void reply(http::ResponseHead head, std::string body);
