@@ -183,7 +183,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
       --all                   with rm: also erase the answers that are stored for repeated requests
-      --prefix PREFIX         with rm: every key that begins with PREFIX, one after the other
+      --prefix PREFIX         with rm: every key that has this prefix, one after the other
       --replace               with copy: make a target that has keys already the same as the source; with import:
                               replace actors that it has already
       --password-file FILE    with check, copy and import: as state.password_file

@@ -112,8 +112,11 @@ void get_labels(const Context& cli) {
 std::string agreement_of(const Json& cluster) {
   if (cluster.at("asked") == 1) return {};
   Json answered = Json::array();
-  for (const Json& member : cluster.at("members"))
-    if (!member.at("report").is_null()) answered.push_back(member.at("report").at("self"));
+  for (const Json& member : cluster.at("members")) {
+    // A member that has left gets gossip less often, so its checksums may lag without harm.
+    const bool has_left = text_or(member, "status", "") == "leave" && !member.value("self", false);
+    if (!member.at("report").is_null() && !has_left) answered.push_back(member.at("report").at("self"));
+  }
   return "\n" + compare(answered).text + text_at(cluster, "answered") + " of " + text_at(cluster, "asked") +
          " members answered\n";
 }

@@ -258,24 +258,27 @@ void check_store(const Context& cli) {
   if (!is_fit) throw Stop(failed, "the store is not fit for use");
 }
 
+// The verbs that the help of a flag names, as in "with check and copy: ...; with import: ...".
+std::vector<std::string> verbs_of(const Flag& flag) {
+  std::vector<std::string> verbs;
+  bool is_in_list = false;
+  for (const std::string& word : split(flag.help, ' ')) {
+    if (is_in_list && word != "and") verbs.push_back(word.substr(0, word.find_first_of(",:")));
+    is_in_list = word == "with" || (is_in_list && !word.ends_with(':'));
+  }
+  return verbs;
+}
+
 // An ignored flag could do harm: `rm --version-is` would delete any version.
 void refuse_flags_of_other_verbs(const Context& cli, std::string_view verb) {
-  const std::pair<std::string, std::vector<std::string>> verbs_by_flag[] = {
-      {"--ttl", {"set"}},
-      {"--version-is", {"set"}},
-      {"--all", {"rm"}},
-      {"--prefix", {"rm"}},
-      {"--replace", {"copy", "import"}},
-      {"--password-file", {"check", "copy", "import"}},
-      {"--write", {"check", "import"}},
-      {"--dapr-app", {"import"}},
-      {"--incomplete", {"import"}},
-      {"--no-reminders", {"import"}},
-      {"--value-max", {"import"}}};
-  for (const auto& [flag, verbs] : verbs_by_flag)
-    if (cli.has(flag) && std::ranges::find(verbs, verb) == verbs.end())
-      throw Stop(usage, flag + " is for " + joined(verbs, " or ") + ", not for " + quote(verb) +
-                            (flag == "--prefix" ? "; to list keys, use `ringside state ls PREFIX`" : ""));
+  for (const Flag& flag :
+       std::ranges::find(commands(), std::string_view("state"), &Command::name)->own_flags()) {
+    const auto verbs = verbs_of(flag);
+    if (cli.has(flag.name) && std::ranges::find(verbs, verb) == verbs.end())
+      throw Stop(usage,
+                 flag.name + " is for " + joined(verbs, " or ") + ", not for " + quote(verb) +
+                     (flag.name == "--prefix" ? "; to list keys, use `ringside state ls PREFIX`" : ""));
+  }
 }
 
 }  // namespace

@@ -172,7 +172,7 @@ void ControlPlane::ask_ringsides(std::string_view endpoint, std::string question
   std::vector<api::Reported> rows{{view->address, std::move(own)}};
   for (const auto& member : view->members) {
     // A member that drains has left the ring, but still has requests and holds keys.
-    const bool serves = !member.self && api::still_serves(*view, member);
+    const bool serves = !member.self && !member.unreachable && api::still_serves(*view, member);
     if ((can_be_asked(member) || serves) && !is_ringpop(member.kind)) rows.push_back({member.address});
   }
   const auto take = [](api::Reported& row, const net::CallResult& result) {

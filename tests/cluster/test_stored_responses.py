@@ -341,10 +341,10 @@ class Erasure(TwoHosts):
         flags = re.findall(r"^ +(--[\w-]+)( [A-Z]+)? +(with .*)", run("state", "--help")[1], re.MULTILINE)
         self.assertIn("--version-is", [flag for flag, *_ in flags])
         for flag, value, text in flags:
-            named = re.findall(r"\w+", " ".join(re.findall(r"with ([\w, ]+):", text)))
+            named = re.split(", | and ", ", ".join(re.findall(r"with ([\w, ]+):", text)))
             for verb in {"get", "set", "rm", "ls", "check", "copy", "import"}.difference(named):
                 code, _, said = run("state", verb, "k", flag, *value.split(), "--addr", "127.0.0.1:1", timeout=WAIT_SECONDS)
-                self.assertEqual((code, f"{flag} is for " in said), (2, True), (verb, said))
+                self.assertEqual((code, f"{flag} is for {' or '.join(named)}, not" in said), (2, True), (verb, said))
 
     def test_a_change_without_a_key_is_refused(self):
         host = self.start_alone(lambda *_: ({}, b""))
