@@ -31,12 +31,7 @@ def cli(host, *arguments):
 
 
 def activity(host, key):
-    """A complete answer. The members and the store have only a second for their parts."""
-    def complete():
-        seen = host.get(f"/v1/keys/{quote(key, safe='')}", timeout=WAIT_SECONDS).json()
-        return not seen["silent"] and not seen.get("alarm_error") and seen
-
-    return wait_until(complete, WAIT_SECONDS, "all members and the store report on the key")
+    return host.get(f"/v1/keys/{quote(key, safe='')}", timeout=WAIT_SECONDS).json()
 
 
 def response_of(client):
@@ -107,7 +102,8 @@ class Waits(TwoHosts):
                 self.assertEqual({entry["key"].partition(":")[0] for entry in others}, {"fast"})
             with self.subTest("/v1/keys", asked=host.name):
                 seen = activity(host, key)
-                self.assertEqual([seen[name] for name in ("owner", "holder", "alarm", "waiting", "running")], ["b", None, None, 3, 1])
+                self.assertEqual([seen[name] for name in ("owner", "holder", "alarm", "waiting", "running", "silent")],
+                                 ["b", None, None, 3, 1, []])
                 self.assertEqual([[request[name] for name in ("node", "request_id", "method", "path", "step")] for request in seen["requests"]],
                                  [["b", f"r{i}", "POST", "/", "turn" if i else "app"] for i in range(4)])
                 self.assertGreaterEqual(seen["requests"][0]["step_ms"], 1000)
@@ -184,7 +180,7 @@ class Waits(TwoHosts):
     def test_a_member_that_does_not_answer_is_named(self):
         a, b = self.start(self.answer)
         b.daemon.kill(signal.SIGSTOP)
-        self.assertEqual(a.get("/v1/keys/k", timeout=WAIT_SECONDS).json()["silent"], ["b"])
+        self.assertEqual(activity(a, "k")["silent"], ["b"])
 
     def test_the_alarm_of_a_key_is_shown_also_if_the_key_is_not_in_memory(self):
         a, b = self.start(self.answer)
