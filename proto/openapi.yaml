@@ -1331,7 +1331,7 @@ components:
         owner: {$ref: "#/components/schemas/Owner"}
         owners: {type: array, items: {$ref: "#/components/schemas/Owner"}}
         local: {type: boolean, description: this node is the owner}
-        stays_at: {type: string, description: "the member where the key stays (`stay: true`), if this node knows of one that is not the owner. Only that member knows whether the stay has ended"}
+        stays_at: {type: string, description: "the member where the key stays (`stay`, `learn`), if this node knows of one that is not the owner. Only that member knows whether the stay has ended"}
         version: {type: integer, description: "of the ring, counted by this node since its start"}
         checksum: {$ref: "#/components/schemas/Hash"}
         explain: {$ref: "#/components/schemas/Explanation"}
@@ -1374,7 +1374,7 @@ components:
         key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
         hash: {$ref: "#/components/schemas/Hash"}
         owner: {type: string, nullable: true, description: null if the ring is empty}
-        holder: {type: string, nullable: true, description: "the member at which the key stays (`stay: true`)"}
+        holder: {type: string, nullable: true, description: "the member at which the key stays (`stay`, `learn`)"}
         alarm: {type: string, format: date-time, nullable: true, description: when its alarm is due}
         alarm_error: {type: string, description: "why the alarm is unknown; only if the store did not answer"}
         waiting: {type: integer, minimum: 0, description: requests that wait for the key's turn or for the app}

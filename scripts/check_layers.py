@@ -49,7 +49,7 @@ LAYERS = {
     "daemon/api": ["daemon/base", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
                    "daemon/routes/callbacks.hpp", "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/"],
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
-    "daemon/control": ["daemon/base", "daemon/keys/handover.hpp", "daemon/security", "daemon/ring", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
+    "daemon/control": ["daemon/base", "daemon/keys/handover.hpp", "daemon/key_service/key_service.hpp", "daemon/security", "daemon/ring", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
                        "daemon/trace", "daemon/api", "proto/"],
     "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp",
                            "daemon/net/write_batch.hpp"],
@@ -89,10 +89,11 @@ SHELLS = ["daemon/net", "daemon/key_service", "daemon/control", "daemon/worker",
 # Outside libraries: the .cpp files of which folders may include them. In .hpp files only what `header` says.
 OUTSIDE = [
     # name, pattern, folders whose .cpp may, folders whose .hpp may, or single headers
-    ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/dapr", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
+    ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/routes", "daemon/dapr", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
                                   "daemon/obs"],
      ["daemon/api/json_body.hpp", "daemon/cli/output.hpp"]),
     ("Protozero", r"protozero/", ["daemon/dapr", "daemon/trace"], ["daemon/dapr/fields.hpp"]),
+    ("Boost.Regex", r"boost/regex", ["daemon/routes"], []),
     ("spdlog", r"spdlog/", ["daemon/obs"], []),
     ("fmt", r"fmt/", ["daemon/obs"], []),
     ("yaml-cpp", r"yaml-cpp/", ["daemon/config"], ["daemon/config/yaml.hpp"]),

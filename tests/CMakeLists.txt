@@ -1,6 +1,6 @@
 # One binary per layer, so that editing a core does not relink Asio: proto, core, service, net.
 ringside_test(test_proto DIRS unit/proto LINK proto_tchannel proto_ringpop proto_http1 proto_http2 proto_websocket proto_proxy_protocol llhttp PkgConfig::nghttp2 nlohmann_json::nlohmann_json)
-ringside_test(test_core DIRS unit/base unit/routes unit/ring unit/swim unit/forward unit/sim LINK ringside_keys ringside_routes ringside_swim ringside_ring ringside_forward sim_checks proto_ringpop nlohmann_json::nlohmann_json)
+ringside_test(test_core DIRS unit/base unit/routes unit/ring unit/swim unit/forward unit/sim unit/rooms LINK ringside_keys ringside_routes ringside_swim ringside_ring ringside_forward sim_checks proto_ringpop nlohmann_json::nlohmann_json)
 # Thousands of simulated runs take a second if their machinery is optimised, whatever the preset says.
 add_library(state_world STATIC unit/keys/judge.cpp unit/keys/world.cpp unit/keys/world_requests.cpp)
 target_compile_options(state_world PRIVATE -O2)
@@ -76,6 +76,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
         --warmup 0 --keys 2000)
   check(benchmark_store alone 120 python3 tests/bench/store.py ${briefly} --only against --against $<TARGET_FILE:ringside>)
   check(benchmark_keys alone 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
+  check(benchmark_spill alone 120 python3 tests/bench/spill.py ${briefly})
   check(benchmark_against alone 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
         --only two-hops,tchannel,reads,hot-file,calls)
   check(benchmark_ring alone 120 python3 tests/bench/ring.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.01)

@@ -40,7 +40,7 @@ Response drain_answer(const Context& context, int status) {
   if (drain.cut > 0) body["cut"] = drain.cut;
   body["in_flight"] = context.metrics.sum(&obs::WorkerMetrics::app_open) - streams;
   body["streams"] = streams;
-  body["sessions"] = context.metrics.sessions.count(Clock::now());
+  body["sessions"] = context.metrics.sessions_and_keys(Clock::now());
   body["share"] = share_at(*context.view.ring, context.view.address);  // fraction of keys still owned here
   return json_answer(context, body, status);
 }

@@ -88,7 +88,7 @@ Json walk_json(const ring::Snapshot& ring, std::size_t position, std::size_t ser
 Json absent_json(const View& view) {
   Json absent = Json::array();
   for (const auto& member : view.members) {
-    if (server_at(*view.ring, member.address)) continue;
+    if (view.ring->find_address(member.address)) continue;
     absent.push_back({{"name", member.name},
                       {"address", member.address},
                       {"status", to_string(shown_status(member))},

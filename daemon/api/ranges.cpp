@@ -77,7 +77,7 @@ Result<PlanRequest, std::string> read_plan_request(const View& view, std::string
         if (!list[i].is_string()) return where + " is no name";
         const auto name = list[i].get<std::string>();
         const MemberView* member = find_member(view, name);
-        const auto id = member == nullptr ? std::nullopt : server_at(*view.ring, member->address);
+        const auto id = member == nullptr ? std::nullopt : view.ring->find_address(member->address);
         if (!id) return where + ": '" + name + "' is not in the ring";
         if (std::ranges::find(request.removed, *id) == request.removed.end()) request.removed.push_back(*id);
       }

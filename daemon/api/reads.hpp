@@ -80,8 +80,6 @@ Response no_room(Later, std::string detail);
 
 [[nodiscard]] std::string hex32(std::uint32_t);  // "0x0000002a"
 [[nodiscard]] std::string_view phase_name(Phase) noexcept;
-// The ring's id of the server at that address; nullopt: it is not in the ring.
-[[nodiscard]] std::optional<MemberId> server_at(const ring::Snapshot&, std::string_view address) noexcept;
 // The fraction of the keys that the server at that address owns.
 [[nodiscard]] double share_at(const ring::Snapshot&, std::string_view address) noexcept;
 // How much the member has flapped (left the ring and returned), as this node scores it; 0 if unknown.

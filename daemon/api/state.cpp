@@ -97,7 +97,7 @@ Json member_json(const View& view, const MemberView& member) {
   json["status"] = to_string(shown_status(member));
   json["app"] = to_string(member.app);
   json["incarnation"] = member.incarnation;
-  json["in_ring"] = server_at(*view.ring, member.address).has_value();
+  json["in_ring"] = view.ring->find_address(member.address).has_value();
   json["damped"] = member.damped;
   json["unreachable"] = member.unreachable;
   const auto measured = view.measured.find(member.address);
@@ -218,7 +218,7 @@ Response app_answer(const Context& context, int status) {
   Json body = app_json(view);
   if (const auto id = app_id_of(view); !id.empty()) body["id"] = id;
   body["protocol"] = protocol_names.at(static_cast<std::size_t>(view.app_settings.protocol));
-  body["in_ring"] = server_at(*view.ring, view.address).has_value();
+  body["in_ring"] = view.ring->find_address(view.address).has_value();
   body["grace"] = print_duration(view.app_settings.grace);
   const auto& health = view.app_settings.health;
   body["health"] = {{"path", health.path},

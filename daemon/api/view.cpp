@@ -54,16 +54,8 @@ PeerKind kind_of(const View& view, std::string_view address) noexcept {
   return member == nullptr ? PeerKind::unknown : member->kind;
 }
 
-// A binary search works because the ring's servers are sorted by address.
-std::optional<MemberId> server_at(const ring::Snapshot& ring, std::string_view address) noexcept {
-  const auto servers = ring.servers();
-  const auto it = std::ranges::lower_bound(servers, address, std::less<>(), &ring::Server::address);
-  if (it == servers.end() || it->address != address) return std::nullopt;
-  return MemberId{static_cast<std::uint32_t>(it - servers.begin())};
-}
-
 double share_at(const ring::Snapshot& ring, std::string_view address) noexcept {
-  const auto id = server_at(ring, address);
+  const auto id = ring.find_address(address);
   return id ? ring.share_ppm(*id) / 1e6 : 0.0;
 }
 
@@ -79,7 +71,7 @@ std::string_view session_mark_of(const View& view, std::string_view name) noexce
 
 const MemberView* find_member(const View& view, std::string_view name) noexcept {
   const auto rank = [&](const MemberView& member) {
-    const bool in_ring = server_at(*view.ring, member.address).has_value();
+    const bool in_ring = view.ring->find_address(member.address).has_value();
     return std::array{in_ring, member.self, member.status != ringpop::Status::tombstone, !member.silent};
   };
   const MemberView* found = nullptr;
@@ -121,6 +113,11 @@ bool still_serves(const View& view, const MemberView& member) noexcept {
   const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
                       (member.app == MemberApp::up || member.app == MemberApp::unknown);
   return reachable(member.status) || leaves;
+}
+
+bool is_serving_holder(const View& view, std::string_view name) noexcept {
+  const MemberView* const member = name.empty() ? nullptr : find_member(view, name);
+  return member != nullptr && still_serves(view, *member);
 }
 
 bool can_hold_keys(const View& view) noexcept {

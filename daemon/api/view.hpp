@@ -206,6 +206,9 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] bool still_serves(const View&, const MemberView&) noexcept;
 [[nodiscard]] bool can_hold_keys(const View&) noexcept;  // false if this node's app or store is unusable
 
+// Whether `name` is a member that still_serves(). It may be empty.
+[[nodiscard]] bool is_serving_holder(const View&, std::string_view name) noexcept;
+
 // A member in the ring that runs Ringpop, or null.
 [[nodiscard]] const MemberView* ringpop_member(const View&) noexcept;
 

@@ -226,9 +226,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     // Give up all held keys when can_hold_keys() turns false, because other members may take them over. Do so
     // again when it turns true, because a worker with an outdated view may have begun a stay meanwhile.
     if (std::exchange(can_hold_keys_, api::can_hold_keys(*view)) != api::can_hold_keys(*view))
-      shared_->key_service.scan(keys::Table::List::resident, [](keys::Table&, keys::Key& key) {
-        if (key.stay) key.stay->give_up();
-      });
+      shared_->key_service.scan_stays([](const std::string&, keys::Stay& stay) { stay.give_up(); });
     if (workers_.empty()) return start_workers(view);
     for (auto& worker : workers_) worker->set_view(view);
   }
@@ -261,18 +259,17 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       answer(encoded, complete);
     });
   }
-  void gather_held_keys(std::shared_ptr<const api::View> view, std::string owner,
+  void gather_held_keys(std::shared_ptr<const api::View> view, std::string owner, std::string after,
                         std::function<void(keys::HeldAnswer)> answer) override {
-    const auto is_wanted = [view = std::move(view), owner = std::move(owner)](const keys::Key& key) {
+    const auto is_wanted = [view = std::move(view), owner = std::move(owner)](std::string_view key) {
 #if RINGSIDE_DAPR
-      if (dapr::is_actor(key.name) && dapr::place_of_actor(*view, key.name).member.address == owner)
-        return true;
+      if (dapr::is_actor(key) && dapr::place_of_actor(*view, key).member.address == owner) return true;
 #endif
-      const auto id = view->ring->owner_of(key.hash);
+      const auto id = view->ring->owner(key);
       return id && view->ring->server(*id).address == owner;
     };
-    after_all_workers(0, [this, is_wanted, answer = std::move(answer)] {
-      auto report = shared_->key_service.report(is_wanted);
+    after_all_workers(0, [this, is_wanted, after = std::move(after), answer = std::move(answer)] {
+      auto report = shared_->key_service.report(is_wanted, after);
       if (!can_hold_keys_) report.keys.clear();  // stays that a worker began with an outdated view
       answer(std::move(report));
     });
@@ -294,9 +291,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     shared_->key_service.set_handover(std::move(keys),
                                       wait ? keys::Handover::awaited : keys::Handover::overdue);
   }
-  std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>& held) override {
-    return shared_->key_service.take_claims(held);
-  }
+  keys::KeyService& key_service() override { return shared_->key_service; }
   void give_up_keys(const std::vector<std::string>& keys) override {
     for (const std::string& key : keys) shared_->key_service.use_stay(key, &keys::Stay::give_up);
     for (auto& worker : workers_) worker->end_moved();
@@ -334,6 +329,9 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   void adopt_gossip(net::Stream::Released connection, std::string remote) override {
     control_->adopt_gossip(std::move(connection), std::move(remote));
   }
+  void announce(std::string key, std::function<void(keys::Announced)> done) override {
+    control_->announce(std::move(key), std::move(done));
+  }
   void app_refused() override { control_->app_refused(); }
   void peer_lost(const std::string& address) override { control_->peer_lost(address); }
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
@@ -358,7 +356,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       worker->set_security({secrets.peers, secrets.clients, secrets.tokens, secrets.app_token});
   }
   void show_config(const config::Config& in_force) override {
-    if (routes::have_keys_that_stay(in_force.routes)) metrics_.sessions.enable();
+    if (routes::have_sessions(in_force.routes)) metrics_.sessions.enable();
     control_->set_settings(in_force);
   }
   void show_reload_error(std::string error) override { control_->set_reload_error(std::move(error)); }

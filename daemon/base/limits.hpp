@@ -48,9 +48,14 @@ inline constexpr int retries = 5;
 
 // Routes of listen.ingress
 inline constexpr std::size_t routes = 256;
-inline constexpr std::size_t route_text_bytes = 1024;  // longest path template or key template
-inline constexpr std::size_t route_variables = 8;      // most variables in one path template
-inline constexpr std::size_t route_key_parts = 16;     // most texts and variables in one key template
+inline constexpr std::size_t route_text_bytes = 1024;       // longest path template or key template
+inline constexpr std::size_t route_variables = 8;           // most variables in one path template
+inline constexpr std::size_t route_key_parts = 16;          // most texts and variables in one key template
+inline constexpr std::size_t route_templates = 8;           // most templates in a route's `key` or `learn`
+inline constexpr std::size_t key_body_bytes = 1024 * 1024;  // most bytes of a request body searched for a key
+inline constexpr std::size_t key_bodies_bytes = 64 * 1024 * 1024;  // memory of such bodies, per worker
+inline constexpr std::size_t searched_bytes = 16 * 1024;  // most bytes that a pattern or `learn` searches
+inline constexpr std::size_t json_key_bytes = 256;        // a longer string of JSON is replaced by its hash
 
 // Forwarding
 inline constexpr std::size_t waiting = 8192;  // most requests waiting for an owner or the app, per worker
@@ -285,7 +290,27 @@ inline constexpr std::size_t config_bytes = 1024 * 1024;
 
 // Sessions. Without a request for this long a session counts as ended, and a drain does not wait for it.
 inline constexpr auto session_idle = 60s;
-inline constexpr auto stay_idle = 60s;        // a key with `stay` returns to its owner when idle this long
+inline constexpr auto stay_idle = 60s;    // a key with `stay` returns to its owner when idle this long
+inline constexpr auto learned_idle = 1h;  // the same for a route with `learn`
+inline constexpr auto stay_max = 720h;    // longest duration of `stay`
+// Most keys that a member holds or knows the holder of. A key counts once for each `placed_key_bytes`.
+inline constexpr std::int64_t placed_keys = 250'000;
+inline constexpr std::size_t placed_key_bytes = 128;
+inline constexpr std::size_t holder_hints = 512;  // most holders of other members' keys remembered, per shard
+inline constexpr auto holder_check_period =
+    60s;                                        // how often an owner asks a holder whether it still has a key
+inline constexpr auto announce_time = 10s;      // how long a response waits until the owner knows its new key
+inline constexpr auto announce_call_time = 1s;  // time for one such call; the owner is then looked up again
+inline constexpr std::size_t keys_per_call = 1000;               // most keys announced or checked in one call
+inline constexpr std::size_t held_page_bytes = 2 * 1024 * 1024;  // a report of held keys ends its page here
+// A load differs clearly from the mean by a tenth, and by at least this many keys.
+inline constexpr std::uint32_t room_margin = 2;
+inline constexpr std::uint32_t room_margin_of_streams = 8;  // for a session that may end with its entry
+inline constexpr std::size_t room_offers = 2;  // most members that may refuse a new key or session
+inline constexpr auto connection_host_time =
+    5s;  // new sessions of an HTTP/2 connection share a host this long
+inline constexpr std::size_t spill_members = 8;      // most members that may refuse a request with `spill`
+inline constexpr std::uint64_t spill_percent = 125;  // a member's bound, relative to the mean
 inline constexpr auto holders_ask_time = 3s;  // time for other members to report the keys that they hold
 // After a ring change, a new owner waits this long for former owners to finish with a key's state.
 inline constexpr auto keys_in_use_time = 250ms;

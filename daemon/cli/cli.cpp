@@ -150,6 +150,8 @@ node at --addr; without a node it is unknown. Exit code 1 if the request would b
 
       --explain               show each route that was compared, the source of the key, and the limits
   -H, --header 'NAME: VALUE'  request header; can be repeated
+  -d, --data DATA             body: text, @FILE, or @- for standard input
+      --response DATA         a response as `curl -i` prints it, or @FILE; shows the keys that `learn` finds in it
 )",
             .settings = true},
     Command{.run = state, .text = R"(state get|set|rm|ls|check|copy|import [KEY|PREFIX] [VALUE...]

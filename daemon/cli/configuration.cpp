@@ -10,6 +10,7 @@
 #include "daemon/config/about.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/routes/decide.hpp"
+#include "daemon/routes/learner.hpp"
 #include "proto/http/message.hpp"
 #include "proto/http/syntax.hpp"
 
@@ -20,7 +21,7 @@ namespace {
 std::vector<std::string> notes(const config::Config& config) {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < config.routes.size(); ++i)
-    if (config.routes[i].key.find("{cookie:session}") != std::string::npos)
+    if (joined(config.routes[i].key, " ").find("{cookie:session}") != std::string::npos)
       all.push_back(
           "route " + std::to_string(i + 1) +
           ": many frameworks store the data of a session in the cookie \"session\", so its value changes. "
@@ -78,20 +79,57 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
   limits["retry"] = rule.retry.value_or(config.forward.retry.max);
   if (rule.takes_upgrades()) limits["upgrade"] = true;
   if (rule.held) limits["held"] = true;
-  if (rule.stay) limits["stay"] = true;
+  if (rule.keeps_keys())
+    limits["stay"] = rule.stay == limits::stay_idle ? Json(true) : Json(print_duration(rule.stay_time()));
+  if (rule.spill) limits["spill"] = true;
   if (rule.turn) limits["turn"] = routes::word_of(*rule.turn);
   if (rule.concurrency) limits["concurrency"] = *rule.concurrency;
   return limits;
 }
 
-Json explain_request(const http::RequestHead& head, const config::Config& config, const routes::Table& table,
-                     std::string& key) {
+// Returns what each template of the route's `learn` finds in a response as `curl -i` prints it.
+Json explain_response(std::string_view text, const routes::Entry* entry) {
+  if (entry == nullptr || entry->learn.empty())
+    throw Stop(usage, "--response needs a request whose route has learn");
+  http::ResponseHead head;
+  const auto next_line = [&text] { return take_until(text, '\n'); };
+  do {  // curl also prints interim responses
+    auto first = next_line();
+    const auto status = take_until(first, ' ').starts_with("HTTP/") ? parse_integer(first.substr(0, 3)) : 0;
+    if (!status || *status < 100)
+      throw Stop(usage, "--response must begin with a line such as HTTP/1.1 200 OK");
+    head = {};
+    head.status = static_cast<int>(*status);
+    for (auto line = next_line(); !line.empty() && line != "\r"; line = next_line()) {
+      const auto name = take_until(line, ':');
+      head.fields.push_back({name, http::trim(line.substr(0, line.find('\r')))});
+    }
+  } while (head.status < 200 && !text.empty());
+  Json all = Json::array();
+  for (const auto& learn : entry->rule.learn)
+    all.push_back({{"from", learn}, {"why_not", "the status is an error"}});
+  for (const auto& [index, found, what] : routes::Learner(entry->learn, head).read(text, true)) {
+    all[index]["why_not"] = found == routes::Found::no ? "the " + what + " is not there" : what;
+    if (found != routes::Found::yes) continue;
+    all[index].erase("why_not");
+    api::put_key(all[index], what);
+  }
+  return all;
+}
+
+Json explain_request(const Context& cli, const http::RequestHead& head, const config::Config& config,
+                     const routes::Table& table, std::string& key) {
+  const std::string body = read_data(cli, cli.get("--data").value_or(""));
   routes::Decision decision;
   // There is no real client here, so X-Forwarded-For or 127.0.0.1 is used as the client's address.
   const auto forwarded = http::find(head.fields, "x-forwarded-for");
-  routes::decide(head, config.ingress.hosts, table, forwarded.value_or("127.0.0.1"), decision);
+  routes::decide(head, config.ingress.hosts, table, forwarded.value_or("127.0.0.1"), decision, {body});
   Json out{{"method", head.method}, {"target", head.target}};
   out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : compared_routes(head, table);
+  for (std::size_t i = 0; i < decision.missed.size() && !decision.entry->rule.key.empty(); ++i)
+    out["not_found"].push_back(decision.entry->rule.key[i] + ": the " + decision.missed[i] + " is not there");
+  if (const auto response = cli.get("--response"))
+    out["learned"] = explain_response(read_data(cli, *response), decision.entry);
   const auto refuse = [&out](const std::string& error, const std::string& why) {
     out["goes_to"] = "nobody: " + error;
     out["refused"] = why;
@@ -106,6 +144,10 @@ Json explain_request(const http::RequestHead& head, const config::Config& config
     case Kind::no_route: return refuse("404 no_route", decision.text);
     case Kind::missing_key: return refuse("400 missing_key", decision.text);
     case Kind::bad_key: return refuse("400 bad_key", decision.text);
+    case Kind::needs_body:  // never, because the body is whole
+    case Kind::too_large: return refuse("413 body_too_large", decision.text);
+    case Kind::encoded: return refuse("415 bad_key", decision.text);
+    case Kind::begin: out["goes_to"] = "the app of a node with room"; break;
     case Kind::server: out["goes_to"] = "no app: ringside answers 204"; return out;
     case Kind::local: out["goes_to"] = "this node's app"; break;
     case Kind::random: out["goes_to"] = "any node's app"; break;
@@ -117,7 +159,8 @@ Json explain_request(const http::RequestHead& head, const config::Config& config
     case Kind::key:
       out["goes_to"] = "the owner of the key";
       api::put_key(out, decision.text);
-      out["key_from"] = decision.entry == nullptr ? "the header Ringside-Key" : decision.entry->rule.key;
+      out["key_from"] = decision.entry == nullptr ? "the header Ringside-Key"
+                                                  : decision.entry->rule.key[decision.missed.size()];
       key = decision.text;
   }
   out["limits"] = limits_of(decision, config);
@@ -152,12 +195,18 @@ std::string render_route(const Json& out, bool explain) {
   }
   row("goes to", text_at(out, "goes_to"));
   if (out.contains("refused")) row("because", text_at(out, "refused"));
+  if (explain)
+    for (const auto& missed : out.value("not_found", Json::array()))
+      row("not found", missed.get<std::string>());
   if (out.contains("key"))
     row("key", text_at(out, "key") + (explain ? "  from " + text_at(out, "key_from") : ""));
   if (out.contains("node")) row("node", text_at(out, "node"));
   if (out.contains("owner"))
     row("owner",
         out["owner"].is_null() ? "not known: " + text_at(out, "owner_unknown") : text_at(out, "owner"));
+  for (const auto& each : out.value("learned", Json::array()))
+    row("learns", (each.contains("key") ? text_at(each, "key") : "nothing") + "  from " +
+                      text_at(each, "from") + (each.contains("key") ? "" : ": " + text_at(each, "why_not")));
   const auto limit = [&](const auto& item) {
     return item.key() + " " + text_at(out["limits"], item.key().c_str());
   };
@@ -203,7 +252,7 @@ void route(const Context& cli) {
   std::string authority, key;
   const HttpRequest request = read_request(cli, authority);
   const auto loaded = load_settings(cli, std::span(words).subspan(2));
-  Json out = explain_request(request.head(authority), loaded.config,
+  Json out = explain_request(cli, request.head(authority), loaded.config,
                              *routes::Table::compile(loaded.config.routes), key);
   if (!key.empty()) add_owner(api, key, out);
   print(cli, out.dump(2, ' ', false, Json::error_handler_t::replace), "",

@@ -26,22 +26,33 @@ std::string set_switch(const std::string& text, bool& field) {
   return field || text == "false" ? "" : "'" + text + "' is not one of true, false";
 }
 
+std::string set_stay(const std::string& text, std::optional<Millis>& field) {
+  if (text == "false") return "";
+  const auto time = text == "true" ? Millis(limits::stay_idle) : parse_duration(text);
+  if (!time || *time > limits::stay_max)
+    return quote(text) + " is not one of true, false, or a duration from 0s to " +
+           print_duration(limits::stay_max) + ", such as 90s";
+  field = *time;
+  return "";
+}
+
 // Sets a field of the rule from its text. Returns the error in one sentence, or an empty string.
 std::string set_field(Rule& rule, const std::string& name, const std::string& text) {
   if (name == "retry") return set_integer(text, 0, limits::retries, rule.retry);
   if (name == "concurrency") return set_integer(text, 1, 1'000'000, rule.concurrency);
   if (name == "upgrade") return set_switch(text, rule.upgrade);
   if (name == "held") return set_switch(text, rule.held);
-  if (name == "stay") return set_switch(text, rule.stay);
+  if (name == "spill") return set_switch(text, rule.spill);
+  if (name == "stay") return set_stay(text, rule.stay);
   if (name == "match") rule.match = text;
   if (name == "methods") rule.methods.push_back(text);
   if (name == "node") rule.node = text;
-  if (name == "key") {
+  if (name == "key" || name == "learn") {
     if (text.empty()) return "is empty; leave the line out if there is none";
-    rule.key = text;
+    (name == "key" ? rule.key : rule.learn).push_back(text);
   } else if (name == "missing") {
     const auto* found = std::ranges::find(missing_words, std::string_view(text));
-    if (found == missing_words.end()) return quote(text) + " is not one of reject, local, random";
+    if (found == missing_words.end()) return quote(text) + " is not one of reject, local, random, begin";
     rule.missing = static_cast<Missing>(found - missing_words.begin());
   } else if (name == "turn") {
     rule.turn = routes::parse_turn(text);
@@ -75,13 +86,18 @@ void read_route_field(ListReader& reader, Rule& rule, const std::string& name, c
   if (value.IsScalar()) return set(value.Scalar());
   if (name == "session" && value.IsMap() && value.size() == 1 && value.begin()->second.IsScalar())
     return set(value.begin()->first.Scalar() + " " + value.begin()->second.Scalar());
-  if (name != "methods" || !value.IsSequence())
+  const bool is_template = name == "key" || name == "learn";
+  if ((name != "methods" && !is_template) || !value.IsSequence())
     return reader.refuse(value.Mark(),
                          name + ": expected a " + (name == "methods" ? "list" : "text") + ", found a " +
                              (value.IsMap() ? "map" : "list"),
-                         name == "key" || name == "match" ? "braces need quotes around them" : "");
+                         is_template || name == "match" ? "braces need quotes around them" : "");
+  if (is_template && value.size() == 0) return set("");
   for (const auto& each : value) {
-    if (!each.IsScalar()) return reader.refuse(each.Mark(), name + " holds words, e.g. [GET, HEAD]");
+    if (!each.IsScalar())
+      return reader.refuse(each.Mark(),
+                           name + (is_template ? " holds texts, and braces need quotes around them"
+                                               : " holds words, e.g. [GET, HEAD]"));
     set(each.Scalar());
   }
 }
@@ -93,13 +109,22 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
                     .noun = "route",
                     .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
                     .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade",
-                             "held", "stay", "session", "concurrency", "turn"}};
+                             "held", "stay", "session", "concurrency", "turn", "learn", "spill"}};
   if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
   std::vector<ListReader::Marks> marks;  // for each route, the YAML positions of its fields
   for (const auto& entry : node)
     marks.push_back(reader.read_entry(
         entry, std::bind_front(read_route_field, std::ref(reader), std::ref(rules.emplace_back()))));
+  if (!reader.problems.empty()) return reader.problems;
+  for (std::size_t i = 0; i < rules.size(); ++i) {
+    if (rules[i].learn.empty()) continue;
+    if (!marks[i].contains("missing")) rules[i].missing = Missing::begin;
+    reader.number = i + 1;
+    if (marks[i].contains("stay") && !rules[i].stay)
+      reader.refuse(marks[i].at("stay"), "stay: a learned key always stays",
+                    "give a duration, or leave stay out");
+  }
   if (!reader.problems.empty()) return reader.problems;
   // The table is compiled here only to find errors, such as an invalid `match` or `key` template.
   const auto table = routes::Table::compile(rules);

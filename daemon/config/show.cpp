@@ -38,7 +38,7 @@ std::string yaml_text(const std::string& text) {
 Json json_of(const routes::Rule& rule) {
   Json json{{"match", rule.match}};
   if (!rule.methods.empty()) json["methods"] = rule.methods;
-  if (!rule.key.empty()) json["key"] = rule.key;
+  if (!rule.key.empty()) json["key"] = rule.key.size() == 1 ? Json(rule.key.front()) : Json(rule.key);
   json["missing"] = routes::missing_words[static_cast<std::size_t>(rule.missing)];
   if (rule.timeout) json["timeout"] = print_duration(*rule.timeout);
   if (rule.retry) json["retry"] = *rule.retry;
@@ -46,7 +46,10 @@ Json json_of(const routes::Rule& rule) {
   if (!rule.node.empty()) json["node"] = rule.node;
   if (rule.upgrade) json["upgrade"] = true;
   if (rule.held) json["held"] = true;
-  if (rule.stay) json["stay"] = true;
+  if (rule.stay)
+    json["stay"] = rule.stay == limits::stay_idle ? Json(true) : Json(print_duration(*rule.stay));
+  if (!rule.learn.empty()) json["learn"] = rule.learn;
+  if (rule.spill) json["spill"] = true;
   if (rule.turn) json["turn"] = routes::word_of(*rule.turn);
   if (rule.session) json["session"] = routes::print_session(*rule.session);
   return json;

@@ -88,7 +88,9 @@ void ControlPlane::assemble() {
                                           .request = on_request,
                                           .response = on_response,
                                           .name_of = std::bind_front(&ControlPlane::name_of, this),
-                                          .misbehaved = std::bind_front(&ControlPlane::on_misbehaved, this)});
+                                          .misbehaved = std::bind_front(&ControlPlane::on_misbehaved, this),
+                                          .own_load = std::bind_front(&ControlPlane::load_for_ping, this),
+                                          .load = std::bind_front(&ControlPlane::on_load, this)});
   peer_resolver.emplace(io, limits::seed_look_up_time);
   app.emplace(io, config.app, all_metrics, [this] { on_app(); });
   observer = workers_.observe_app(io, *app, [this](std::string types) {
@@ -121,6 +123,7 @@ void ControlPlane::start() {
   first_member_timer_.at(first_member_at);
   if (config.join.timeout != Millis::zero()) start_join_timeout();
   publish();
+  directory_.start();
 }
 
 void ControlPlane::start_join_timeout() {
@@ -326,6 +329,7 @@ void ControlPlane::stop() {
   for (auto* timer :
        {&swim_timer_, &join_timer_, &first_member_timer_, &address_timer_, &drain_timer_, &view_timer_})
     timer->cancel();
+  directory_.stop();
   drain_notice.reset();
   address_keeper.reset();
   observer.reset();

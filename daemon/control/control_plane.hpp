@@ -17,9 +17,14 @@
 #include "daemon/api/keyring.hpp"
 #include "daemon/api/stats.hpp"
 #include "daemon/control/control_plane_state.hpp"
+#include "daemon/control/directory.hpp"
 #include "daemon/control/holder_query.hpp"
 #include "daemon/control/ringpop/ringpop_tools.hpp"
 #include "daemon/keys/handover.hpp"
+
+namespace ringside::keys {
+class KeyService;
+}
 
 namespace ringside::control {
 
@@ -49,7 +54,8 @@ class Workers {
   virtual void gather_served_keys(ServedKeys) = 0;
   // Collects the keys that this node holds (keys/stay.hpp) or uses, but that the given view assigns to the
   // member `owner`. Waits until all workers have that view. Calls back once, on the control thread.
-  virtual void gather_held_keys(std::shared_ptr<const api::View>, std::string owner,
+  // `after`: as for KeyService::report().
+  virtual void gather_held_keys(std::shared_ptr<const api::View>, std::string owner, std::string after,
                                 std::function<void(keys::HeldAnswer)>) = 0;
   // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
@@ -57,8 +63,7 @@ class Workers {
   virtual void inquire(api::KeyInquiry, std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
   // Reads the time of the key's alarm from the store. Calls back on any thread.
   virtual void read_alarm(const std::string& key, std::function<void(Alarm)>) = 0;
-  // Records which members hold keys that this node owns. Returns the keys that a second holder must give up.
-  virtual std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) = 0;
+  [[nodiscard]] virtual keys::KeyService& key_service() = 0;       // has the holders of keys, and the loads
   virtual void give_up_keys(const std::vector<std::string>&) = 0;  // releases keys lost to another holder
   // Replaces the set of this node's keys whose state other members still use. If `wait` is true, requests for
   // these keys wait. Otherwise each request rereads the state from the store.
@@ -129,8 +134,10 @@ class ControlPlane final : api::Admin, ControlState {
   void app_refused();
   // A connection to another member broke or was refused: probe the member now.
   void peer_lost(const std::string& address);
+  void announce(std::string key, std::function<void(keys::Announced)> done);  // as Directory::announce()
 
  private:
+  friend class Directory;
   friend class HolderQuery;
   friend class RingpopTools;
 
@@ -174,6 +181,8 @@ class ControlPlane final : api::Admin, ControlState {
 
   // --- control_plane_peers.cpp: connections with other members, and this node's advertised address
   void dispatch(net::IncomingCall);
+  [[nodiscard]] std::string load_for_ping() const;  // empty: pings carry no load
+  void on_load(const std::string& peer, std::string_view load);
   void use_security();
   void adopt(PeerProtocol, net::Stream::Released, std::string remote);
   [[nodiscard]] bool allows(const std::string& remote) const;
@@ -247,6 +256,7 @@ class ControlPlane final : api::Admin, ControlState {
   const std::shared_ptr<bool> stopped_ = std::make_shared<bool>(false);
   RingpopTools ringpop_tools_{*this};
   HolderQuery holders_{*this, timers};
+  Directory directory_{*this, timers};
   net::Timer swim_timer_{timers, [this] { step(&swim::Node::on_deadline); }};
   net::Timer join_timer_{timers, [this] { on_join_timeout(); }};
   net::Timer first_member_timer_{timers, [this] { publish(); }};

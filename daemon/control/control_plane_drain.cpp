@@ -113,7 +113,7 @@ Drain::Seen ControlPlane::drain_seen() const {
     seen.at_app += worker->app_open.value();
     if (!config.state.store.empty()) seen.turns += worker->app_open.value() - worker->app_streams.value();
   }
-  seen.sessions = all_metrics.sessions.count(Clock::now());
+  seen.sessions = all_metrics.sessions_and_keys(Clock::now());
   seen.app_ended = app->app().state != api::AppState::up;
   seen.last = !view || view->ring->servers().empty();
   seen.goodbye_said = goodbye_said;

@@ -6,6 +6,7 @@
 #include "daemon/base/network.hpp"
 #include "daemon/control/control_plane.hpp"
 #include "daemon/control/peer_calls.hpp"
+#include "daemon/key_service/key_service.hpp"
 #include "daemon/obs/log.hpp"
 #include "proto/ringpop/codec.hpp"
 
@@ -19,6 +20,23 @@ void ControlPlane::call_proxy(net::ProxyCall call) {
 
 void ControlPlane::receive(net::IncomingCall call) {
   post([this, call = std::move(call)]() mutable { dispatch(std::move(call)); });
+}
+
+void ControlPlane::announce(std::string key, std::function<void(keys::Announced)> done) {
+  post([this, key = std::move(key), done = std::move(done)]() mutable {
+    directory_.announce(std::move(key), std::move(done));
+  });
+}
+
+std::string ControlPlane::load_for_ping() const {
+  if (!view || !view->routes || !routes::need_loads(*view->routes) || api::ringpop_member(*view) != nullptr)
+    return {};
+  return keys::to_text(workers_.key_service().loads.own());
+}
+
+void ControlPlane::on_load(const std::string& peer, std::string_view text) {
+  if (const auto load = keys::read_load(text); load && view && view->ring->find_address(peer))
+    workers_.key_service().loads.with([&](keys::Loads& loads, keys::Load) { loads.report(peer, *load); });
 }
 
 void ControlPlane::dispatch(net::IncomingCall call) {
@@ -46,6 +64,8 @@ void ControlPlane::dispatch(net::IncomingCall call) {
   if (request.service == net::ringside_service && view && is_trusted) {
     if (request.arg1 == keys::held_keys_endpoint) return holders_.receive(call);
     if (request.arg1 == keys::lost_keys_endpoint) return holders_.receive_loss(call);
+    if (request.arg1 == keys::learned_keys_endpoint || request.arg1 == keys::still_held_endpoint)
+      return directory_.receive(call);
     if (request.arg1 == api::key_endpoint || request.arg1 == api::past_owner_endpoint)
       return receive_key_question(call);
     if (request.arg1 == api::report_endpoint)

@@ -7,6 +7,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/control/control_plane.hpp"
 #include "daemon/control/peer_calls.hpp"
+#include "daemon/key_service/key_service.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/ring/ranges.hpp"
 
@@ -72,6 +73,7 @@ void HolderQuery::on_view() {
   round_ = std::make_shared<Round>(
       Round{.ring = view.ring,
             .incarnation = incarnation,
+            .began = now,
             .until = now + (stay ? limits::holders_ask_time : limits::keys_in_use_time),
             .pause = stay ? limits::holders_ask_pause : limits::keys_in_use_pause,
             .in_use_until = now + limits::keys_in_use_time});
@@ -112,6 +114,8 @@ void HolderQuery::ask() {
   for (Member& member : round->members) {
     if (member.is_done() || member.asked) continue;
     member.asked = true;
+    // A member that has answered is only asked for its keys in use. It need not search its stays again.
+    question.arg2 = member.answered ? ">\xff" : member.after.empty() ? "{}" : ">" + member.after;
     plane_.peers->call(member.address, question,
                        round->applied ? Clock::now() + limits::keys_in_use_time : round->until,
                        [this, round, &member](const net::CallResult& result) {
@@ -127,8 +131,13 @@ void HolderQuery::on_answer(Member& member, const net::CallResult& result) {
     auto answer = result->code == 0 ? keys::read_held_answer(result->arg3) : std::nullopt;
     const bool same = !answer || answer->ring == round_->ring->digest();
     if (answer && same) member.in_use = std::move(answer->in_use);
-    if (answer && same && !member.answered && !answer->keys.empty())
+    if (answer && same && !member.answered && !round_->applied && !answer->keys.empty()) {
+      // An older ringside has no pages, and sends the same keys again.
+      const bool has_more = keys::is_full_page(answer->keys) && answer->keys.back() > member.after;
+      member.after = answer->keys.back();
       round_->held.push_back({member.name, std::move(answer->keys)});
+      if (has_more) return ask();
+    }
     member.answered = member.answered || same;
   }
   advance();
@@ -151,7 +160,8 @@ void HolderQuery::advance() {
     again_.after(limits::holders_ask_time);
   }
   rank_claims(round_->held, *plane_.view);
-  for (auto& loser : plane_.workers_.set_holders(round_->held)) tell_loser(std::move(loser));
+  for (auto& loser : plane_.workers_.key_service().take_claims(round_->held, round_->began))
+    tell_loser(std::move(loser));
   const auto ring = round_->ring;
   await_keys_in_use();
   plane_.view_maker.set_holders_known(ring);
@@ -211,7 +221,8 @@ void HolderQuery::receive(const net::IncomingCall& call) const {
   for (const auto& [header, name] : call.request.headers)
     if (const auto id = ring->find_name(name); id && header == keys::member_header)
       owner = ring->server(*id).address;
-  plane_.workers_.gather_held_keys(plane_.view, std::move(owner),
+  const std::string& page = call.request.arg2;
+  plane_.workers_.gather_held_keys(plane_.view, std::move(owner), page.starts_with('>') ? page.substr(1) : "",
                                    [ring, responder = call.responder](keys::HeldAnswer answer) {
                                      answer.ring = ring->digest();
                                      responder.answer(0, keys::to_text(answer));

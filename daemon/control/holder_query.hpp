@@ -38,12 +38,13 @@ class HolderQuery {
     bool asked = false;     // a query is in flight
     bool answered = false;  // the member has responded, and has the same ring as this node
     std::vector<std::string> in_use{};
+    std::string after{};  // the last of the held keys that it has reported in this round
     [[nodiscard]] bool is_done() const { return answered && in_use.empty(); }
   };
   struct Round {
     ring::SnapshotPtr ring;
     std::int64_t incarnation;  // this node's incarnation when the round began
-    Instant until;
+    Instant began, until;
     Duration pause;  // delay before a member whose ring differs is asked again
     Instant in_use_until;
     bool applied = false;  // set_holders() was called; the round now only waits for keys still in use

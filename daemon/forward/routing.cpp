@@ -17,7 +17,8 @@ void Routing::renew(const Policy& policy, const Subject& subject, std::string_vi
   state_ = State::idle;
   resume_at_ = ring_until_ = never;
   attempts_ = repeats_ = 0;
-  executed_maybe_ = rerouted_ = preferred_ = substitutes_ = local_ = split_ = deferred_ = has_waited_ = false;
+  executed_maybe_ = rerouted_ = preferred_ = substitutes_ = to_holder_ = local_ = split_ = deferred_ =
+      has_waited_ = false;
   hash_ = subject.key.empty() ? 0 : ring::fingerprint32(subject.key);
 }
 
@@ -80,7 +81,7 @@ Step Routing::on_failure(Instant now, Outcome outcome, bool replayable, const Cl
   const bool may_have_run =
       outcome == Outcome::maybe_executed || outcome == Outcome::outdated || outcome == Outcome::app_hangs;
   if (may_have_run) executed_maybe_ = true;
-  if (outcome == Outcome::not_sent) --attempts_;
+  if (outcome == Outcome::not_sent || outcome == Outcome::declined) --attempts_;
   const bool late = now >= subject_.deadline;
   if (late && (executed_maybe_ || (local_ && !cluster.app_unavailable))) return give_up(Failure::timed_out);
   if (may_have_run)
@@ -88,7 +89,7 @@ Step Routing::on_failure(Instant now, Outcome outcome, bool replayable, const Cl
   const bool differs = outcome == Outcome::ring_differs;
   if (late || !replayable)
     return give_up(differs && subject_.hops > 0 ? Failure::not_owner : Failure::unreachable);
-  return refused(now, differs, cluster);
+  return outcome == Outcome::declined ? try_owner(now, cluster) : refused(now, differs, cluster);
 }
 
 // Decides the next step after an attempt that has certainly not reached an app.

@@ -72,7 +72,8 @@ struct Subject {
   Peer named = {};             // if set, the only member that may serve the request; must outlive the routing
   Place place = Place::owner;  // set prefer_local only while this node's app is available
   bool sticky = false;         // if the `pinned` or `named` app refuses the request, it is routed by its key
-  bool stays = false;          // the key stays at the member that holds it (Cluster::is_holder)
+  bool stays =
+      false;  // the ring alone does not place the request: its key may have a holder, or it is offered
 };
 
 // What this node knows of the cluster when an event is handled.
@@ -140,6 +141,7 @@ using Step = std::variant<SendToPeer, SendToApp, Wait, GiveUp>;
 // The result of an attempt that ended without a response head.
 enum class Outcome : std::uint8_t {
   not_sent,        // the shell knows that the owner does not answer at present, and has sent nothing
+  declined,        // a member has refused an offer, and the shell has placed the request anew
   not_executed,    // connect refused, REFUSED_STREAM, stream id above a GOAWAY's, 503 with executed: no
   ring_differs,    // refused by a ringside whose ring names another owner, or that has not joined yet
   maybe_executed,  // any failure after the request was sent
@@ -261,9 +263,9 @@ class Routing {
   }
   [[nodiscard]] std::string_view serving_address(const Cluster&) const;
   [[nodiscard]] bool has_moved(const Cluster&) const;
-  // Whether the last owner lookup is still valid. A key with `stay` can move at any time, so it gets false.
+  // Whether the last owner lookup is still valid. A key that stays can move at any time, so it gets false.
   [[nodiscard]] bool is_as_before(const Cluster& cluster) const {
-    return cluster.ring_version == ring_version_ && !subject_.stays;
+    return cluster.ring_version == ring_version_ && !subject_.stays && !to_holder_;
   }
   [[nodiscard]] bool follows_ring() const { return !subject_.pinned && subject_.named.address.empty(); }
   [[nodiscard]] bool at_own_app() const { return subject_.pinned || owner_address_ == self_address_; }

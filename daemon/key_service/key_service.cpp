@@ -31,7 +31,7 @@ ShardSet PendingShards::take(Instant until) {
 
 KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::size_t workers,
                        std::uint64_t seed)
-    : gives_turns_(options.gives_turns), metrics_(metrics), workers_(workers) {
+    : loads(metrics.held), gives_turns_(options.gives_turns), metrics_(metrics), workers_(workers) {
   Settings each = options.settings;
   const auto count = std::clamp<std::size_t>(each.memory / (4 * options.value_max), 1, limits::key_shards);
   each.memory /= count;
@@ -75,6 +75,8 @@ void KeyService::publish(Table::Counts& before, const Table::Counts& now) {
   add(metrics_.keys, before.keys, now.keys);
   add(metrics_.bytes, before.bytes, now.bytes);
   add(metrics_.unstored, before.unstored, now.unstored);
+  add(metrics_.held, before.held, now.held);
+  add(metrics_.placed, before.placed, now.placed);
   if (now.untried_alarms != before.untried_alarms)
     untried_alarms_ += now.untried_alarms - before.untried_alarms;
   before = now;
@@ -179,19 +181,13 @@ void KeyService::set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths p
 
 Slices KeyService::slices_with_stays() {
   Slices slices;
-  if (has_stays_)
-    in_shards(all_shards, [&](const Table& table, std::size_t) { slices |= table.slices_with_stays(); });
+  if (has_stays_) in_shards(all_shards, [&](Table& table, std::size_t) { slices |= table.stays().slices(); });
   return slices;
 }
 
 Holder KeyService::holder(std::string_view name, StayUse use, Instant now) {
   if (!has_stays_) return {};
-  return with_key(name, [&](const Table& table) {
-    const Key* const key = table.find(name);
-    if (key == nullptr || !key->stay) return Holder();
-    if (use == StayUse::request) key->stay->touch(now);
-    return key->stay->holder(now);
-  });
+  return with_key(name, [&](Table& table) { return table.stays().holder(name, use, now); });
 }
 
 void KeyService::use_stay(std::string_view key, const std::function<void(Stay&)>& use) {
@@ -199,34 +195,46 @@ void KeyService::use_stay(std::string_view key, const std::function<void(Stay&)>
   with_key(key, [&](Table& table) { table.use_stay(key, Clock::now(), use); });
 }
 
+void KeyService::scan_stays(const Stays::Visit& visit, const std::string& after) {
+  std::vector<std::string> cursors(shards_.size(), after);
+  for (ShardSet unfinished = has_stays_ ? all_shards : 0; unfinished != 0;)
+    in_shards(std::exchange(unfinished, 0), [&](Table& table, std::size_t shard) {
+      if (table.stays().scan(cursors[shard], limits::keys_scanned, Clock::now(), visit))
+        unfinished |= ShardSet{1} << shard;
+    });
+}
+
 // --- handover
 
-// A deque collects the key names, because a vector's reallocation would keep a shard locked for too long.
-HeldAnswer KeyService::report(const std::function<bool(const Key&)>& is_wanted) {
-  const auto collect = [&](Table::List list, const auto& applies) {
-    std::deque<std::string> names;
-    scan(list, [&](Table&, const Key& key) {
-      if (applies(key) && is_wanted(key)) names.push_back(key.name);
-    });
-    std::ranges::sort(names);
-    const auto end = std::ranges::unique(names).begin();
-    return std::vector<std::string>(std::move_iterator(names.begin()), std::move_iterator(end));
-  };
+// Deques collect the key names, because a vector's reallocation would keep a shard locked for too long.
+HeldAnswer KeyService::report(const std::function<bool(std::string_view)>& is_wanted,
+                              const std::string& after) {
+  std::deque<std::string> held, in_use;
   const Instant now = Clock::now();
+  scan_stays(
+      [&](const std::string& key, const Stay& stay) {
+        if (stay.holder(now).here && is_wanted(key)) held.push_back(key);
+      },
+      after);
+  scan(Table::List::in_use, [&](Table&, const Key& key) {
+    if (key.is_in_use() && is_wanted(key.name)) in_use.push_back(key.name);
+  });
+  std::ranges::sort(held);
+  std::ranges::sort(in_use);
   HeldAnswer answer;
-  if (has_stays_)
-    answer.keys = collect(Table::List::resident,
-                          [now](const Key& key) { return key.stay && key.stay->holder(now).here; });
-  answer.in_use = collect(Table::List::in_use, [](const Key& key) { return key.is_in_use(); });
+  answer.in_use.assign(std::move_iterator(in_use.begin()),
+                       std::move_iterator(std::ranges::unique(in_use).begin()));
+  for (std::size_t bytes = 0; !held.empty() && bytes < limits::held_page_bytes; held.pop_front())
+    bytes += page_bytes(answer.keys.emplace_back(std::move(held.front())));
   return answer;
 }
 
 // Adds new claims before dropping old ones, so that a key that is claimed again never lacks a holder.
-std::vector<HeldBy> KeyService::take_claims(const std::vector<HeldBy>& claims) {
+std::vector<HeldBy> KeyService::take_claims(const std::vector<HeldBy>& claims, Instant asked) {
   std::vector<std::string> silent;
   for (const HeldBy& claim : claims)
     if (!claim.has_answered) silent.push_back(claim.member);
-  const ClaimRound round{++claim_rounds_, silent};
+  const ClaimRound round{asked, silent};
 
   std::vector<HeldBy> losers(1);
   for (const HeldBy& claim : claims) {
@@ -238,11 +246,7 @@ std::vector<HeldBy> KeyService::take_claims(const std::vector<HeldBy>& claims) {
       if (verdict == Stay::Verdict::displaces_this_node) losers.front().keys.push_back(key);
     }
   }
-  const Instant now = Clock::now();
-  if (has_stays_)
-    scan(Table::List::resident, [&](Table& table, const Key& key) {
-      if (key.stay) table.use_stay(key.name, now, [&round](Stay& stay) { stay.end_round(round); });
-    });
+  scan_stays([&round](const std::string&, Stay& stay) { stay.end_round(round); });
   std::erase_if(losers, [](const HeldBy& each) { return each.keys.empty(); });
   return losers;
 }

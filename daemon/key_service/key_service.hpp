@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 
+#include "daemon/key_service/shared_loads.hpp"
 #include "daemon/keys/deadlock.hpp"
 #include "daemon/keys/table.hpp"
 #include "daemon/obs/catalog.hpp"
@@ -109,14 +110,22 @@ class KeyService {
   [[nodiscard]] Slices slices_with_stays();
   [[nodiscard]] Holder holder(std::string_view key, StayUse, Instant now);
   void use_stay(std::string_view key, const std::function<void(Stay&)>& use);
+  // Visits the stays of all shards whose keys are greater than `after`, as scan() does. Control thread only.
+  void scan_stays(const Stays::Visit&, const std::string& after = {});
+  [[nodiscard]] bool is_full() const {
+    return metrics_.placed.value() >= limits::placed_keys;
+  }  // no key may begin
+  SharedLoads loads;
 
   // --- handover, on the control thread (keys/handover.hpp)
 
-  // The keys that this node holds or uses, among those that `is_wanted` accepts.
-  [[nodiscard]] HeldAnswer report(const std::function<bool(const Key&)>& is_wanted);
+  // The keys that this node holds or uses, among those that `is_wanted` accepts. The held keys are the page
+  // that follows the key `after`.
+  [[nodiscard]] HeldAnswer report(const std::function<bool(std::string_view key)>& is_wanted,
+                                  const std::string& after = {});
   // Replaces the other members' claims (reports of the keys they hold) for keys that this node owns. Returns
-  // the claims that lose to another claim; an empty `member` there means this node.
-  [[nodiscard]] std::vector<HeldBy> take_claims(const std::vector<HeldBy>&);
+  // the claims that lose to another claim; an empty `member` there means this node. `asked`: when the round began.
+  [[nodiscard]] std::vector<HeldBy> take_claims(const std::vector<HeldBy>&, Instant asked);
   void set_handover(std::vector<std::string> keys, Handover);  // as Table::set_handover()
 
   // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
@@ -174,7 +183,6 @@ class KeyService {
   std::atomic<Instant> doubts_until_ = Instant();
   std::atomic<std::size_t> untried_alarms_ = 0;
   PerLane<std::atomic<Instant>> armed_{{never, never}};  // when the scheduler next checks for due timers
-  std::uint64_t claim_rounds_ = 0;
 
   mutable std::mutex mutex_;  // guards call_waits_ and sooner_, which requests seldom need
   CallWaits call_waits_;

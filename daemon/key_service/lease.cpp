@@ -115,12 +115,16 @@ bool Lease::has_waiting() const {
   return all_.service_.in_shard(shard_, [this](const Table& table) { return table.has_waiting(key_); });
 }
 
-void StayLease::acquire(std::string_view key, StayUse use) {
+bool StayLease::acquire(std::string_view key, StayUse use, Millis idle,
+                        const std::function<bool(Stay&)>& may_enter) {
   assert(!use_);
   key_ = key;
-  service_.use_stay(key, [this, use](Stay& stay) {
-    if (stay.enter(use, Clock::now())) use_ = use;
+  service_.use_stay(key, [&](Stay& stay) {
+    if (!may_enter(stay)) return;
+    stay.enter(use, idle, Clock::now());
+    use_ = use;
   });
+  return use_.has_value();
 }
 
 void StayLease::release() {

@@ -95,7 +95,9 @@ class StayLease {
   StayLease(const StayLease&) = delete;
   StayLease& operator=(const StayLease&) = delete;
 
-  void acquire(std::string_view key, StayUse);  // no effect for StayUse::visit unless the key is held here
+  // Enters the key's stay (Stay::enter()) if `may_enter` agrees, and returns whether it has. Both happen under one
+  // lock, so that two workers cannot begin a key at different members.
+  bool acquire(std::string_view key, StayUse, Millis idle, const std::function<bool(Stay&)>& may_enter);
   void release();
   [[nodiscard]] std::optional<StayUse> use() const { return use_; }  // nullopt: not acquired
 

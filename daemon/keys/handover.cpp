@@ -4,6 +4,8 @@
 
 #include <charconv>
 
+#include "daemon/base/limits.hpp"
+
 namespace ringside::keys {
 namespace {
 
@@ -32,6 +34,12 @@ std::string to_text(const HeldAnswer& answer) {
   if (!answer.in_use.empty()) text += ';';
   for (const auto& key : answer.in_use) add(key);
   return text;
+}
+
+bool is_full_page(const std::vector<std::string>& keys) {
+  std::size_t bytes = 0;
+  for (const std::string& key : keys) bytes += page_bytes(key);
+  return bytes >= limits::held_page_bytes;
 }
 
 std::optional<HeldQuestion> read_held_question(std::string_view text) {

@@ -128,7 +128,6 @@ void Traffic::forget_lock() {
 // --- requests
 
 Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
-  if (stay && !stay->holder(now.steady).member.empty()) access.tenure = 0;  // held elsewhere: reread the row
   Traffic::Waiting wish{access};
   const Traffic::Running* const caller = traffic->find_caller(std::exchange(wish.callers, {}));
   wish.takes_turn = access.takes_turn && caller == nullptr;

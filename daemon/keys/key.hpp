@@ -28,7 +28,6 @@
 #include "daemon/keys/access.hpp"
 #include "daemon/keys/commit_queue.hpp"
 #include "daemon/keys/response_ids.hpp"
-#include "daemon/keys/stay.hpp"
 #include "daemon/keys/timers.hpp"
 
 namespace ringside::keys {
@@ -203,7 +202,6 @@ struct Key {
 
   // --- fields that keep the record alive after its row is evicted
   Handover handover = Handover::done;
-  std::unique_ptr<Stay> stay{};
   std::unique_ptr<AlarmTimer> alarm{};
   std::unique_ptr<Attachment> attachment{};
 
@@ -211,7 +209,7 @@ struct Key {
   boost::intrusive::list_member_hook<> by_use{}, by_residence{};  // hooks for the table's lists
 
   [[nodiscard]] bool has_unstored() const { return row.version != stored; }
-  [[nodiscard]] bool is_resident() const { return handover != Handover::done || stay || alarm || attachment; }
+  [[nodiscard]] bool is_resident() const { return handover != Handover::done || alarm || attachment; }
   // Whether a new owner has to wait: a request may still change the key here, or a change is not stored yet.
   [[nodiscard]] bool is_in_use() const;
 

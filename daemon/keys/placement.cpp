@@ -31,6 +31,8 @@ Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
   if (!known.has_joined) return {found.rule == Place::Rule::no_host ? found.rule : Place::Rule::no_owner};
   if (!known.holder.address.empty())
     return {known.holder.address == found.member.address ? found.rule : Place::Rule::holder, known.holder};
+  if (const auto id = known.offered.empty() ? std::nullopt : known.ring.find_address(known.offered))
+    return {Place::Rule::offered, member_of(known.ring, id)};
 
   // Requests wait for a handover unless each of handover_rings also places the key at this node.
   const auto was_ours = [&](const ring::SnapshotPtr& ring) {

@@ -32,12 +32,15 @@ struct Knowledge {
   std::function<bool(std::string_view address)> can_host{};
   // False: this node has never joined. It places no key, because its ring may lack the real owners.
   bool has_joined = true;
+  std::string_view
+      offered{};  // the address of the member to which the request is offered (loads.hpp); empty: none
 };
 
 struct Place {
   // The first rule that applies decides.
   enum class Rule : std::uint8_t {
     holder,    // the key stays at a member that is not its owner in the ring
+    offered,   // the request is offered to a member in the ring that has room for it
     owner,     // the key's owner in the ring
     host,      // the next member in the ring whose app can serve the key; the owner's app cannot
     no_host,   // no app of a member in the ring can serve the key
@@ -46,7 +49,8 @@ struct Place {
   };
 
   Rule rule = Rule::no_owner;
-  Member member{};  // the member that serves the key; set for the rules `holder`, `owner` and `host`
+  Member
+      member{};  // the member that serves the key; set for the rules `holder`, `offered`, `owner` and `host`
   // This node is the owner or the host, but another member may still hold or use the key. Requests wait until
   // the other members have reported their keys (handover.hpp).
   bool awaits_handover = false;

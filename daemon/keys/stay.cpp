@@ -4,88 +4,193 @@
 #include <cassert>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/keys/key.hpp"
+#include "daemon/ring/hash.hpp"
 
 namespace ringside::keys {
 
-bool Stay::is_current(Instant now) const {
-  return basis_ != Basis::none && (open_ > 0 || basis_ == Basis::claimed || now - used_ < limits::stay_idle);
+static_assert(sizeof(Stay) == 24 && Millis(limits::stay_max).count() <= UINT32_MAX);
+
+Instant Stay::end() const {
+  if (basis_ == Basis::hinted) return at_ + limits::stay_idle;
+  return basis_ == Basis::here && open_ == 0 ? at_ + Millis(limit_) : never;
 }
 
 Holder Stay::holder(Instant now) const {
-  if (!is_current(now)) return {};
-  return basis_ == Basis::here ? Holder{.here = true} : Holder{.member = member_};
+  if (basis_ == Basis::none || now >= end()) return {};
+  return basis_ == Basis::here ? Holder{.here = true} : Holder{false, member_, basis_ == Basis::hinted};
 }
 
 void Stay::touch(Instant now) {
-  if (is_current(now)) used_ = now;
+  if (!is_entry() && now < end()) at_ = now;
 }
 
-bool Stay::enter(StayUse use, Instant now) {
-  if (use == StayUse::request) {
-    basis_ = Basis::here;
-    used_ = now;
-  } else if (!holder(now).here) {
-    return false;
+void Stay::assign(Basis basis, std::string_view member, Instant now) {
+  basis_ = basis;
+  if (member_.get() != member) member_ = std::string(member);
+  at_ = now;
+  limit_ = 0;
+}
+
+void Stay::enter(StayUse use, Millis idle, Instant now) {
+  if (use == StayUse::request && basis_ != Basis::here) assign(Basis::here, {}, now);
+  if (use != StayUse::visit && basis_ == Basis::here) {
+    at_ = now;
+    limit_ = std::max(limit_, static_cast<std::uint32_t>(idle.count()));
   }
   ++open_;
-  return true;
 }
 
 void Stay::leave(StayUse use, Instant now) {
   assert(open_ > 0);
   --open_;
-  if (use == StayUse::request) used_ = now;
-}
-
-void Stay::learn(std::string_view member, Instant now) {
-  // Never overwrites Basis::here: `member` may be this node itself, if the request was forwarded back to it.
-  if (open_ > 0 || holder(now).here || holder(now).member == member) return;
-  basis_ = Basis::learned;
-  member_ = member;
-  used_ = now;
-}
-
-void Stay::forget() {
-  if (open_ == 0 || basis_ != Basis::here) basis_ = Basis::none;
+  if (use != StayUse::visit && basis_ == Basis::here) at_ = now;
 }
 
 void Stay::give_up() {
   if (basis_ == Basis::here) basis_ = Basis::none;
 }
 
-bool Stay::is_claimed_in(const ClaimRound& round) const {
-  return basis_ == Basis::claimed &&
-         (round_ == round.number || std::ranges::count(round.silent, member_) > 0);
+// Never overwrites Basis::here: `member` may be this node itself, if the request was forwarded back to it.
+void Stay::hint(std::string_view member, Instant now) {
+  if (open_ == 0 && (basis_ == Basis::none || basis_ == Basis::hinted)) assign(Basis::hinted, member, now);
 }
 
-// The claiming member may change the key, so doubt() invalidates the cached row. Rows that are read later,
-// while that member holds the key, are not trusted either (Key::begin()).
+// A grant in flight may still be accepted. No more are sent, so that the refusal of the last one ends the entry.
+void Stay::forget(std::string_view member, Instant asked) {
+  if (basis_ < Basis::hinted || member_.get() != member || (is_entry() && at_ > asked)) return;
+  basis_ = is_entry() && grants_ > 0 ? Basis::claimed : Basis::none;
+}
+
+void Stay::record(std::string_view member, Instant now) {
+  assign(Basis::claimed, member, now);
+}
+
+void Stay::grant(std::string_view member, std::uint32_t bound, Instant now) {
+  assign(Basis::granted, member, now);
+  limit_ = bound;
+}
+
+bool Stay::begin_grant(std::string_view member) {
+  if (basis_ != Basis::granted || member_.get() != member || grants_ == UINT8_MAX) return false;
+  ++grants_;
+  return true;
+}
+
+// A grant without an answer may still arrive. A refusal would not exclude that, so later attempts are grants too.
+void Stay::end_grant(std::string_view member, GrantEnd end, Instant now) {
+  assert(grants_ > 0);
+  --grants_;
+  if (end != GrantEnd::refused && is_entry() && member_.get() == member)
+    assign(end == GrantEnd::accepted ? Basis::claimed : Basis::granted, member, now);
+}
+
+bool Stay::outlasts(const ClaimRound& round) const {
+  return is_entry() &&
+         (at_ >= round.began || grants_ > 0 || std::ranges::count(round.silent, member_.get()) > 0);
+}
+
 Stay::Verdict Stay::claim(const HeldBy& claim, const ClaimRound& round, Instant now) {
-  key().doubt();
-  const bool is_here = holder(now).here;
-  if (is_claimed_in(round) || (is_here && !claim.outranks_owner)) return Verdict::loses;
-  basis_ = Basis::claimed;
-  member_ = claim.member;
-  round_ = round.number;
+  const bool is_here = basis_ == Basis::here;
+  if ((outlasts(round) && member_.get() != claim.member) || (is_here && !claim.outranks_owner))
+    return Verdict::loses;
+  record(claim.member, now);
   return is_here ? Verdict::displaces_this_node : Verdict::wins;
 }
 
 void Stay::end_round(const ClaimRound& round) {
-  if (basis_ == Basis::claimed && !is_claimed_in(round)) basis_ = Basis::none;
+  if (is_entry() && !outlasts(round)) basis_ = Basis::none;
 }
 
-// touch() does not move the timer, so the timer may fire before the stay ends. lasts() then sets it again.
-bool Stay::lasts(Instant now) {
-  if (open_ > 0 || basis_ == Basis::claimed) return true;
-  if (!is_current(now)) return false;
-  if (!queued()) set(used_ + limits::stay_idle);
+// --- the table
+
+Stays::Record& Stays::create(std::string_view key) {
+  auto* const record = new (::operator new(sizeof(Record) + key.size())) Record();
+  record->size = key.copy(reinterpret_cast<char*>(record + 1), key.size());
+  return *record;
+}
+
+void Stays::destroy(Record* record) {
+  record->~Record();
+  ::operator delete(record);
+}
+
+Stays::~Stays() {
+  records_.clear_and_dispose(destroy);
+}
+
+Holder Stays::holder(std::string_view key, StayUse use, Instant now) {
+  const auto found = records_.find(key);
+  if (found == records_.end()) return {};
+  if (use != StayUse::visit) found->stay.touch(now);
+  return found->stay.holder(now);
+}
+
+void Stays::use(std::string_view key, Instant now, const std::function<void(Stay&)>& change) {
+  auto found = records_.lower_bound(key);
+  if (found == records_.end() || found->key() != key) {
+    found = records_.insert_before(found, create(key));
+    ++slices_[slice_of(ring::fingerprint32(key))];
+  }
+  apply(*found, now, change);
+}
+
+bool Stays::scan(std::string& cursor, std::size_t count, Instant now, const Visit& visit) {
+  auto next = records_.upper_bound(std::string_view(cursor));
+  for (; count > 0 && next != records_.end(); --count) {
+    cursor = next->key();
+    apply(*next++, now, [&](Stay& stay) { visit(cursor, stay); });
+  }
+  return next != records_.end();
+}
+
+// `sign` is 1, or -1 as an unsigned number.
+void Stays::count(const Record& record, std::size_t sign) {
+  const Stay::Basis basis = record.stay.basis_;
+  if (basis == Stay::Basis::here) counts_.held += sign;
+  if (basis == Stay::Basis::hinted)
+    counts_.hints += sign;
+  else if (basis != Stay::Basis::none)
+    counts_.placed += sign * (1 + (record.size - 1) / limits::placed_key_bytes);
+}
+
+void Stays::apply(Record& record, Instant now, const std::function<void(Stay&)>& change) {
+  Stay& stay = record.stay;
+  count(record, SIZE_MAX);
+  if (now >= stay.end()) stay.basis_ = Stay::Basis::none;
+  change(stay);
+  if (now >= stay.end() || (stay.basis_ == Stay::Basis::hinted && counts_.hints >= limits::holder_hints))
+    stay.basis_ = Stay::Basis::none;
+  count(record, 1);
+
+  if (stay.basis_ == Stay::Basis::none && stay.open_ == 0 && stay.grants_ == 0) {
+    timers_.cancel(record);
+    const Slice slice = slice_of(ring::fingerprint32(record.key()));
+    if (--slices_[slice] == 0) slices_.erase(slice);
+    records_.erase_and_dispose(records_.iterator_to(record), destroy);
+    return;
+  }
+  // A use does not postpone the timer. It fires early instead, and is then set again.
+  const Instant due = stay.is_entry() ? now + limits::holder_check_period : stay.end();
+  if (due < (record.queued() ? record.at() : never)) timers_.set(record, due);
+}
+
+bool Stays::fire(Instant now) {
+  auto* const record = static_cast<Record*>(timers_.pop_due(now));
+  if (record == nullptr) return false;
+  if (record->stay.is_entry()) unchecked_[record->stay.member_].emplace_back(record->key());
+  apply(*record, now, [](Stay&) {});
   return true;
 }
 
-std::optional<Due> Stay::fire(Now now) {
-  if (!lasts(now.steady)) key().stay.reset();
-  return std::nullopt;
+void Stays::take_unchecked(ByMember& all) {
+  for (auto& [member, keys] : std::exchange(unchecked_, {}))
+    std::ranges::move(keys, std::back_inserter(all[member]));
+}
+
+Slices Stays::slices() const {
+  Slices all;
+  for (const auto& [slice, records] : slices_) all.set(static_cast<std::size_t>(slice));
+  return all;
 }
 
 }  // namespace ringside::keys

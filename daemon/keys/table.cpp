@@ -87,9 +87,11 @@ void Table::tidy(Key& key) {
 
 // --- requests
 
-Begun Table::begin(std::string_view name, const Access& access, Now now, Seen& seen) {
+Begun Table::begin(std::string_view name, Access access, Now now, Seen& seen) {
+  // The row of a key that another member holds is read for each request.
+  if (!stays_.empty() && !stays_.holder(name, StayUse::visit, now.steady).member.empty()) access.tenure = 0;
   Key& key = open(name);
-  const Begun begun = key.begin(access, now, seen, context_);
+  const Begun begun = key.begin(std::move(access), now, seen, context_);
   rest(key);
   return begun;
 }
@@ -310,25 +312,10 @@ void Table::write_failed(Now now, ServerId server, std::size_t writer) {
 // --- other members
 
 void Table::use_stay(std::string_view name, Instant now, const std::function<void(Stay&)>& use) {
-  Key& key = record(name);
-  const bool had_stay = key.stay != nullptr;
-  if (!had_stay) key.stay = std::make_unique<Stay>(timers_, key);
-  use(*key.stay);
-  if (!key.stay->lasts(now)) key.stay.reset();
-  count_stay(key, had_stay);
-  tidy(key);
-}
-
-void Table::count_stay(const Key& key, bool had_stay) {
-  const Slice slice = slice_of(key.hash);
-  if (key.stay && !had_stay) ++stays_[slice];
-  if (!key.stay && had_stay && --stays_[slice] == 0) stays_.erase(slice);
-}
-
-Slices Table::slices_with_stays() const {
-  Slices slices;
-  for (const auto& [slice, count] : stays_) slices.set(static_cast<std::size_t>(slice));
-  return slices;
+  stays_.use(name, now, [&](Stay& stay) {
+    use(stay);
+    if (Key* const key = find(name); key != nullptr && !stay.holder(now).member.empty()) key->doubt();
+  });
 }
 
 void Table::set_handover(std::span<const std::string> names, Handover handover, Now now) {
@@ -349,12 +336,11 @@ void Table::set_handover(std::span<const std::string> names, Handover handover, 
 // --- timers
 
 std::optional<Due> Table::fire(Lane lane, Now now) {
+  if (lane == Lane::memory && stays_.fire(now.steady)) return std::nullopt;
   auto* const timer = static_cast<Timer*>(timers_.of(lane).pop_due(now.steady));
   if (timer == nullptr) return std::nullopt;
   Key& key = timer->key();
-  const bool had_stay = key.stay != nullptr;
   auto due = timer->fire(now);
-  count_stay(key, had_stay);
   tidy(key);
   return due;
 }
@@ -418,7 +404,8 @@ void Table::scan(List list, std::size_t count, const std::function<void(Key&)>& 
 Table::Counts Table::counts() const {
   std::size_t unstored = 0;
   for (const ServerQueue& queue : context_.queues) unstored += queue.commits.size();
-  return {busy_.size() + cached_.size(), bytes_, unstored, alarms_ - failing_alarms_};
+  return {busy_.size() + cached_.size(), bytes_, unstored, alarms_ - failing_alarms_, stays_.counts().held,
+          stays_.counts().placed};
 }
 
 void Table::note_served(std::string_view name) {

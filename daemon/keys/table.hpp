@@ -2,18 +2,18 @@
 // of key_service/key_service.hpp is one table.
 //
 // A record is in use while it has requests or store operations. After that its row is cached, and the least
-// recently used rows are evicted. A record is resident while it has a holder, a timer, an attachment or a
+// recently used rows are evicted. A record is resident while it has a timer, an attachment or a
 // pending handover. A record that is neither in use, nor cached, nor resident is removed.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
 #include <functional>
 #include <span>
 
 #include "daemon/base/text_hash.hpp"
 #include "daemon/keys/key.hpp"
+#include "daemon/keys/stay.hpp"
 
 namespace ringside::keys {
 
@@ -27,7 +27,7 @@ class Table {
 
   // --- requests
 
-  [[nodiscard]] Begun begin(std::string_view key, const Access&, Now, Seen&);
+  [[nodiscard]] Begun begin(std::string_view key, Access, Now, Seen&);
   // Reports the app's response. `change` is null if the response leaves the value unchanged.
   [[nodiscard]] Committed commit(std::string_view key, AccessId, const Change*, Now);
   // Cancels an access at any stage. A change that was already passed to commit() is still stored.
@@ -82,16 +82,18 @@ class Table {
 
   // --- other members
 
-  // Calls `use` with the key's Stay, creating one if needed. A Stay that has ended is removed afterwards.
+  // Calls Stays::use(). If another member holds the key then, the cached row becomes stale.
   void use_stay(std::string_view key, Instant now, const std::function<void(Stay&)>& use);
-  [[nodiscard]] Slices slices_with_stays() const;
+  [[nodiscard]] Stays& stays() { return stays_; }
   // Sets the keys that their former owner still uses, replacing the previous list. The rows of keys that
   // leave the list are read from the store again.
   void set_handover(std::span<const std::string> keys, Handover, Now);
 
   // --- timers
 
-  [[nodiscard]] Instant next_due(Lane lane) const { return timers_.of(lane).next(); }
+  [[nodiscard]] Instant next_due(Lane lane) const {
+    return std::min(timers_.of(lane).next(), lane == Lane::memory ? stays_.next_due() : never);
+  }
   // Fires the lane's earliest timer if it is due. Returns the request to send to the app, if there is one.
   [[nodiscard]] std::optional<Due> fire(Lane, Now);
   void add_alarm(const Alarm&, Now);                    // sets the key's alarm; see AlarmTimer::schedule()
@@ -120,9 +122,10 @@ class Table {
   [[nodiscard]] bool list_served(std::vector<std::string>& keys, std::size_t bytes) const;
 
   struct Counts {
-    std::size_t keys = 0, bytes = 0;  // totals of the records that are in use or cached
-    std::size_t unstored = 0;         // keys with changes that the store does not have yet
-    std::size_t untried_alarms = 0;   // alarms that are scheduled or in flight, and have not failed yet
+    std::size_t keys = 0, bytes = 0;   // totals of the records that are in use or cached
+    std::size_t unstored = 0;          // keys with changes that the store does not have yet
+    std::size_t untried_alarms = 0;    // alarms that are scheduled or in flight, and have not failed yet
+    std::size_t held = 0, placed = 0;  // as in Stays::Counts
 
     friend bool operator==(const Counts&, const Counts&) = default;
   };
@@ -152,7 +155,6 @@ class Table {
   void rest(Key&);
   void evict(Key&);
   void tidy(Key&);
-  void count_stay(const Key&, bool had_stay);
   void end_lookups(ServerQueue&, Now);
 
   KeyContext context_;
@@ -161,7 +163,7 @@ class Table {
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;
   std::vector<Key*> handing_over_;
-  boost::unordered_flat_map<Slice, std::size_t> stays_;  // number of keys with a Stay; no entry is 0
+  Stays stays_;
   std::vector<std::unique_ptr<Traffic>> spare_;
   std::size_t bytes_ = 0, alarms_ = 0, failing_alarms_ = 0;
   bool has_evicted_served_ = false;

@@ -1,6 +1,6 @@
 // The timer queue of keys. A pure value: it has no clock or thread.
 //
-// A timer belongs to the record of a key (key.hpp): its alarm, the end of its stay, or an adapter's deadline.
+// A timer belongs to the record of a key (key.hpp): its alarm, or an adapter's deadline.
 // A timer that needs the app becomes a Due, which worker/state/scheduler.hpp sends like any other request.
 #pragma once
 

@@ -89,8 +89,12 @@ constexpr Row metric_catalog[] = {
      &W::app_open},
     {"ringside_app_streams", "Of these, answers that last longer than a second after their head.",
      &W::app_streams},
-    {"ringside_sessions", "Sessions with a request to this member's app within the last minute.",
+    {"ringside_sessions",
+     "Sessions with a request to this member's app within the last minute, and the keys that it holds.",
      Process::sessions},
+    {"ringside_keys_held", "Keys that stay at this member (stay, learn).", &S::held},
+    {"ringside_keys_placed",
+     "These, and the keys whose holder it knows as their owner. The limit is 250,000.", &S::placed},
     {"ringside_state_store_up", "1 while the store of the keys' state answers.", &S::store_up},
     {"ringside_state_servers", "Servers of the store: one, and each worker of Citus that has slices.",
      &S::servers},
@@ -178,6 +182,8 @@ constexpr Row metric_catalog[] = {
      &W::owner_wait_refused},
     {"ringside_request_detours_total",
      "Requests that went through another member because this one could not reach their owner.", &W::detours},
+    {"ringside_offers_refused_total",
+     "Requests that this member has offered to one that had no room for them.", &W::offers_refused},
     {"ringside_ringpop_proxy_requests_total",
      "Requests forwarded as /proxy/req: to a ringpop-node member (egress), from one (ingress).",
      &W::proxy_egress, "direction", "egress"},
@@ -370,7 +376,7 @@ struct Read {
       case Process::access_log_dropped: return counter(access_log_writes_dropped());
       case Process::resident_bytes: return gauge(resident_bytes());
       case Process::open_fds: return gauge(open_fds());
-      case Process::sessions: return gauge(metrics.sessions.count(Clock::now()));
+      case Process::sessions: return gauge(metrics.sessions_and_keys(Clock::now()));
       case Process::build_info: break;
     }
     out.label.push_back({"version", std::string(version)});

@@ -71,6 +71,7 @@ struct WorkerMetrics {
   Gauge owner_waiting;         // requests and calls that wait for an owner of their key
   Counter owner_wait_refused;  // requests refused because too many waited for an owner
   Counter detours;             // requests sent through another member because the owner was unreachable
+  Counter offers_refused;      // attempts that a member without room has refused
   Counter proxy_egress;        // requests sent to a ringpop-node as /proxy/req
   Counter proxy_send_success, proxy_send_error;
   Counter upgrades;                          // requests that became a tunnel
@@ -99,9 +100,10 @@ struct StateMetrics {
   Gauge servers, servers_failing;
   Gauge clock_offset;  // in seconds
   Counter lost;
-  Gauge keys, bytes;  // number of keys in memory, and their total size
-  Gauge unstored;     // keys whose last change the store has not confirmed yet
-  Counter reads;      // rows read from the store
+  Gauge keys, bytes;   // number of keys in memory, and their total size
+  Gauge unstored;      // keys whose last change the store has not confirmed yet
+  Gauge held, placed;  // as keys::Stays::Counts
+  Counter reads;       // rows read from the store
   Counter writes, writes_refused, writes_locked, writes_rejected;
   Counter store_failures;
   Histogram write_seconds;  // duration of each write transaction (one batch of changes)
@@ -171,6 +173,10 @@ struct Metrics {
   StateMetrics state;
   ActiveSessions sessions;  // sessions active at this node's app; all workers update this table
 
+  // What a drain waits for, besides requests.
+  [[nodiscard]] std::int64_t sessions_and_keys(Instant now) const {
+    return sessions.count(now) + state.held.value();
+  }
   // The sum of a counter or gauge over all workers.
   template <class Metric>
   [[nodiscard]] auto sum(Metric WorkerMetrics::* field) const {

@@ -193,6 +193,12 @@ std::size_t Snapshot::owners(std::string_view key, std::span<MemberId> out) cons
   return found;
 }
 
+std::optional<MemberId> Snapshot::find_address(std::string_view address) const noexcept {
+  const auto it = std::ranges::lower_bound(servers_, address, std::less<>(), &Server::address);
+  if (it == servers_.end() || it->address != address) return std::nullopt;
+  return MemberId{static_cast<std::uint32_t>(it - servers_.begin())};
+}
+
 std::optional<MemberId> Snapshot::find_name(std::string_view name) const noexcept {
   const auto at = std::lower_bound(by_name_.begin(), by_name_.end(), name,
                                    [&](MemberId id, std::string_view n) { return server(id).name < n; });

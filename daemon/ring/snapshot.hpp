@@ -44,6 +44,7 @@ class Snapshot {
   [[nodiscard]] std::span<const Point> points() const noexcept { return points_.all(); }  // sorted by hash
   // If several servers have this name, returns the one with the lowest address.
   [[nodiscard]] std::optional<MemberId> find_name(std::string_view name) const noexcept;
+  [[nodiscard]] std::optional<MemberId> find_address(std::string_view address) const noexcept;
 
   // Ringpop's ring checksum: Fingerprint32 of the sorted names joined by ';'.
   [[nodiscard]] std::uint32_t checksum() const noexcept { return checksum_; }

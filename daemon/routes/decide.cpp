@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/routes/host_names.hpp"
@@ -20,29 +21,56 @@ bool answers_for(const std::vector<std::string>& hosts, const http::RequestHead&
   return std::any_of(hosts.begin(), hosts.end(), [host](const auto& known) { return is_host(host, known); });
 }
 
+// Prepares the body for a key that reads it. Returns Kind::key if the key can be made from it now. A key with
+// `spill` is only a hint, so it does not matter if the app would read another one.
+Kind prepare_body(const Key& key, bool spills, Message& message) {
+  Body& body = message.body;
+  if (body.is_whole && body.text.empty()) return Kind::key;
+  if (is_encoded(message.fields)) {
+    body = {};
+    return spills ? Kind::key : Kind::encoded;
+  }
+  if (!key.needs_more(body.text)) return Kind::key;
+  if (body.text.size() <= limits::key_body_bytes) return body.is_whole ? Kind::key : Kind::needs_body;
+  body = {body.text.substr(0, limits::key_body_bytes), false};
+  return spills ? Kind::key : Kind::too_large;
+}
+
 // Decides a request that matches the route out.entry: by session, member name, key, or the `missing` rule.
-void decide_by_route(const http::RequestHead& head, const Values& values, std::string_view client,
+void decide_by_route(const http::RequestHead& head, const Values& values, std::string_view client, Body body,
                      Decision& out) {
   const Entry& entry = *out.entry;
   if (entry.rule.session) {
     out.kind = Kind::session;
     return;
   }
-  const Found found = entry.key ? entry.key->make(head, values, client, out.text) : Found::no;
-  if (found == Found::yes) {
-    if (!entry.rule.node.empty()) out.kind = Kind::node;
-    return;
-  }
-  if (found == Found::bad) {
-    out.kind = Kind::bad_key;
-    out.text = name_of(entry) + ": " + out.text;
-    return;
+  for (const Key& key : entry.keys) {
+    Message message{head.fields, body, &head, &values, client};
+    if (key.reads_body()) out.kind = prepare_body(key, entry.rule.spill, message);
+    if (out.kind != Kind::key) {
+      out.text = name_of(entry) + " takes its key from the body, which ";
+      out.text += out.kind == Kind::encoded ? "has a Content-Encoding"
+                                            : "has more than " + print_size(limits::key_body_bytes);
+      return;
+    }
+    switch (key.make(message, out.text)) {
+      case Found::yes:
+        if (!entry.rule.node.empty()) out.kind = Kind::node;
+        return;
+      case Found::bad:
+        out.kind = Kind::bad_key;
+        out.text = name_of(entry) + ": " + out.text;
+        return;
+      case Found::no: out.missed.push_back(out.text);
+    }
   }
   switch (entry.rule.missing) {
     case Missing::reject:
       out.kind = Kind::missing_key;
-      out.text = name_of(entry) + " takes its key from the " + out.text + ", which is not there";
+      out.text = name_of(entry) + " takes its key from the " + joined(out.missed, " or the ") +
+                 ", which is not there";
       return;
+    case Missing::begin: out.kind = Kind::begin; break;
     case Missing::local: out.kind = Kind::local; break;
     case Missing::random: out.kind = Kind::random; break;
   }
@@ -52,7 +80,8 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
 }  // namespace
 
 void decide(const http::RequestHead& head, const std::vector<std::string>& hosts, const Table& table,
-            std::string_view client, Decision& out) {
+            std::string_view client, Decision& out, Body body) {
+  out.missed.clear();
   out.kind = Kind::key;
   out.entry = nullptr;
   out.text.clear();
@@ -64,15 +93,15 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
     return refuse(Kind::wrong_host, quote(head.authority) + " is not among ingress.hosts of this node");
   Values values;
   out.entry = table.find(head, values);
-  if (out.entry != nullptr && out.entry->key && !table.sessions().empty()) {
+  if (out.entry != nullptr && !out.entry->keys.empty() && !table.sessions().empty()) {
     // The key may be built from a session id, to which ringside has appended a mark that names a member
     // (session.hpp). The mark is removed first, so that the key stays the same if the session moves.
     http::RequestHead unmarked = head;
     Store store;
     remove_marks(unmarked, table.sessions(), store);
-    return decide_by_route(unmarked, values, client, out);
+    return decide_by_route(unmarked, values, client, body, out);
   }
-  if (out.entry != nullptr) return decide_by_route(head, values, client, out);
+  if (out.entry != nullptr) return decide_by_route(head, values, client, body, out);
   const bool has_routes = !table.entries().empty();
   switch (has_routes ? Found::no : header_key(head, out.text)) {
     case Found::yes:

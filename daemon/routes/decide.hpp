@@ -16,9 +16,13 @@ struct Decision {
     key,          // to the owner of the key in `text`
     local,        // to this node's app
     random,       // to any node's app
+    begin,        // to the app of a node with room
     node,         // to the member called `text`
     session,      // to the host of the request's session; without a session, to any host
     server,       // OPTIONS *: concerns no resource, so ringside answers it itself
+    needs_body,   // undecided: decide again with more of the body
+    too_large,    // refused: the key is in a body that is too large to search; `text` is the message
+    encoded,      // refused: the key is in a body that has a Content-Encoding; `text` is the message
     wrong_host,   // refused: the Host is not in ingress.hosts; `text` is the message
     no_route,     // refused: there are routes, and none matches; `text` says which request it was
     missing_key,  // refused: the request has no key; `text` says what is missing
@@ -27,6 +31,8 @@ struct Decision {
   Kind kind = Kind::key;
   const Entry* entry = nullptr;  // the route that matches; nullptr: none
   std::string text{};
+  std::vector<std::string>
+      missed{};  // what the request lacks, for each alternative of the key that was passed over
 
   [[nodiscard]] bool is_for_an_app() const { return kind < Kind::server; }
 };
@@ -34,8 +40,9 @@ struct Decision {
 // Writes the decision for a request to `out`, reusing its memory. Without routes, the Ringside-Key header
 // names the key. With routes, they alone decide which requests are served and what their keys are: the header
 // counts only where a route uses {header:Ringside-Key}. `hosts`: ingress.hosts. `client`: the client's
-// address; may be empty unless Table::wants_client().
+// address; may be empty unless Table::wants_client(). The result is not needs_body if `body` is whole, or longer
+// than limits::key_body_bytes.
 void decide(const http::RequestHead&, const std::vector<std::string>& hosts, const Table&,
-            std::string_view client, Decision& out);
+            std::string_view client, Decision& out, Body body = {});
 
 }  // namespace ringside::routes

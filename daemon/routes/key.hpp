@@ -1,51 +1,103 @@
-// A key template: text with parts of the request in braces, which gives the key of the request.
+// A key template: text with parts of a request or a response in braces, which gives a key.
 //
 //   user:{id}                  the path's variable, percent-decoded
 //   tenant-{header:X-Tenant}   a header field, unchanged ({header:Host}: the host, in lower case)
 //   {query:user}               a parameter of the query, decoded like a form: %XX, and + for a space
 //   {cookie:session}           a cookie, unchanged
 //   {client}                   the client's address, unless the path has a variable of that name
+//   {path}                     the path, unchanged, with the same exception
+//   {param:jsessionid}         a parameter of a path segment (;name=value), percent-decoded
+//   {json:/params/id}          a value in the body (json_pointer.hpp)
+//   {header:Location ~ /(.+)}  what a pattern finds in a part (pattern.hpp); also in {body ~ PATTERN}
 //
 // A request that lacks one of the template's parts has no key. A request is invalid if a part is empty. It is
 // also invalid if a part has several different values, because the app might use another value than ringside.
+// In a response an empty part is missing, and of several values the last one counts, as for a browser.
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "daemon/base/result.hpp"
 #include "daemon/routes/header_key.hpp"
+#include "daemon/routes/json_pointer.hpp"
 #include "daemon/routes/path.hpp"
+#include "daemon/routes/pattern.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::routes {
 
+// A body, or its start.
+struct Body {
+  std::string_view text{};
+  bool is_whole = true;
+};
+
+// What a template reads.
+struct Message {
+  std::span<const http::Field> fields;
+  Body body{};
+  const http::RequestHead* request = nullptr;  // null: the message is a response
+  const Values* values = nullptr;              // set with `request`
+  std::string_view client{};
+};
+
+// Whether the fields announce a Content-Encoding, so that the body cannot be searched.
+[[nodiscard]] bool is_encoded(std::span<const http::Field>);
+
 class Key {
  public:
-  // Parses a template, which may use the variables of the route's `path`. The error is one sentence.
-  [[nodiscard]] static Result<Key, std::string> parse(std::string_view text, const Path& path);
+  // The sources from `header` on are also those of a response.
+  enum class Source : std::uint8_t {
+    variable,
+    header_key,
+    host,
+    query,
+    param,
+    path,
+    client,
+    header,
+    cookie,
+    json,
+    body,
+    text
+  };
 
-  // Writes the request's key to `out`. With Found::no, `out` instead names what is missing ("query parameter
+  // Parses a template, which may use the variables of the route's `path`. With null it is a template for
+  // responses. The error is one sentence.
+  [[nodiscard]] static Result<Key, std::string> parse(std::string_view text, const Path* path);
+
+  // Writes the message's key to `out`. With Found::no, `out` instead names what is missing ("query parameter
   // user"). With Found::bad, `out` is the error, in one sentence.
-  Found make(const http::RequestHead&, const Values&, std::string_view client, std::string& out) const;
+  Found make(const Message&, std::string& out) const;
 
-  [[nodiscard]] bool wants_client() const;
+  [[nodiscard]] bool reads(Source source) const {
+    return (sources_ >> static_cast<unsigned>(source) & 1U) != 0;
+  }
+  [[nodiscard]] std::string prefix() const;  // the text with which all its keys begin
+  [[nodiscard]] bool reads_body() const { return reads(Source::json) || reads(Source::body); }
+  [[nodiscard]] bool needs_more(
+      std::string_view body_start) const;  // the rest may change the result of make()
 
  private:
-  enum class Source : std::uint8_t { text, variable, header, header_key, host, query, cookie, client };
   struct Part {
     Source source = Source::text;
     std::string text;          // the literal text, or the name of the field, parameter or cookie
     std::size_t variable = 0;  // for a path variable, its index in Values
+    JsonPointer pointer{};
+    std::optional<Pattern> pattern{};
   };
-  static Result<Part, std::string> parse_part(std::string_view inside, const Path& path);
+  static Result<Part, std::string> parse_part(std::string_view inside, const Path*);
+  static Result<Part, std::string> parse_source(std::string_view inside, const Path*);
   // Appends the part's value to `out`. On Found::no or Found::bad, `out` becomes the message, as in make().
-  static Found add(const Part&, const http::RequestHead&, const Values&, std::string_view client,
-                   std::string& out);
+  static Found add(const Part&, const Message&, std::string& out);
   static std::string name_of(const Part&);
   std::vector<Part> parts_;
+  unsigned sources_ = 0;  // a bit for each Source among the parts
 };
 
 }  // namespace ringside::routes

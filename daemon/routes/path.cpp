@@ -66,7 +66,8 @@ bool Path::match(std::string_view path, Values& values) const noexcept {
   if (!path.starts_with('/')) return false;  // such as "*", the target of "OPTIONS *"
   for (const Segment& wanted : segments_) {
     if (path.empty()) return false;
-    const auto segment = take_segment(path);
+    auto segment = take_segment(path);
+    if (ignores_parameters_) segment = segment.substr(0, segment.find(';'));
     if (wanted.literal ? segment != wanted.text : segment.empty()) return false;
     if (wanted.variable >= 0) values[static_cast<std::size_t>(wanted.variable)] = segment;
   }

@@ -31,6 +31,8 @@ class Path {
   // Whether every path that matches `other` matches this one too.
   [[nodiscard]] bool covers(const Path& other) const noexcept;
 
+  void ignore_parameters() { ignores_parameters_ = true; }  // a segment then ends at its first semicolon
+
   [[nodiscard]] const std::vector<std::string>& variables() const { return variables_; }
 
  private:
@@ -40,7 +42,7 @@ class Path {
     int variable = -1;  // the variable's index in Values; -1: the segment is a literal or a *
   };
   std::vector<Segment> segments_;
-  bool rest_ = false;
+  bool rest_ = false, ignores_parameters_ = false;
   std::vector<std::string> variables_;
 };
 

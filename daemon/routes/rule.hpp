@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "daemon/base/limits.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/routes/session.hpp"
 
@@ -19,9 +20,10 @@ enum class Missing : std::uint8_t {
   reject,  // refused with 400 missing_key
   local,   // sent to this node's own app
   random,  // sent to any node's app
+  begin,  // sent to the app of a node with room, preferably this one, because it may begin something that stays
 };
 
-inline constexpr std::array<std::string_view, 3> missing_words{"reject", "local", "random"};
+inline constexpr std::array<std::string_view, 4> missing_words{"reject", "local", "random", "begin"};
 
 // The turn that a route asks for. Without one, reads share a turn, and a turn ends with the response's head.
 enum class Turn : std::uint8_t {
@@ -43,7 +45,7 @@ inline constexpr std::array<std::string_view, 2> turn_words{"exclusive", "body"}
 struct Rule {
   std::string match;                   // path template
   std::vector<std::string> methods{};  // HTTP methods that the route matches; empty: any
-  std::string key{};                   // key template; empty: no request of this route has a key
+  std::vector<std::string> key{};      // alternative key templates; empty: no request of this route has a key
   Missing missing = Missing::reject;
   std::optional<Millis> timeout{};   // overrides forward.timeout; 0: no limit
   std::optional<int> retry{};        // overrides forward.retry.max
@@ -52,9 +54,14 @@ struct Rule {
   std::string node{};                // instead of `key`: template for the destination member's name
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`
   bool held = false;                 // the route's GETs are long polls: they wait for updates by design
-  bool stay = false;                 // a key in use stays at its member, even if the ring's owner changes
+  // A key stays at its member until it is unused for this long, even if the ring's owner changes.
+  std::optional<Millis> stay{};
   std::optional<Turn> turn{};
-  [[nodiscard]] bool takes_upgrades() const { return upgrade || stay || session; }
+  std::vector<std::string> learn{};  // templates for the keys that a response names
+  bool spill = false;                // a request may go to another member while its key's owner is busy
+  [[nodiscard]] bool keeps_keys() const { return stay || !learn.empty(); }
+  [[nodiscard]] Millis stay_time() const { return stay.value_or(limits::learned_idle); }  // if keeps_keys()
+  [[nodiscard]] bool takes_upgrades() const { return upgrade || keeps_keys() || session; }
   friend bool operator==(const Rule&, const Rule&) = default;
 };
 
@@ -63,9 +70,15 @@ using Rules = std::vector<Rule>;
 [[nodiscard]] inline bool have_sessions(const Rules& rules) {
   return std::ranges::any_of(rules, [](const Rule& rule) { return rule.session.has_value(); });
 }
-// Whether any route has `stay` or sessions. A session whose host is dead is routed as a key with `stay`.
+// Whether any route has `stay`, `learn` or sessions. A session whose host is dead is routed as a key with `stay`.
 [[nodiscard]] inline bool have_keys_that_stay(const Rules& rules) {
-  return have_sessions(rules) || std::ranges::any_of(rules, &Rule::stay);
+  return have_sessions(rules) || std::ranges::any_of(rules, &Rule::keeps_keys);
+}
+// Whether any route places requests by the members' loads.
+[[nodiscard]] inline bool need_loads(const Rules& rules) {
+  return have_keys_that_stay(rules) || std::ranges::any_of(rules, [](const Rule& rule) {
+           return rule.spill || rule.missing == Missing::begin;
+         });
 }
 
 }  // namespace ringside::routes

@@ -10,6 +10,22 @@
 namespace ringside::routes {
 namespace {
 
+// Returns the error in one sentence, or an empty string. `path` is as for Key::parse().
+std::string compile_keys(const std::vector<std::string>& texts, const Path* path, std::vector<Key>& keys) {
+  if (texts.size() > limits::route_templates)
+    return "more than " + std::to_string(limits::route_templates) + " templates";
+  for (const std::string& text : texts) {
+    auto key = Key::parse(text, path);
+    if (!key) return key.error();
+    keys.push_back(std::move(*key));
+  }
+  return {};
+}
+
+bool any_reads(const std::vector<Key>& keys, Key::Source source) {
+  return std::ranges::any_of(keys, [source](const Key& key) { return key.reads(source); });
+}
+
 Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
   const auto fault = [number](std::string_view field, std::string text) {
     return Fault{number, field, std::move(text)};
@@ -27,10 +43,19 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
   if (rule.turn && rule.held)
     return fault("turn",
                  "cannot be combined with held: a long poll would block the change that it waits for");
-  if (rule.stay && rule.key.empty())
+  if (!rule.learn.empty() && (rule.session || !rule.node.empty()))
+    return fault("learn", "excludes session and node: each says who serves a request");
+  if (!rule.learn.empty() && rule.turn == Turn::body)
+    return fault("learn", "excludes turn: body; give the requests that make keys a route of their own");
+  if (rule.spill && rule.key.empty()) return fault("spill", "is for keys, and the route has none");
+  if (rule.spill && (rule.keeps_keys() || rule.turn))
+    return fault("spill", "excludes stay, learn and turn: a key that spills has no single host");
+  if (rule.stay && rule.key.empty() && rule.learn.empty())
     return fault("stay", rule.session ? "is for keys; sessions always stay at their host"
                                       : "is for keys, and the route has none");
-  Entry entry{number, rule, std::move(*path), std::nullopt};
+  Entry entry{number, rule, std::move(*path)};
+  if (auto error = compile_keys(rule.learn, nullptr, entry.learn); !error.empty())
+    return fault("learn", error);
   if (rule.session) {
     const bool named = rule.session->source != Session::Source::own_cookie;
     if (named && !http::all_of(rule.session->name, http::token_byte))
@@ -42,9 +67,10 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
     if (rule.missing != Missing::reject)
       return fault("session", "excludes missing: a request without a session begins one on any host");
   } else if (!rule.key.empty() || !rule.node.empty()) {
-    auto key = Key::parse(rule.key.empty() ? rule.node : rule.key, entry.path);
-    if (!key) return fault(rule.key.empty() ? "node" : "key", key.error());
-    entry.key = std::move(*key);
+    const auto texts = rule.key.empty() ? std::vector{rule.node} : rule.key;
+    if (auto error = compile_keys(texts, &entry.path, entry.keys); !error.empty())
+      return fault(rule.key.empty() ? "node" : "key", error);
+    if (any_reads(entry.keys, Key::Source::param)) entry.path.ignore_parameters();
   } else if (rule.missing == Missing::reject) {
     return fault("key",
                  "is missing, and missing: reject would refuse every request; name a key, or say missing: "
@@ -92,7 +118,10 @@ Result<Table, std::vector<Fault>> Table::compile(const Rules& rules) {
           {i + 1,
            {},
            "never matches: " + name_of(*shade) + " takes all of its requests; the first match wins"});
-    table.wants_client_ = table.wants_client_ || (entry->key && entry->key->wants_client());
+    table.wants_client_ = table.wants_client_ || any_reads(entry->keys, Key::Source::client);
+    table.learns_ = table.learns_ || !entry->learn.empty();
+    for (const Key& key : entry->learn.empty() ? entry->keys : entry->learn)
+      if (entry->rule.keeps_keys()) table.stay_prefixes_.push_back(key.prefix());
     const auto& session = rules[i].session;
     if (session && std::ranges::none_of(table.sessions_,
                                         [&](const Session& known) { return share_ids(known, *session); }))

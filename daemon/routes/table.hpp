@@ -18,7 +18,8 @@ struct Entry {
   std::size_t number = 0;  // the route's position in `routes`, from 1
   Rule rule;
   Path path;
-  std::optional<Key> key;  // the compiled template of rule.key, or else of rule.node
+  std::vector<Key> keys{};   // the compiled templates of rule.key, or else of rule.node
+  std::vector<Key> learn{};  // those of rule.learn
 
   enum class Miss : std::uint8_t { none, method, path };
   // Whether the route matches the request, and if not, why.
@@ -50,13 +51,20 @@ class Table {
 
   [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
   [[nodiscard]] bool wants_client() const { return wants_client_; }  // some key uses {client}
+  [[nodiscard]] bool learns() const { return learns_; }              // some route has `learn`
+  // Whether a route with `stay` or `learn` can give this key, judging by the text with which it begins.
+  [[nodiscard]] bool may_stay(std::string_view key) const {
+    return std::ranges::any_of(stay_prefixes_,
+                               [key](const std::string& prefix) { return key.starts_with(prefix); });
+  }
   // The distinct `session` settings of all routes. Browsers send a session's cookie on other routes too.
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }
 
  private:
   std::vector<Entry> entries_;
   std::vector<Session> sessions_;
-  bool wants_client_ = false;
+  std::vector<std::string> stay_prefixes_;
+  bool wants_client_ = false, learns_ = false;
 };
 
 }  // namespace ringside::routes

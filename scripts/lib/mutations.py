@@ -148,9 +148,18 @@ PLACEMENT_MUTATIONS = [
     ("an owner gets actors whose type its app lacks", "placement.cpp",
      "if (!known.can_host || known.can_host(owner.address))", "if (true)"),
     ("a stay ends while a request is open", "stay.cpp",
-     "(open_ > 0 || basis_ == Basis::claimed || now", "(basis_ == Basis::claimed || now"),
+     "basis_ == Basis::here && open_ == 0 ?", "basis_ == Basis::here ?"),
     ("a claim expires while its holder serves the key", "stay.cpp",
-     "basis_ = Basis::claimed;", "basis_ = Basis::learned;\n  used_ = now;"),
+     "record(claim.member, now);", "assign(Basis::hinted, claim.member, now);"),
+    ("one refusal ends a grant while another is in flight", "stay.cpp",
+     "is_entry() && grants_ > 0 ? Basis::claimed : Basis::none", "Basis::none"),
+    ("a grant without an answer counts as accepted", "stay.cpp",
+     "end == GrantEnd::accepted ? Basis::claimed : Basis::granted", "Basis::claimed"),
+    ("a refusal removes an entry that is newer than its question", "stay.cpp", " || (is_entry() && at_ > asked)", " || asked == never"),
+    ("a hint replaces an entry", "stay.cpp", "(basis_ == Basis::none || basis_ == Basis::hinted)", "basis_ != Basis::here"),
+    ("entries are never checked", "stay.cpp", "if (record->stay.is_entry()) unchecked_", "if (false) unchecked_"),
+    ("a request for an unknown key takes it from its holder", "stay.cpp",
+     "use == StayUse::request && basis_ != Basis::here", "use != StayUse::visit && basis_ != Basis::here"),
 ]
 
 

@@ -85,7 +85,7 @@ void add_cached_rows(Node& node) {
 void add_stays(Node& node) {
   for (const std::string& key : key_names(key_count))
     node.service.use_stay(key, [now = Clock::now()](keys::Stay& stay) {
-      stay.enter(keys::StayUse::request, now);
+      stay.enter(keys::StayUse::request, limits::stay_idle, now);
       stay.leave(keys::StayUse::request, now);
     });
 }
@@ -154,9 +154,9 @@ std::vector<Step> run(void (*add_keys)(Node&), bool times_locks) {
 
     measure("report", [&] {
       static_cast<void>(node.service.report(
-          [&](const keys::Key& key) { return ring->server(*ring->owner_of(key.hash)).name == member; }));
+          [&](std::string_view key) { return ring->server(*ring->owner(key)).name == member; }));
     });
-    measure("take_claims", [&] { static_cast<void>(node.service.take_claims(node.claims)); });
+    measure("take_claims", [&] { static_cast<void>(node.service.take_claims(node.claims, Clock::now())); });
     measure("set_handover", [&] {
       node.service.set_handover(std::move(in_use), keys::Handover::awaited);
       node.service.set_handover({}, keys::Handover::awaited);

@@ -6,7 +6,7 @@
 add_library(
   fuzz_targets STATIC
   api.cpp canary.cpp carried.cpp config.cpp gossip.cpp http1.cpp http1_agree.cpp http2.cpp proxy_protocol.cpp routes.cpp
-  second_reader.cpp tchannel.cpp websocket.cpp)
+  second_reader.cpp tchannel.cpp templates.cpp websocket.cpp)
 if(RINGSIDE_UNITY_ACROSS_FOLDERS)
   target_link_libraries(fuzz_targets PUBLIC ringside_worker)
   target_compile_options(fuzz_targets PRIVATE -O0 -U_FORTIFY_SOURCE) # this build only plays the corpora

@@ -3,7 +3,7 @@
 //
 // The payload: a line for each route, "MATCH KEY MISSING METHOD,...", of which all but the first may be
 // missing; an empty line; the request's head, with plain line ends. Flag 0: the listener answers for the
-// hosts a and *.b alone.
+// hosts a and *.b alone. Flag 1: the input is for templates.cpp instead.
 #include "daemon/base/text.hpp"
 #include "daemon/routes/decide.hpp"
 #include "daemon/worker/request/route.hpp"
@@ -22,7 +22,7 @@ Rule rule_of(const std::string& line) {
   const auto words = split(line, ' ');
   Rule rule;
   if (!words.empty()) rule.match = words[0];
-  if (words.size() > 1) rule.key = words[1];
+  if (words.size() > 1) rule.key = {words[1]};
   if (words.size() > 2)
     for (std::size_t i = 0; i < routes::missing_words.size(); ++i)
       if (words[2] == routes::missing_words[i]) rule.missing = static_cast<routes::Missing>(i);
@@ -42,11 +42,18 @@ std::vector<std::string> parts_of(std::string_view path) {
   return parts;
 }
 
+bool reads_parameter(const Rule& rule) {
+  return std::ranges::any_of(rule.key,
+                             [](const std::string& key) { return key.find("{param:") != key.npos; });
+}
+
 bool takes(const Rule& rule, std::string_view method, std::string_view path) {
   const auto allowed = std::ranges::any_of(rule.methods, [&](const auto& each) { return each == method; });
   if ((!rule.methods.empty() && !allowed) || !path.starts_with('/')) return false;
   auto wanted = parts_of(rule.match);
   auto there = parts_of(path);
+  if (reads_parameter(rule))
+    for (std::string& part : there) part.resize(std::min(part.find(';'), part.size()));
   if (wanted.back() == "**") {
     wanted.pop_back();
     if (there.size() > wanted.size()) there.resize(wanted.size());
@@ -93,7 +100,7 @@ void check_target(const http::RequestHead& head, const worker::Route& route) {
   using Kind = worker::Route::Kind;
   if (route.kind == Kind::key) check_key(route.key);
   if (route.kind == Kind::refused) require(!route.problem.detail.empty(), "a refusal without a reason");
-  if (route.kind == Kind::refused || route.kind == Kind::api) return;
+  if (route.kind == Kind::refused || route.kind == Kind::api || route.kind == Kind::needs_body) return;
   auto sent = head;
   sent.target = route.target;
   sent.framing = {};
@@ -128,6 +135,7 @@ void check_decision(const http::RequestHead& head, const Rules& rules, const rou
 }  // namespace
 
 void routes(const Input& input) {
+  if (input.flag(1)) return templates(input);
   const auto payload = input.payload();
   const auto middle = std::min(payload.find("\n\n"), payload.size());
   Rules rules;

@@ -27,6 +27,7 @@ void websocket(const Input&);
 void api(const Input&);
 void config(const Input&);
 void routes(const Input&);
+void templates(const Input&);  // a part of `routes`
 
 struct Target {
   std::string_view name;

@@ -139,10 +139,18 @@ def _install_frameworks(what):
     return target
 
 
+def _find_tomcat():
+    """The class path of the distribution's Tomcat."""
+    jars = [pathlib.Path("/usr/share/java") / f"tomcat10-{name}.jar" for name in ("embed-core", "annotations-api")]
+    if not shutil.which("javac") or not all(jar.exists() for jar in jars):
+        raise Missing("Java or Tomcat is not installed; `scripts/bootstrap frameworks` installs them")
+    return os.pathsep.join(map(str, jars))
+
+
 _recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin": _fetch_admin, "porcupine": _build_checker,
-            "otlp": functools.partial(_install_frameworks, "otlp"),
+            "otlp": functools.partial(_install_frameworks, "otlp"), "frameworks/tomcat": _find_tomcat,
             **{f"frameworks/{what}": functools.partial(_install_frameworks, what)
-               for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "counter", "fastapi")}}
+               for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "a2a", "counter", "llama", "fastapi")}}
 
 
 @functools.cache

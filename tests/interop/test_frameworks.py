@@ -34,6 +34,10 @@ class Frameworks(unittest.TestCase):
     def test_yjs_documents_lose_nothing_while_hosts_come_and_go(self):
         self.check("yjs")
 
+    @pytest.mark.release_only
+    def test_tus_uploads_go_on_while_hosts_come_and_go(self):
+        self.check("tus")
+
 
 if __name__ == "__main__":
     unittest.main()

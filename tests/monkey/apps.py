@@ -8,7 +8,7 @@ import time
 import http1
 import http2
 import replies
-from checks import Turn, check_arrival, check_fields, check_run
+from checks import Turn, check_arrival, check_fields, check_holder, check_run
 from choices import PLAIN
 from clients import KEYS, talk
 from context import FORWARD_TIMEOUT
@@ -88,6 +88,7 @@ class App:
                 return await perform(channel, channel.pieces(Message([], framing="length", status=200)), PLAIN, None)
             script = self.running[asyncio.current_task()] = script or self.alarm_script(asked)
             check_arrival(self.context, script, target, fields)
+            check_holder(self.context, script, asked.get("ringside-key"), self.member)
             return await self.follow(script, channel, method, asked)
         finally:
             del self.running[asyncio.current_task()]
@@ -156,5 +157,5 @@ class App:
         if script.call == "put-state":
             fixed.update(route="state-api", method="put", body="small-body")
         if script.call == "call-other":
-            key = f"k{(int(key[1:]) + rng.choice([-1, 1])) % KEYS}"
+            key = f"k{(int(key[1:].partition('-')[0]) + rng.choice([-1, 1])) % KEYS}"
         return random_script(self.context, rng, key, **fixed)

@@ -14,11 +14,12 @@ TROUBLE_COUNTERS = ("ring_changes_total", "member_changes_total", "app_changes_t
                     "gossip_overslept_total", "breakers_opened_total", "state_store_failures_total")
 
 
-def trouble(metrics, size):
-    """The gauges of a member that differ from those in a sound cluster of this size."""
+def trouble(metrics, context):
+    """The gauges of a member that differ from those in a sound cluster."""
     if metrics is None:
         return {"metrics": "no answer"}
-    sound = {"ready": 1, "app_up": 1, "state_store_up": 1, "ring_servers": size, 'members{status="alive"}': size}
+    size = len(context.members)
+    sound = {"ready": 1, "app_up": 1, "state_store_up": int(context.has_store), "ring_servers": size, 'members{status="alive"}': size}
     return {name: metrics[name] for name, value in sound.items() if metrics[name] != value}
 
 
@@ -49,7 +50,7 @@ class Calm:
             now = time.monotonic()
             counters = [[each[name] for name in TROUBLE_COUNTERS] for each in metrics if each]
             self.is_slow = now - last_look > INTERVAL + STALL
-            if self.faults or self.is_slow or counters != last_counters or any(trouble(each, len(metrics)) for each in metrics):
+            if self.faults or self.is_slow or counters != last_counters or any(trouble(each, context) for each in metrics):
                 self.disturbed_at = now
             elif now > self.disturbed_at + BEFORE and context.playing:
                 self.calm_seconds += now - last_look

@@ -11,7 +11,7 @@ from choices import PLAIN
 from context import FORWARD_TIMEOUT
 from messages import ALARM_PATH, FORGED
 from replies import FAILED
-from script import TURN_ROUTES, Script
+from script import JSON_ROUTES, LEARN_ROUTES, REFUSALS, STAY_ROUTES, TURN_ROUTES, Script
 
 # A slow machine or a full app causes these without any fault of ringside.
 LOAD_ERRORS = ("timeout", "overloaded", "store_unreachable", "state_unconfirmed")
@@ -23,7 +23,7 @@ TIMER_SLACK = 0.5  # seconds by which ringside's time limit may seem early to th
 def identity(script):
     """What a request and its repeats have in common; None if ringside stores no answer for it."""
     is_stored = (script.repeat != PLAIN and script.verb in ("POST", "PUT", "PATCH", "DELETE")
-                 and script.route in (PLAIN, "stay", "held", "upgrade", *TURN_ROUTES))
+                 and script.route in (PLAIN, "held", "upgrade", "json", "learn", *STAY_ROUTES, *TURN_ROUTES))
     return (script.key, script.nonce) if is_stored else None
 
 
@@ -42,17 +42,40 @@ def check_fields(context, script, fields):
 def check_arrival(context, script, target, fields):
     """The head of a request at the app."""
     asked = dict(fields)
+    script.arrivals += 1
     check_fields(context, script, fields)
     if script.id and script.listener == "ingress" and (is_alarm_path(target) or script.route == "actor-path"):
         context.fail(f"the app got a client's request for {target}", script)
     key, value = asked.get("ringside-key"), asked.get("ringside-state")
     if key and script.route != "scatter":
         context.check(key == script.key, f"the app got the key {key}", script)
+    if script.route in JSON_ROUTES:
+        context.check(not script.refusal, f"the app got a request that deserves {script.refusal}", script)
+        has_key = script.document not in ("no-field", "no-json", "compressed")
+        context.check(bool(key) == has_key, f"the app got the key {key} for this body", script)
+    if script.route in LEARN_ROUTES:
+        context.check("accept-encoding" not in asked, "the app got Accept-Encoding on a route that learns from bodies", script)
     if value is not None:
         context.check(value.startswith(f"{key}:"), f"the app got the state {value[:40]!r} for the key {key}", script)
         context.check("ringside-state-length" not in asked, "the app got a value and Ringside-State-Length", script)
         if value.endswith(FAILED) and context.choices.is_on("failed-state"):
             context.fail(f"the app got the state {value[:40]!r}, which a failed response had set", script)
+
+
+def check_holder(context, script, key, member):
+    """A request for a learned key reaches the app that has made the key, on any route but one with `spill`."""
+    maker = context.makers.get(key)
+    if maker and script.route not in ("scatter", "spill", "spill-json"):
+        context.counts["uses of learned keys"] += 1
+        if maker.turn.member is not member:
+            context.fail_if_calm(maker.sent_at, f"{key} was made at {maker.turn.member.name}, and is served by {member.name}", maker, script)
+
+
+def note_made_key(context, script, answer):
+    """A client has the whole answer. If two apps have named the key, nobody knows which of them holds it."""
+    is_named = script.made == "made-in-header" or (script.made != PLAIN and script.made_key.encode() in answer.body)
+    if is_named and answer.status < 400 and script.route != "learn-0s" and script.repeat == PLAIN and script.arrivals == 1:
+        context.makers[script.made_key] = script
 
 
 def check_run(context, script, asked, body):
@@ -91,6 +114,8 @@ def check_answer(context, script, answer):
 def check_error(context, script, answer):
     context.check(answer.fields.get("x-request-id", script.id) == script.id, f"the error of another request: {answer}", script)
     context.check(answer.error != "internal", f"an internal error: {answer}", script)
+    if script.route in JSON_ROUTES and answer.error in REFUSALS.values():
+        context.check(answer.error == script.refusal, f"the body deserves {script.refusal or 'no error'}: {answer}", script)
     if answer.fields.get("ringside-executed") == "no":
         script.refused = answer.error
         context.check(not script.runs, f"`executed: no`, but the app ran it: {answer}", script)
@@ -116,10 +141,12 @@ def check_answer_of_app(context, script, answer):
         intruder = script.turn.intruder
         context.fail_if_calm(min(script.sent_at, intruder.sent_at), f"a request of {script.key} began during an answer with `turn: body`",
                              script, intruder)
+    if is_complete:
+        note_made_key(context, script, answer)
     if "set-cookie" in fields:
         context.cookies[script.key] = fields["set-cookie"].split(";")[0]
     is_final = answer.status < 500 and answer.status not in ASK_FOR_ANOTHER_ATTEMPT and not script.grpc_code
-    if identity(script) and is_complete and is_final:
+    if context.has_store and identity(script) and is_complete and is_final:
         context.settled.setdefault(identity(script), (script, time.monotonic()))
 
 
@@ -138,6 +165,8 @@ class Turn:
     key: str | None
     member: object
     script: Script
+    began_at: float = dataclasses.field(default_factory=time.monotonic)
+    answered_at: float = 0
     is_answering: bool = False
     intruder: Script | None = None  # a request that began during the answer, on a route with `turn: body`
 
@@ -159,7 +188,8 @@ class Turns:
     def begin(self, turn):
         """The app has the whole request. An upload that breaks off has no handler that could go on."""
         key, script = turn.key, turn.script
-        if not key or not script.takes_turn or key in script.calling_keys or not self.context.choices.is_on("turns"):
+        has_turns = self.context.has_store and self.context.choices.is_on("turns")
+        if not key or not script.takes_turn or key in script.calling_keys or not has_turns:
             return
         # The time limit includes the wait for the turn, so it is counted from the moment at which the client began.
         expired = time.monotonic() - FORWARD_TIMEOUT + TIMER_SLACK
@@ -170,8 +200,6 @@ class Turns:
 
     def check_beside(self, earlier, turn):
         other, script = earlier.script, turn.script
-        if earlier.member is not turn.member and "stay" in (script.route, other.route):
-            return
         if earlier.is_answering:
             earlier.intruder = script
         elif other.may_share_turn and script.may_share_turn and other is not script:
@@ -181,7 +209,7 @@ class Turns:
             self.context.fail_if_calm(min(other.sent_at, script.sent_at), what, other, script)
 
     def answer_begins(self, turn):
-        turn.is_answering = True
+        turn.is_answering, turn.answered_at = True, turn.answered_at or time.monotonic()
         if turn.script.route != "turn-body":
             self.end(turn)
 

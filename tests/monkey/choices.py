@@ -7,7 +7,7 @@ PLAIN = "plain"
 # Drawn for each round.
 CLUSTER = {
     "kind": "plain grpc dapr",  # of the apps; all kinds also serve plain HTTP
-    "store": "plain*2 postgres",
+    "store": "plain postgres no-store",  # only a cluster without a store can have routes with `spill`
     "limit": "plain*2 max-concurrency",
 }
 # Drawn for each member of a round.
@@ -29,13 +29,16 @@ CONNECTION = {
 }
 # Drawn for each request: what the client does (messages.py, clients.py), then what the app does (replies.py, apps.py).
 REQUEST = {
-    "ingress": "plain*10 stay*4 session*2 held*2 upgrade*4 turn-exclusive*2 turn-body*3 alarm-path actor-path",  # listen.ingress's route
+    "ingress": "plain*8 stay*3 stay-0s*2 stay-200ms session*2 held*2 upgrade*4 turn-exclusive*2 turn-body*3 alarm-path actor-path "
+               "json*4 learn*2 learn-new*2 learn-0s spill*2 spill-json*2",  # listen.ingress's route
     "api": "plain*6 state-api*3 scatter",  # the same on listen.api
     "erase": "plain erase*2",  # a POST to /v1/state
     "switch": "plain switch*2",  # asks for another protocol where the route allows it
     "rpc": "plain grpc-call*3",  # needs HTTP/2 and gRPC apps
     "method": "plain*3 post*3 put*3 delete patch head options",
     "body": "plain*8 small-body*6 large-body chunked-body*3",
+    "document": "plain*12 key-first*12 no-field*2 no-json*2 field-twice*2 compressed*2 too-large",  # on routes with a key in JSON
+    "subject": "plain*15 learned-key",  # a key that an app has made a moment ago
     "expect": "plain*6 expect",
     "accept": "plain*20 accept-events",
     "forgery": "plain*8 forged-header",
@@ -51,15 +54,17 @@ REQUEST = {
     "interim": "plain*8 interim",
     "size": "plain*10 large-answer",
     "answer": "plain*4 empty*3 chunked*2 event-stream until-close",
+    "made": "plain made-in-header*2 made-in-json*2 made-in-event*2",  # where a response on a route with `learn` names a new key
     "state": "plain*8 state*10 state-empty state-large state-twice",
     "ttl": "plain*32 ttl*6 ttl-invalid*2 ttl-twice",
     "alarm": "plain*48 alarm*6 alarm-off*2 alarm-invalid*2 alarm-twice",
     "call": "plain*14 call-own call-other put-state read-state",
     "chain": "plain chain*2",
 }
-# Drawn for each story about one rule of keyed state. stories.py has a function for each.
+# Drawn for each story about one rule of keyed state or of placement. stories.py has a function for each.
 STORY = {
-    "story": "failed-response unseen-value two-fields repeated-request erasure leaving-clients counting-reads routes-with-turns",
+    "story": "failed-response unseen-value two-fields repeated-request erasure leaving-clients counting-reads routes-with-turns "
+             "made-key full-room popular-key",
 }
 # Drawn for each request to listen.dapr (actors.py).
 ACTOR = {
@@ -115,4 +120,9 @@ class Choices:
             if not deck:
                 deck.extend(name for name, weight in self.weights[group].items() for _ in range(weight))
                 rng.shuffle(deck)
-        return {group: deck.pop() for group, deck in self.decks.items()}
+        # The round without a store is one with plain apps, so that gRPC and Dapr meet the state.
+        self.decks["store"].sort(key=lambda store: (store == "no-store") == (self.decks["kind"][-1] == PLAIN))
+        setup = {group: deck.pop() for group, deck in self.decks.items()}
+        if setup["kind"] == "dapr" and setup["store"] == "no-store":
+            setup["store"] = PLAIN
+        return setup

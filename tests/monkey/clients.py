@@ -11,7 +11,7 @@ from checks import check_answer
 from choices import CONNECTION, PLAIN
 from context import FORWARD_TIMEOUT, WAIT_SECONDS
 from messages import request
-from script import plain_script, random_script
+from script import STAY_ROUTES, plain_script, random_script
 from wire import BROKEN, Answer, Malformed, connect, end_connection, perform
 
 KEYS = 300
@@ -144,6 +144,8 @@ def draw_connection(context, rng, number, earlier):
     for _ in range(1 if reuse == PLAIN else rng.randint(2, 5)):
         key = f"k{(number // 10 + rng.randrange(12)) % KEYS}"  # a few keys at a time, so that requests meet
         script = random_script(context, rng, key, **way)
+        if (script.subject != PLAIN or script.route == "learn") and script.route not in STAY_ROUTES:
+            script.key = next((made for made in reversed(context.makers) if not made.startswith("story")), key)
         if script.repeat.startswith("repeat") and repeatable:
             script = repeat_of(rng.choice(repeatable), script, rng)
         scripts.append(script)

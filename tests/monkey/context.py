@@ -22,6 +22,7 @@ class Violation:
 class Context:
     def __init__(self, choices, setup):
         self.choices, self.setup = choices, setup
+        self.has_store = setup["store"] != "no-store"
         self.members = []
         self.tls = {}  # the clients' SSLContext for each choice of `protocol`
         self.calm = Calm()
@@ -29,6 +30,8 @@ class Context:
         self.counts = collections.Counter()
         self.scripts = {}  # by request id; the end of the round frees them
         self.cookies = {}  # of sessions, by key
+        self.makers = {}  # of each learned key, the script whose response has named it
+        self.ended_stays = collections.deque(maxlen=20)  # (member, key) of keys with a short `stay` that nobody uses any more
         self.settled = {}  # requests whose final response is stored, by checks.identity()
         self.store_silent_since = None  # while a fault keeps the store from writing
         self.violation = None
@@ -54,7 +57,7 @@ class Context:
 
     def register(self, script):
         """A copy of the script for one sending, with a request id of its own."""
-        sent = script.changed(id=f"monkey-{len(self.scripts)}", sent_at=time.monotonic(), runs=0, refused=False, turn=None)
+        sent = script.changed(id=f"monkey-{len(self.scripts)}", sent_at=time.monotonic(), arrivals=0, runs=0, refused=False, turn=None)
         self.scripts[sent.id] = sent
         return sent
 

@@ -23,7 +23,7 @@ class Faults:
 
     async def play(self):
         began = time.monotonic()
-        if "lock" in self.context.choices.weights["fault"]:
+        if self.context.has_store and "lock" in self.context.choices.weights["fault"]:
             # Only a silent store shows a response that leaves too early. The start of a round is not calm anyway.
             with self.context.calm.fault():
                 await self.lock(None, FIRST_LOCK)
@@ -32,6 +32,8 @@ class Faults:
             member, length = self.rng.choice(self.context.members), self.rng.choice(LENGTHS)
             if fault == PLAIN:
                 return
+            if fault in ("lock", "store-restart") and not self.context.has_store:
+                continue
             self.context.counts[fault] += 1
             self.history.append((time.monotonic(), f"{fault} ({member.name}, {length} s)"))
             with contextlib.nullcontext() if fault == "reload" else self.context.calm.fault():

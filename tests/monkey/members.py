@@ -31,24 +31,34 @@ TCP_LISTEN = "0A"
 def settings(context, folder, store, certificates):
     """The configuration file of all members."""
     held = {"timeout": 0} if context.choices.is_on("unlimited") else {}
+    learn = ["{header:X-Made}", "{json:/id}"]
+    with_turns = [{"match": "/turn-exclusive/{key}", "key": "{key}", "turn": "exclusive"},
+                  {"match": "/turn-body/{key}", "key": "{key}", "turn": "body"}]
+    with_spill = [{"match": "/spill/{key}", "key": "{key}", "spill": True},
+                  {"match": "/spill-json/*", "key": "{json:/params/key}", "spill": True, "missing": "random"}]
     result = {
         "cluster": folder.name,  # a member of another test may get a port that one of ours had
         "dev": True,
         "listen": {"tls": {"cert": str(certificates / "localhost.pem"), "key": str(certificates / "localhost-key.pem")}},
         "routes": [{"match": "/plain/{key}", "key": "{key}"},
                    {"match": "/stay/{key}", "key": "{key}", "stay": True},
+                   {"match": "/stay-0s/{key}", "key": "{key}", "stay": "0s"},
+                   {"match": "/stay-200ms/{key}", "key": "{key}", "stay": "200ms"},
+                   {"match": "/json/*", "key": ["{header:X-Key}", "{json:/params/key}"]},
+                   {"match": "/learn/**", "key": "{path ~ ^/learn/(.+)}", "learn": learn},
+                   {"match": "/learn-0s/**", "key": "{query:key}", "learn": learn, "stay": "0s"},
                    {"match": "/session/**", "session": "cookie"},
                    {"match": "/held/{key}", "key": "{key}", "held": True, **held},
                    {"match": "/upgrade/{key}", "key": "{key}", "upgrade": True},
-                   {"match": "/turn-exclusive/{key}", "key": "{key}", "turn": "exclusive"},
-                   {"match": "/turn-body/{key}", "key": "{key}", "turn": "body"},
+                   *(with_turns if context.has_store else with_spill),
                    {"match": "/**", "key": "{header:X-Key}"}],
         "app": {"protocol": "h2c" if context.setup["kind"] == "grpc" else "http1", "alarm_path": ALARM_PATH},
         "forward": {"timeout": f"{FORWARD_TIMEOUT}s", "idle_timeout": f"{FORWARD_TIMEOUT}s"},
         "drain": {"timeout": f"{FORWARD_TIMEOUT}s"},
         "gossip": {"damping": {"enabled": False}, "suspect_timeout": "1s", "ping_req_timeout": "1500ms"},  # a cut moves keys
-        "state": {"store": store},
     }
+    if context.has_store:
+        result["state"] = {"store": store}
     if context.setup["limit"] == "max-concurrency":
         result["app"]["max_concurrency"] = 12
         result["forward"]["queue_wait"] = "300ms"
@@ -156,6 +166,10 @@ class Member(Host):
         del counts["lasting"]
         return counts
 
+    async def holds(self, key):
+        answer = await self.call("GET", f"/v1/lookup/{key}")
+        return answer and answer.json().get("stays_at") == self.name
+
     async def leftovers(self, lasting_ports):
         """What the daemon has beyond an idle one."""
         metrics = await self.metrics()
@@ -163,6 +177,7 @@ class Member(Host):
             return {"metrics": "no answer"}
         found = collections.Counter({name: metrics[name] for name in (*BUSY_GAUGES, "client_connections")})
         found.update(self.descriptors(lasting_ports))
+        found.update([key for member, key in self.context.ended_stays if member is self and await self.holds(key)])
         allowed = {"client_connections": 1,  # the one that asks
                    "links": metrics["peer_links"] + metrics["tchannel_connections"],
                    "other sockets": self.first_descriptors["other sockets"],

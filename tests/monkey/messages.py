@@ -3,6 +3,7 @@ import json
 import random
 
 from choices import PLAIN
+from script import LEARN_ROUTES
 from wire import Message
 
 ALARM_PATH = "/monkey.Keys/Alarm"  # a method of gRPC, so that it suits all apps
@@ -23,6 +24,8 @@ def target(script, rng):
         return rng.choice(ALARM_SPELLINGS)
     if script.route == "actor-path":
         return rng.choice(ACTOR_PATHS)
+    if script.route in ("learn-new", "learn-0s"):
+        return "/learn/" if script.route == "learn-new" else "/learn-0s/"
     if script.listener == "ingress":
         return f"/{script.route}/{script.key}"
     if script.route == "state-api":
@@ -58,6 +61,10 @@ def request(script, cookies):
     fields = message.fields
     if script.route in ("alarm-path", "actor-path"):
         fields.append(("X-Key", script.key))
+    if script.document == "compressed":
+        fields.append(("Content-Encoding", "gzip"))  # it is not, so ringside would find the key if it looked
+    if script.route in LEARN_ROUTES:
+        fields.append(("Accept-Encoding", "gzip"))
     if script.route == "session" and script.key in cookies:
         fields.append(("Cookie", cookies[script.key]))
     if script.route == "state-api" and not script.path and script.stage < len(CONDITIONS):

@@ -94,7 +94,7 @@ def main():
         if options.numbers and number not in options.numbers:
             continue
         began = time.monotonic()
-        played = run([sys.executable, ROOT / "tests/monkey/monkey.py", SECONDS, options.seed],
+        played = run([sys.executable, ROOT / "tests/monkey/monkey.py", SECONDS, options.seed, "--without", "no-store"],
                      env={**os.environ, "RINGSIDE_BINARY": str(tree / "ringside"), "PLANTED_FAULT": str(number)})
         violation = re.search(r"^VIOLATION after [\d.]+ s: (?!an error of the tester)(.{0,100})", played.stdout, re.MULTILINE)
         if played.returncode != 0 and not violation:

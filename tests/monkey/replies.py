@@ -35,6 +35,8 @@ def reply(script, method, asked, rng):
     value = asked.get("ringside-state", "")
     seen = [("X-Nonce", script.nonce), ("X-Variant", script.variant), ("X-Value", value[:40] or "none"),
             ("X-Length", asked.get("ringside-state-length", "none"))]
+    if script.made == "made-in-header":
+        seen.append(("X-Made", script.made_key))
     own = ringside_fields(script, asked.get("ringside-key", "none"), value, rng)
     if script.is_grpc:
         return grpc_reply(script, seen, own)

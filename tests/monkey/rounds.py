@@ -78,7 +78,7 @@ class Round:
         self.began = time.monotonic()
         watch = context.spawn(context.calm.watch(context))
         players = [traffic(context, rng.random()), self.faults.play(), operator(context, rng.random()),
-                   *(canary(context, f"canary{number}", rng.random()) for number in range(CANARIES)),
+                   *(canary(context, f"canary{number}", rng.random()) for number in range(CANARIES if context.has_store else 0)),
                    *(tell_stories(context, f"story{number}", rng.random()) for number in range(STORYTELLERS)),
                    *(self.actors.players(rng) if context.setup["kind"] == "dapr" else [])]
         tasks = [context.spawn(player) for player in players]
@@ -90,7 +90,7 @@ class Round:
         watch.cancel()
 
     async def unsound_members(self):
-        found = {member.name: trouble(await member.metrics(), MEMBERS) for member in self.members}
+        found = {member.name: trouble(await member.metrics(), self.context) for member in self.members}
         return {name: gauges for name, gauges in found.items() if gauges}
 
     async def leftovers(self):
@@ -116,7 +116,8 @@ class Round:
     async def refusal(self, key):
         # A response may not replace a value that fits no header.
         _, deleted = await ask(self.context, self.rng, key, route="state-api", path=f"/v1/state/{key}", method="delete")
-        _, answer = await ask(self.context, self.rng, key, listener="ingress", method="post", state="state")
+        _, answer = await ask(self.context, self.rng, key, listener="ingress", method="post",
+                              state="state" if self.context.has_store else PLAIN)
         self.timeouts += [deleted.error, answer.error].count("timeout")
         self.context.check(self.timeouts <= TIMEOUTS_MAX, f"{self.timeouts} requests to an idle cluster have timed out")
         return None if answer.is_ok else str(answer)

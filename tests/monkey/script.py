@@ -9,6 +9,15 @@ PAUSES = [0, 0, 0.001, 0.005, 0.02, 0.1, 0.3]
 OTHER_STATUSES = [201, 206, 302, 401, 404, 408, 421, 429, 500, 503]
 GRPC_ERRORS = [2, 5, 9, 13, 14]
 TURN_ROUTES = ("turn-exclusive", "turn-body")
+STAY_ROUTES = ("stay", "stay-0s", "stay-200ms")
+LEARN_ROUTES = ("learn", "learn-new", "learn-0s")  # only the first has a key in its requests
+JSON_ROUTES = ("json", "spill-json")
+# What stands in for the routes that a cluster cannot have.
+WITH_STORE = {"spill": PLAIN, "spill-json": "json"}
+WITHOUT_STORE = {"turn-exclusive": "spill", "turn-body": "spill", "alarm-path": "spill-json", "state-api": PLAIN}
+REFUSALS = {"no-field": "missing_key", "no-json": "missing_key", "field-twice": "bad_key", "compressed": "bad_key",
+            "too-large": "body_too_large"}
+SEARCHED_BYTES = 1 << 20
 DEFAULTS = {
     "listener": "api",
     "protocol": PLAIN,
@@ -26,6 +35,7 @@ DEFAULTS = {
     "actor_data": None,  # what the actor gets, if that is not the body of the request
     "id": None,  # this and the following belong to one sending of the script
     "sent_at": None,
+    "arrivals": 0,  # at an app; a run also needs the whole body
     "runs": 0,
     "refused": False,
     "turn": None,  # the checks.Turn of its latest arrival at an app
@@ -77,15 +87,39 @@ class Script(types.SimpleNamespace):
         """What distinguishes requests with the same Idempotency-Key. The app puts it into its answer."""
         return f"{self.salt if self.request_units else 0}/{self.credential}"
 
+    @property
+    def made_key(self):
+        """The new key that the response names on a route with `learn`."""
+        return f"{self.key.partition('-made')[0]}-made{self.nonce}"
+
+    @property
+    def refusal(self):
+        """The error that the body deserves on a route with a key in JSON, or None."""
+        is_strict = self.route == "json" or (self.route == "spill-json" and self.document == "field-twice")
+        return REFUSALS.get(self.document) if is_strict else None
+
+    def json_around(self, padding):
+        field = f'"key": "{self.key}"'
+        fields = {"no-field": f'"other": {{{field}}}', "field-twice": f'{field}, "key": "k0"'}.get(self.document, field)
+        parts = [f'"padding": "{padding}{" " * SEARCHED_BYTES if self.document == "too-large" else ""}"', f'"params": {{{fields}}}']
+        text = f"{{{', '.join(reversed(parts) if self.document in ('key-first', 'too-large') else parts)}}}"
+        return (text[:-1] if self.stage % 2 else text[1:]) if self.document == "no-json" else text
+
     def request_body(self):
         if self.content is not None:
             return self.content
         body = f"{self.key}:{self.nonce}{self.salt};".encode() * self.request_units
+        if self.route in JSON_ROUTES:
+            return self.json_around(body.decode()).encode()
         return grpc_message(body) if self.is_grpc else body
 
     def answer_body(self):
         if self.is_grpc:
             return b"" if self.grpc_status == "trailers-only" else grpc_message(self.nonce.encode() * self.answer_units)
+        if self.made == "made-in-json":
+            return json.dumps({"id": self.made_key, "padding": self.nonce * self.answer_units}).encode()
+        if self.made == "made-in-event":
+            return f'data: {{}}\n\ndata: {{"id": "{self.made_key}"}}\n\ndata: {self.nonce * self.answer_units}\n\n'.encode()
         websocket_frame = b"\x82\x08" if self.code == 101 else b""
         return (websocket_frame + self.nonce.encode()) * self.answer_units
 
@@ -106,15 +140,18 @@ def random_script(context, rng, key, **fixed):
     has_grpc_apps = context.setup["kind"] == "grpc"
     if route == "actor-path" and context.setup["kind"] != "dapr":
         route = PLAIN
-    if not has_grpc_apps or script["protocol"] != "http2" or route in ("state-api", "scatter"):
+    route = (WITH_STORE if context.has_store else WITHOUT_STORE).get(route, route)
+    if not has_grpc_apps or script["protocol"] != "http2" or route in ("state-api", "scatter", *JSON_ROUTES):
         drawn["rpc"] = PLAIN
-    if script["switch"] != PLAIN and script["protocol"] == PLAIN and route in ("upgrade", "stay", "session"):
+    if script["switch"] != PLAIN and script["protocol"] == PLAIN and route in ("upgrade", "session", *STAY_ROUTES, *LEARN_ROUTES):
         drawn.update(method=PLAIN, body=PLAIN, upgrade=rng.choice(["websocket", "websocket", "other"]))
         if script["status"] == PLAIN and not has_grpc_apps:  # an app with HTTP/2 never sees the Upgrade header
             drawn["code"] = 101
             for _ in range(3):  # tunnels are rare, and they can end in more ways than a response
                 if drawn["app"] == PLAIN:
                     drawn["app"] = context.choices.pick(rng, "app")
+    if not context.has_store:
+        drawn.update(state=PLAIN, ttl=PLAIN, alarm=PLAIN)
     return complete(rng, key, drawn, {"route": route, **fixed})
 
 
@@ -125,6 +162,16 @@ def complete(rng, key, chosen, fixed):
     if script.is_grpc:
         script.method, script.status, script.expect = "post", PLAIN, PLAIN
         script.answer = "empty" if script.answer == "empty" else PLAIN
+    if script.route not in JSON_ROUTES:
+        script.document = PLAIN
+    if script.route not in LEARN_ROUTES:
+        script.made = PLAIN
+    elif script.made != PLAIN and (script.is_grpc or script.upgrade or script.answer == "empty"):
+        script.made = "made-in-header"
+    elif script.made == "made-in-event":
+        script.answer = "event-stream"
+    elif script.made == "made-in-json" and script.answer == "event-stream":
+        script.made = "made-in-event"
     statuses = {PLAIN: [200], "no-content": [204, 304], "other-status": OTHER_STATUSES}[script.status]
     sizes = [0] if script.answer == "empty" else [1, 3, 200] if script.size == PLAIN else [7000, 30000, 90000]
     request_units = {PLAIN: 0, "small-body": 2, "large-body": 40000 >> script.stage, "chunked-body": 5 ** script.stage - 1}

@@ -8,7 +8,7 @@ import time
 from checks import unexpected
 from choices import PLAIN
 from clients import CREDENTIALS, ask, polite_way, talk
-from script import TURN_ROUTES, plain_script
+from script import STAY_ROUTES, TURN_ROUTES, plain_script
 
 FIELDS_OF_EACH_TRY = [("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"), ("Ringside-Timeout", "30s")]
 
@@ -214,20 +214,55 @@ async def routes_with_turns(story):
     story.expect_all_served(await story.send_at_once(rng.sample([*requests, {"work": 0.02}], 4)))
 
 
-STORIES = {"failed-response": failed_response, "unseen-value": unseen_value, "two-fields": two_fields,
-           "repeated-request": repeated_request, "erasure": erasure, "leaving-clients": leaving_clients,
-           "counting-reads": counting_reads, "routes-with-turns": routes_with_turns}
+async def made_key(story):
+    """The first requests for a key that an app has made come through all members at once. checks.check_holder() sees where they go."""
+    context, rng = story.context, story.rng
+    way = {**story.way, "listener": "ingress"}
+    await story.succeed(**way, route=rng.choice(["learn", "learn-new", "learn-new"]), answer=rng.choice([PLAIN, "chunked"]),
+                        made=rng.choice(["made-in-header", "made-in-json", "made-in-event"]))
+    routes = [{"route": "learn"}, {"route": "json", "rpc": PLAIN, "method": "post"}, {"listener": "api"}]
+    scripts = [plain_script(rng, story.script.made_key, **{**way, **route}) for route in rng.sample(routes, len(routes))]
+    story.expect_all_served(await asyncio.gather(*(talk(context, member, [each]) for member, each in zip(context.members, scripts))))
+
+
+async def full_room(story):
+    """Players arrive together at a new key that stays, which its owner may offer to another member. It is never inside two apps."""
+    context, route = story.context, story.rng.choice(STAY_ROUTES)
+    results = await story.send_at_once([{"listener": "ingress", "route": route, "work": story.rng.choice([0, 0.01, 0.1])} for _ in range(5)])
+    story.expect_all_served(results)
+    turns = [script.turn for script, _ in results]
+    for one, other in itertools.combinations(turns, 2):
+        overlap = one.began_at < other.answered_at and other.began_at < one.answered_at
+        if one.member is not other.member and (overlap or route == "stay"):
+            context.fail_if_calm(story.began, f"{story.key} stays at {one.member.name} and at {other.member.name}", one.script, other.script)
+    if route != "stay":
+        context.ended_stays.append((turns[0].member, story.key))
+
+
+async def popular_key(story):
+    """Many slow requests of one key on a route with `spill` are all served."""
+    results = await story.send_at_once([{"listener": "ingress", "route": story.rng.choice(["spill", "spill-json"]), "method": "post",
+                                         "work": 0.1} for _ in range(10)])
+    story.expect_all_served(results)
+    story.context.counts["spilled keys"] += len({script.turn.member for script, _ in results}) > 1
+
+
+WITHOUT_STORE = {"made-key": made_key, "full-room": full_room, "popular-key": popular_key}
+WITH_STORE = {"failed-response": failed_response, "unseen-value": unseen_value, "two-fields": two_fields,
+              "repeated-request": repeated_request, "erasure": erasure, "leaving-clients": leaving_clients,
+              "counting-reads": counting_reads, "routes-with-turns": routes_with_turns, "made-key": made_key, "full-room": full_room}
 
 
 async def tell_stories(context, prefix, seed):
-    seeds = random.Random(seed)
+    seeds, stories = random.Random(seed), WITH_STORE if context.has_store else WITHOUT_STORE
+    weights = {name: weight for name, weight in context.choices.weights["story"].items() if name in stories}
     for number in itertools.count():
         rng = random.Random(seeds.random())  # an interrupted story does not change the later ones
-        name = context.choices.pick(rng, "story")
-        if name == PLAIN or not await context.rest(0.05):
+        if not weights or not await context.rest(0.05):
             return
+        name = rng.choices(list(weights), list(weights.values()))[0]
         try:
-            await STORIES[name](Story(context, rng, f"{prefix}-{number}"))
+            await stories[name](Story(context, rng, f"{prefix}-{number}"))
             context.counts["stories"] += 1
         except Interrupted:
             context.counts["interrupted stories"] += 1

@@ -13,6 +13,7 @@ namespace ringside::control {
 namespace {
 
 constexpr std::string_view addressee_header = "ringside_to";  // names the member that a call is meant for
+constexpr std::string_view load_header = "ringside_load";
 constexpr ringpop::DecodeLimits decode_limits{.changes_max = limits::members};
 constexpr std::uint8_t ok = 0;
 constexpr std::uint8_t application_error = 1;
@@ -80,6 +81,8 @@ void SwimTransport::send(swim::Send&& send) {
   if (!send.addressee.empty()) request.headers.emplace_back(addressee_header, send.addressee);
   // A ping must prove that the member's address is reachable, so it uses a connection that this node dialled.
   const bool proves = std::holds_alternative<ringpop::Ping>(send.body);
+  if (std::string load = proves ? events_.own_load() : ""; !load.empty())
+    request.headers.emplace_back(load_header, std::move(load));
   peers_.call(
       send.to, std::move(request), send.deadline,
       [this, call = send.call, to = send.to, endpoint](net::CallResult result) {
@@ -135,6 +138,8 @@ void SwimTransport::receive(net::IncomingCall&& call) {
       !addressee.empty() &&
       !events_.is_for_us(addressee, call.peer, std::holds_alternative<ringpop::Join>(*request)))
     return reject(call.responder, swim::other_member_rejection, "another member has this address now");
+  if (const auto load = tchannel::find(call.request.headers, load_header); !load.empty())
+    events_.load(call.peer, load);
   const ReplyId id{next_reply_++};
   waiting_.emplace(id, std::move(call.responder));
   events_.request(id, *request);

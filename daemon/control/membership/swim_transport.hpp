@@ -41,6 +41,9 @@ class SwimTransport {
     std::function<void(CallId, Result<ringpop::Response>)> response;
     NameOf name_of;
     std::function<void(const std::string& peer, const std::string& what)> misbehaved;  // counts the error
+    // A ping carries its sender's load (keys/loads.hpp) as text, unless that is empty.
+    std::function<std::string()> own_load;
+    std::function<void(const std::string& peer, std::string_view)> load;
   };
   SwimTransport(net::TchannelPeers& peers, obs::ControlMetrics& metrics, Events events)
       : peers_(peers), metrics_(metrics), events_(std::move(events)) {}

@@ -1,5 +1,7 @@
 #include "daemon/worker/downstream/client_request.hpp"
 
+#include <bit>
+
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
@@ -46,7 +48,8 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   if (ends_here(head)) return answer({.status = 200, .content_type = {}, .body = {}, .headers = {}});
   if (client.listener == Listener::adapter) return begin_adapter(head, client, end);
   Route& wanted = context_.route;
-  route_of(head, client, context_.config, context_.routes.back(), wanted);
+  route_of(head, client, context_.config, context_.routes.back(), wanted, {.is_whole = end});
+  if (wanted.kind == Route::Kind::needs_body) return begin_search(head, client);
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
   if (wanted.kind == Route::Kind::api) return begin_api(head, client, end);
   if (!end) await_body();
@@ -74,11 +77,63 @@ void ClientRequest::refuse_unread(const Client& client, const api::Problem& prob
   refuse(problem);
 }
 
+// --- keys in bodies
+
+void ClientRequest::begin_search(const http::RequestHead& head, const Client& client) {
+  kind_ = Kind::search;
+  search_ = std::make_unique<BodySearch>(context_, head, client);
+  std::size_t bytes = sizeof(BodySearch) + head.target.size();
+  for (const auto& field : head.fields) bytes += sizeof(field) + field.name.size() + field.value.size();
+  if (!search_->reserve(bytes)) return refuse_search();
+  await_body();
+  connection_.send_continue();
+}
+
+// Decides again whenever the body has doubled, so that a body in tiny pieces is not searched for each of them.
+void ClientRequest::search(std::string_view data) {
+  if (!search_->reserve(data.size())) return refuse_search();
+  std::string& text = search_->text;
+  const std::size_t before = text.size();
+  text += data;
+  if (text.size() <= limits::key_body_bytes) {
+    if (std::bit_width(before) == std::bit_width(text.size())) return;
+    route_of(search_->head.get(), search_->client, context_.config, search_->table, context_.route,
+             {text, false});
+    if (context_.route.kind == Route::Kind::needs_body) return;
+  }
+  search_->is_enough = true;
+  timer_.after({});  // the exchange may ask for more of the body, which would re-enter the caller
+}
+
+// `kind_` changes last, so that the connection passes nothing on before the exchange has what was read.
+void ClientRequest::end_search(const http::Trailers& trailers) {
+  auto search = std::move(search_);
+  const std::string text = std::move(search->text);
+  Route& wanted = context_.route;
+  route_of(search->head.get(), search->client, context_.config, search->table, wanted, {text, body_ended_});
+  if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
+  if (!body_ended_ && !grpc_) timer_.after(body_check_time);
+  exchange_->start_from_client(search->head.get(), wanted, search->client, false);
+  exchange_->body(text);
+  if (body_ended_ && exchange_->active()) exchange_->body_end(trailers);
+  if (!exchange_->active()) return;
+  kind_ = Kind::exchange;
+  search_ = std::move(search);
+  if (!body_ended_) connection_.more_body();
+}
+
+void ClientRequest::refuse_search() {
+  refuse({.code = api::Code::overloaded,
+          .detail = "the bodies that this worker has read for their keys have reached " +
+                    print_size(limits::key_bodies_bytes)});
+}
+
 // --- the body
 
-// Starts the timeout for the request's body. gRPC calls are exempt, since a stream may be idle for long.
+// Starts the timeout for the request's body. gRPC calls are exempt, since a stream may be idle for long. That
+// does not apply while the body is read for its key.
 void ClientRequest::await_body() {
-  if (grpc_) return;
+  if (grpc_ && kind_ != Kind::search) return;
   body_since_ = body_moved_ = Clock::now();
   timer_.after(std::min<Duration>(context_.client_limits.body_grace, context_.config.forward.idle_timeout));
 }
@@ -88,7 +143,7 @@ bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
   if (bytes > 0) body_moved_ = Clock::now();
   if (record_) record_->request_body(bytes);
   const auto most = static_cast<std::uint64_t>(context_.config.forward.body_max);
-  const bool limited = is_exchange() || kind_ == Kind::adapter;
+  const bool limited = is_exchange() || kind_ == Kind::adapter || kind_ == Kind::search;
   if (tunnel_ || from_peer_ || !limited || (body_bytes_ <= most && announced <= most - body_bytes_))
     return true;
   fail(too_large(context_, "is too long"));
@@ -97,12 +152,14 @@ bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
 
 std::size_t ClientRequest::body_room() const {
   if (kind_ == Kind::api) return limits::stream_window_bytes;
+  if (kind_ == Kind::search) return search_ && !search_->is_enough ? limits::stream_window_bytes : 0;
   if (kind_ == Kind::adapter) return adapter_->body_room();
   return kind_ == Kind::exchange ? exchange_->body_room() : 0;
 }
 
 void ClientRequest::body(std::string_view data) {
   if (kind_ == Kind::exchange) return exchange_->body(data);
+  if (kind_ == Kind::search) return search(data);
   if (kind_ == Kind::adapter) return adapter_->body(data);
   if (kind_ == Kind::api && !api_->add(data)) refuse(api_body_too_large());
 }
@@ -111,6 +168,7 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
   timer_.cancel();
   body_ended_ = true;
   if (kind_ == Kind::exchange) return exchange_->body_end(trailers);
+  if (kind_ == Kind::search) return end_search(trailers);
   if (kind_ == Kind::adapter) return adapter_->body_end(trailers);
   if (kind_ == Kind::api) answer_api();
 }
@@ -123,7 +181,8 @@ void ClientRequest::continue_sent() {
 // Refuses a body that arrives too slowly: it occupies a request slot and a connection to the app.
 void ClientRequest::check_body() {
   if (kind_ == Kind::api) return fail(too_slow("the request's body took too long"));
-  if (!is_exchange() && kind_ != Kind::adapter) return;
+  if (kind_ == Kind::search && search_->is_enough) return end_search({});
+  if (!is_exchange() && kind_ != Kind::adapter && kind_ != Kind::search) return;
   const bool app_is_slow =
       body_room() == 0 || (exchange()->active() && exchange()->forwarding().awaits_continue());
   const Instant now = Clock::now();
@@ -220,6 +279,7 @@ void ClientRequest::response_sent(std::size_t bytes) {
 
 void ClientRequest::response_ended() {
   kind_ = Kind::none;
+  search_.reset();
   timer_.cancel();
   context_.access_log.end(record_, AccessRecord::End::whole);
 }
@@ -239,6 +299,7 @@ bool ClientRequest::client_ended() {
     case Kind::command: return true;
     case Kind::adapter: return adapter_->client_ended();
     case Kind::none:
+    case Kind::search:
     case Kind::api:
     case Kind::scatter:
     case Kind::watch: return false;  // for a watch, a half-close means that the client wants no more updates
@@ -270,6 +331,7 @@ void ClientRequest::cancel() {
   if (watch_) watch_->cancel();
   if (scatter_) scatter_->cancel();
   command_.forget();
+  search_.reset();
   api_.reset();
   kind_ = Kind::none;
   context_.access_log.end(record_, AccessRecord::End::cut);

@@ -43,6 +43,37 @@ class PendingCommand {
   std::shared_ptr<OnReply> waiting_;
 };
 
+// A request whose key is in its body, and the part of that body that has been read (routes/decide.hpp).
+class BodySearch {
+ public:
+  BodySearch(Context& context, const http::RequestHead& of, const Client& from)
+      : client(from), table(context.routes.back()), used_(context.key_body_bytes) {
+    head.assign(of);
+    head.get().expect_continue = false;  // this node asks for the body itself
+  }
+  ~BodySearch() { used_ -= bytes_; }
+  BodySearch(const BodySearch&) = delete;
+  BodySearch& operator=(const BodySearch&) = delete;
+
+  // Counts memory until this object is destroyed. Returns false if limits::key_bodies_bytes would be exceeded.
+  [[nodiscard]] bool reserve(std::size_t bytes) {
+    if (used_ + bytes > limits::key_bodies_bytes) return false;
+    used_ += bytes;
+    bytes_ += bytes;
+    return true;
+  }
+
+  const Client& client;        // belongs to the connection
+  const routes::Table& table;  // a reload does not change the routes of a request that has begun
+  OwnedHead head;
+  std::string text;
+  bool is_enough = false;  // the key can be decided without the rest
+
+ private:
+  std::size_t& used_;
+  std::size_t bytes_ = 0;
+};
+
 class ClientRequest {
  public:
   ClientRequest(Context&, Downstream& connection);
@@ -70,6 +101,8 @@ class ClientRequest {
   void cancel();                  // the client is gone
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
+    if (kind_ == Kind::search && what == Cut::all)
+      refuse({api::Code::draining, "this member had to leave before the request's body was complete"});
     if (kind_ == Kind::scatter) scatter_->cut(what);
     if (kind_ == Kind::adapter) adapter_->cut(what);
   }
@@ -96,6 +129,7 @@ class ClientRequest {
  private:
   enum class Kind : unsigned char {
     none,      // no request, or its response is complete
+    search,    // a request for an app whose body is being read for its key
     exchange,  // a request for an app
     api,       // an API request whose body is being collected
     command,   // an API request that the control thread is executing
@@ -104,6 +138,10 @@ class ClientRequest {
     adapter,   // a request for the adapter's API
   };
 
+  void begin_search(const http::RequestHead&, const Client&);
+  void search(std::string_view data);
+  void end_search(const http::Trailers&);
+  void refuse_search();
   void begin_api(const http::RequestHead&, const Client&, bool end);
   void begin_adapter(const http::RequestHead&, const Client&, bool end);
   void await_body();
@@ -124,9 +162,10 @@ class ClientRequest {
   bool body_ended_ = false, refused_ = false, response_began_ = false;
   bool tunnel_ = false;  // the connection has been upgraded
   std::uint64_t body_bytes_ = 0;
-  Instant body_since_{};             // when the body began to be awaited
-  Instant body_moved_{};             // when body bytes last arrived, or the client last waited for the app
-  std::unique_ptr<ApiRequest> api_;  // only for a request for the API; usually null
+  Instant body_since_{};                // when the body began to be awaited
+  Instant body_moved_{};                // when body bytes last arrived, or the client last waited for the app
+  std::unique_ptr<ApiRequest> api_;     // only for a request for the API; usually null
+  std::unique_ptr<BodySearch> search_;  // usually null; remains until the response ends, as the body is kept
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins
   std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins

@@ -129,7 +129,7 @@ struct Credentials {
 
 // Rate limits for log lines that untrusted parties can trigger.
 struct StrangersLog {
-  obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads;
+  obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads, unlearned_keys, unannounced_keys;
   std::array<obs::LogPace, 256> response_fields;  // for response fields; indexed by a hash of name and cause
 };
 
@@ -234,6 +234,14 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   api::ViewPtr view;                    // latest membership and ring; replaced only between handlers
   std::string_view self_address;        // this node's address in the ring, as of `view`
   std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
+  std::size_t key_body_bytes = 0;       // memory of the request bodies that were read for their key
+  // Where the new sessions of some HTTP/2 connections begin, by the hash of their generated key.
+  struct SessionHost {
+    std::uint32_t hash = 0;
+    std::string address;
+    Instant until{};
+  };
+  std::array<SessionHost, 64> session_hosts;
   bool draining = false;
 };
 

@@ -11,6 +11,10 @@
 #include "daemon/net/proxy.hpp"
 #include "daemon/net/stream.hpp"
 
+namespace ringside::keys {
+enum class Announced : char;
+}
+
 namespace ringside::worker {
 
 class Control {
@@ -21,6 +25,8 @@ class Control {
   virtual void receive(net::IncomingCall) = 0;  // handles a TChannel call to this node itself
   // Transfers ownership of a peer's gossip connection to the control thread, after the TLS handshake.
   virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
+  // Tells the key's owner that this node holds the key. `done` runs on the control thread.
+  virtual void announce(std::string key, std::function<void(keys::Announced)> done) = 0;
   virtual void app_refused() = 0;                          // reports that the app refused a connection
   virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused
   // Sums the load of all workers (Worker::add_stats). `answer` may run on any worker's thread.

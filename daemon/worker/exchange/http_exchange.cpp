@@ -37,7 +37,7 @@ HttpExchange::~HttpExchange() {
 void HttpExchange::start_from_client(const http::RequestHead& head, const Route& route, const Client& client,
                                      bool end) {
   request_.from_client(context_, head, route, client);
-  start(end);
+  start(end, route.body_read);
 }
 
 void HttpExchange::start_from_peer(const http::RequestHead& head, bool end) {
@@ -58,9 +58,9 @@ void HttpExchange::start_from_node(const OwnRequest& request) {
   start(request.body.empty());
 }
 
-void HttpExchange::start(bool end) {
+void HttpExchange::start(bool end, std::size_t body_read) {
   started_ = Clock::now();
-  body_.begin(end, context_.replay_bytes());
+  body_.begin(end, std::max(context_.replay_bytes(), body_read));
   upstream_head_ = context_.upstream_heads->take();
   upstream_head_->begin(context_, request_);
   last_failure_.clear();

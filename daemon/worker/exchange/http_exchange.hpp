@@ -102,7 +102,7 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] Instant started() const { return started_; }
 
  private:
-  void start(bool end);
+  void start(bool end, std::size_t body_read = 0);  // the buffer for retries holds at least `body_read` bytes
   void carry_out(const forward::SendToPeer& to) { context_.dispatcher->to_member(*this, to.to.address); }
   void carry_out(const forward::Deliver& end) { context_.dispatcher->after_delay(*this, end.lost); }
   void carry_out(const forward::SendToApp&);

@@ -25,7 +25,9 @@ api::Problem problem_of(api::Code code, std::string detail) {
 void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
-  from_member = here_only = goes_to_host = is_own_ = false;
+  from_member = here_only = goes_to_host = begins = spills = is_own_ = false;
+  offered_to.clear();
+  load.clear();
   node.clear();
   node_address.clear();
   other_app.clear();
@@ -73,14 +75,17 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   if (route != nullptr) {
     metadata.response_timeout = route->rule.timeout;
     metadata.turn = route->rule.turn;
-    metadata.stays = route->rule.stay && wanted.kind == Route::Kind::key;
+    if (route->rule.keeps_keys()) keep_keys(wanted.kind == Route::Kind::key);
+    spills = route->rule.spill && wanted.kind == Route::Kind::key;
+    begins = wanted.kind == Route::Kind::begin;
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
     if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
   }
   if (wanted.of_state) take_state_call();
   metadata.held = is_held();
   if (metadata.held) metadata.response_timeout = Millis::zero();
-  if (wanted.kind == Route::Kind::any || is_redirected) {  // a random key selects any member of the ring
+  if (wanted.kind == Route::Kind::any || begins ||
+      is_redirected) {  // a random key selects any member of the ring
     make_request_id(context.rng, key);
     metadata.keyless = true;
   }
@@ -90,6 +95,17 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   target_ = wanted.target;
   path_prefix = wanted.prefix;
   request.target = target_;
+}
+
+void IncomingRequest::keep_keys(bool names_key) {
+  metadata.stays = names_key;
+  metadata.stay_time = route->rule.stay_time();
+  metadata.learns = !route->learn.empty();
+  if (std::ranges::any_of(route->learn,
+                          &routes::Key::reads_body))  // a compressed response cannot be searched
+    std::erase_if(head.get().fields, [](const http::Field& field) {
+      return http::equals_ignore_case(field.name, "accept-encoding");
+    });
 }
 
 // Only reads of /v1/state are retried: a retried write could overwrite another write made in between.
@@ -105,7 +121,7 @@ void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& 
   if (!text || !http::percent_decode(*text, key)) key.clear();
   head.assign(from);
   take_metadata(head.get(), true, metadata);
-  here_only = !metadata.node.empty();
+  here_only = !metadata.node.empty() || (metadata.offer && !metadata.stays);
   if (metadata.visits) metadata.stays = false;
   follow_detour(view);
 }
@@ -215,11 +231,11 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
       .hops = metadata.hops,
       .repeatable = metadata.repeatable && !waits_for_events(context) && (node.empty() || of_session),
       .deadline = started + (is_limited() ? metadata.timeout : time),
-      .pinned = here_only || (from_member && metadata.check == config::ForwardCheck::none),
+      .pinned = here_only || (from_member && metadata.check == config::ForwardCheck::none && !metadata.stays),
       .named = {node, node_address},
       .place = place(context),
       .sticky = of_session,
-      .stays = metadata.stays || keeps_state(context)};
+      .stays = metadata.stays || begins || spills || keeps_state(context)};
   forwarding.renew(policy, subject, context.self_address,
                    {.response = time, .limited = is_limited(), .idle = config.idle_timeout}, awaits_continue);
 }

@@ -87,6 +87,11 @@ struct IncomingRequest {
   // The key is placed at a member other than its ring owner (keys::Place::Rule::host). The attempt names that
   // member in Ringside-Node, because an older ringside would otherwise pass the request on to the ring owner.
   bool goes_to_host = false;
+  // At the entry: the request may begin a session or a key, or its route has `spill` (stages/room.hpp).
+  bool begins = false, spills = false;
+  std::string offered_to,
+      offer;         // the address to which the request is offered, and its Ringside-Offer; empty: none
+  std::string load;  // Ringside-Load for the member whose offer this node answers; empty: none
   std::string node, node_address;        // the remote member that the request names; empty: none
   std::string other_app;                 // id of another app that the adapter calls; empty: none
   const routes::Entry* route = nullptr;  // the matched route; null: none matched, or from_member
@@ -101,6 +106,7 @@ struct IncomingRequest {
 
  private:
   void clear();
+  void keep_keys(bool names_key);
   void take_state_call();
   void follow_detour(const api::View&);
   void find_session(Context&, const Client&);

@@ -65,6 +65,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   std::vector<http::Field> fields{{"Ringside-Served-By", view.name, http::Name::ringside_served_by}};
   if (!request.from_member) fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
   add_routing_fields(fields, view, request, routing, attempts);
+  if (!request.load.empty()) fields.push_back({"Ringside-Load", request.load, http::Name::ringside});
   if (problem.executed_maybe()) forbid_retry(fields, request);
   fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),

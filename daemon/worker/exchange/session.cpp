@@ -33,6 +33,7 @@ void IncomingRequest::find_session(Context& context, const Client& client) {
   // New sessions of one connection share a key, because a browser sends several requests before it has the
   // cookie, and they must all reach the same member.
   metadata.stays = !session_id.empty();
+  begins = session_id.empty();
   key = session_id.empty() ? "session of " + std::to_string(client.number) : session_key(session_id);
 }
 

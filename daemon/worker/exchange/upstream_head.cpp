@@ -80,6 +80,13 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   }
   const bool to_holder = state.routing().to_holder() && !detour;  // a relaying member is not the holder
   if (request.stays()) add("Ringside-Stay", to_holder ? "held" : "1");
+  if (metadata.stay_time != limits::stay_idle) {
+    stay_time_ = print_duration(metadata.stay_time);
+    add("Ringside-Stay-Time", stay_time_);
+  }
+  if (metadata.learns) add("Ringside-Learn", "1");
+  if (!request.offered_to.empty() && !detour && request.offered_to == state.routing().owner_address())
+    add("Ringside-Offer", request.offer);
   // This request is a visit: it goes to the holder without prolonging the stay. Ringside-Visit is a separate
   // field, so that an older ringside ignores it and still serves the request.
   if (!request.stays() && to_holder) {

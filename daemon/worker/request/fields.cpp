@@ -105,6 +105,12 @@ void take_check(std::string_view value, Metadata& metadata) {
   if (word == "view" && take_hex(value, metadata.ring)) metadata.check = config::ForwardCheck::view;
 }
 
+void take_offer(std::string_view value, Metadata& metadata) {
+  Offer offer{.spills = take_until(value, ' ') == "requests"};
+  if (take_hex(take_until(value, ' '), offer.bound) && take_hex(take_until(value, ' '), offer.ring))
+    metadata.offer = offer;
+}
+
 // Reads a field that carries a setting of the entry node's route, or an option of the caller.
 void take_from_entry(std::string_view name, std::string_view value, Metadata& metadata) {
   if (http::equals_ignore_case(name, "ringside-patience")) {
@@ -125,6 +131,13 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-stay")) {
     metadata.stays = true;
     metadata.to_holder = value == "held";
+  } else if (http::equals_ignore_case(name, "ringside-stay-time")) {
+    if (const auto time = parse_duration(value))
+      metadata.stay_time = std::min(*time, Millis(limits::stay_max));
+  } else if (http::equals_ignore_case(name, "ringside-learn")) {
+    metadata.learns = true;
+  } else if (http::equals_ignore_case(name, "ringside-offer")) {
+    take_offer(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-visit")) {
     metadata.visits = true;
   } else if (http::equals_ignore_case(name, "ringside-state-call")) {
@@ -257,7 +270,9 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  held = stays = to_holder = visits = of_state = false;
+  held = stays = to_holder = visits = learns = of_state = false;
+  stay_time = limits::stay_idle;
+  offer.reset();
   state_ttl.clear();
   alarm.clear();
   callers.clear();
@@ -278,6 +293,10 @@ void write_check(config::ForwardCheck check, std::uint32_t ring, std::string& ou
   std::array<char, 8> digits;
   const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), ring, 16).ptr;
   out.assign("view ").append(digits.data(), end);
+}
+
+std::string to_text(const Offer& offer) {
+  return (offer.spills ? "requests " : "keys ") + hex(offer.bound, 8) + " " + hex(offer.ring, 8);
 }
 
 void remove_fields(http::RequestHead& head, http::Name name) {
@@ -390,6 +409,7 @@ ReplyNotes take_reply(http::ResponseHead& head) {
       case http::Name::ringside_executed: notes.executed = value; return true;
       case http::Name::ringside:
         if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
+        if (http::equals_ignore_case(name, "ringside-load")) notes.load = value;
         if (http::equals_ignore_case(name, "ringside-state-unchecked")) notes.is_unchecked = true;
         return true;
       default: return http::is_of_one_connection(known) || http::is_ringside(known);

@@ -31,6 +31,15 @@ class OwnedHead {
   http::RequestHead head_;
 };
 
+// The condition under which a member takes a request that the ring does not give it (keys/loads.hpp).
+struct Offer {
+  bool spills = false;      // `bound` is for requests in flight; otherwise for sessions and held keys
+  std::uint32_t bound = 0;  // the member's load must be below this
+  std::uint32_t ring = 0;   // the digest of the sender's ring
+};
+// Writes Ringside-Offer: `requests` or `keys`, the bound and the digest, both in hex.
+[[nodiscard]] std::string to_text(const Offer&);
+
 // The forwarding metadata that ringsides exchange about a request.
 struct Metadata {
   std::string from;          // name of the entry node
@@ -57,10 +66,13 @@ struct Metadata {
   bool stays = false;      // the key stays on the member that uses it, even if the ring changes
   bool to_holder = false;  // the sender believes that this member is the key's holder (keys/stay.hpp)
   bool visits = false;     // goes to the holder without prolonging the stay (keys/stay.hpp)
-  bool of_state = false;   // a call for the key's state (/v1/state), not for the app
-  std::string state_ttl;   // Ringside-State-TTL of a state call; empty: as configured
-  std::string alarm;       // Ringside-Alarm of a state call; empty: unchanged
-  std::string callers;     // Ringside-Call-Chain: tickets of the requests that led to this one (keys::Access)
+  bool learns = false;     // the route has `learn`: only a response begins a stay
+  Millis stay_time = limits::stay_idle;  // how long the key stays while it is unused
+  std::optional<Offer> offer;            // of the sender, to this member
+  bool of_state = false;                 // a call for the key's state (/v1/state), not for the app
+  std::string state_ttl;                 // Ringside-State-TTL of a state call; empty: as configured
+  std::string alarm;                     // Ringside-Alarm of a state call; empty: unchanged
+  std::string callers;  // Ringside-Call-Chain: tickets of the requests that led to this one (keys::Access)
 
   void clear();  // resets all fields; the strings keep their capacity
 };
@@ -115,6 +127,7 @@ struct ReplyNotes {
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
   std::string_view repeat{};  // the Ringside-Repeat value that another ringside has set
+  std::string_view load{};    // Ringside-Load, the answer to an offer
   bool is_unchecked = false;  // the response has Ringside-State-Unchecked
 };
 

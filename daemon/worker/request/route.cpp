@@ -105,6 +105,7 @@ void start_over(Route& out) {
   out.target.clear();
   out.prefix.clear();
   out.entry = nullptr;
+  out.body_read = 0;
   out.upgrades = Upgrades::websocket;
   out.authorization_is_ours = out.of_state = false;
 }
@@ -298,12 +299,13 @@ std::string_view upgrade_of(const http::RequestHead& head, Upgrades permitted) {
 }
 
 void ingress_route(const http::RequestHead& head, const Client& client, const config::Config& config,
-                   const routes::Table& table, Route& out) {
+                   const routes::Table& table, Route& out, routes::Body body) {
   using Kind = routes::Decision::Kind;
   start_over(out);
   auto& decision = out.decision;
   const std::string address = table.wants_client() ? address_of_client(head, client, config) : std::string();
-  routes::decide(head, config.ingress.hosts, table, address, decision);
+  routes::decide(head, config.ingress.hosts, table, address, decision, body);
+  out.body_read = body.text.size();
   switch (decision.kind) {
     case Kind::server: return;
     case Kind::wrong_host: return refuse(out, api::Code::wrong_host, decision.text);
@@ -313,6 +315,17 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
       if (decision.entry != nullptr) out.problem.remedy = "Send what the detail names.";
       return;
     case Kind::bad_key: return refuse(out, api::Code::bad_key, decision.text);
+    case Kind::needs_body: out.kind = Route::Kind::needs_body; return;
+    case Kind::too_large:
+      refuse(out, api::Code::body_too_large, decision.text);
+      out.problem.remedy = "Send a smaller body, or let the route take its key from the path or a header.";
+      return;
+    case Kind::encoded:
+      refuse(out, api::Code::bad_key, decision.text);
+      out.problem.status = 415;
+      out.problem.remedy = "Send the body without compression.";
+      return;
+    case Kind::begin: out.kind = Route::Kind::begin; break;
     case Kind::key:
       out.kind = Route::Kind::key;
       out.key = decision.text;
@@ -337,9 +350,9 @@ void telemetry_route(const http::RequestHead& head, Route& out) {
 }
 
 void route_of(const http::RequestHead& head, const Client& client, const config::Config& config,
-              const routes::Table& table, Route& out) {
+              const routes::Table& table, Route& out, routes::Body body) {
   switch (client.listener) {
-    case Listener::ingress: return ingress_route(head, client, config, table, out);
+    case Listener::ingress: return ingress_route(head, client, config, table, out, body);
     case Listener::telemetry: return telemetry_route(head, out);
     case Listener::adapter:  // the adapter does its own routing
     case Listener::api: break;

@@ -54,10 +54,12 @@ struct Route {
   enum class Kind : unsigned char {
     key,
     local,
-    any,  // no key: any node
+    any,    // no key: any node
+    begin,  // no key: a node with room
     node,
     session,  // the node of the request's session (entry->rule.session)
     api,
+    needs_body,  // the key is in the body: find the route again with more of it
     refused,
   };
   Kind kind = Kind::api;
@@ -68,6 +70,7 @@ struct Route {
   std::string prefix;                    // path prefix that the app does not see; usually empty
   const routes::Entry* entry = nullptr;  // the entry of `routes` that matched; null if none did
   Upgrades upgrades = Upgrades::websocket;
+  std::size_t body_read = 0;           // bytes of the body that were read to find the key
   bool of_state = false;               // a call for the key's state, not for the app
   bool calls_actor = false;            // the adapter calls a method of an actor
   bool authorization_is_ours = false;  // Authorization held an API token; hidden from the app
@@ -88,10 +91,10 @@ std::string_view upgrade_of(const http::RequestHead&, Upgrades);
 
 // Finds the route on the ingress listener, where every request is for an app (routes::decide).
 void ingress_route(const http::RequestHead&, const Client&, const config::Config&, const routes::Table&,
-                   Route& out);
+                   Route& out, routes::Body = {});
 
 // Finds the route for any listener, and checks that the client may use that listener and that destination.
 void route_of(const http::RequestHead&, const Client&, const config::Config&, const routes::Table&,
-              Route& out);
+              Route& out, routes::Body = {});
 
 }  // namespace ringside::worker

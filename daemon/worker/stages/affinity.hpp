@@ -3,54 +3,58 @@
 // refuses it.
 #pragma once
 
-#include "daemon/key_service/lease.hpp"
-#include "daemon/worker/state/adapter.hpp"
-#include "daemon/worker/state/placement.hpp"
+#include "daemon/worker/stages/stay.hpp"
 
 namespace ringside::worker {
 
 class AffinityStage final : public Stage {
  public:
-  explicit AffinityStage(HttpExchange& exchange) : Stage(exchange), stay_(*context_.key_service) {}
+  explicit AffinityStage(HttpExchange& exchange) : Stage(exchange), stay_(exchange) {}
 
   // Whether this node has stopped holding the key during the request. That happens if another member wins
   // the key, or if this node's app goes out of service. `placed` is the address that serves the key now.
   [[nodiscard]] bool has_lost_key(std::string_view placed) const {
-    return stay_.use() == keys::StayUse::request && (placed != context_.view->address || !is_held_here());
+    return stay_.has_held() && (placed != context_.view->address || !stay_.is_held_here());
+  }
+
+  // Whether the key stays where this request is served. A key of a route with `learn` may be unknown.
+  [[nodiscard]] bool stays() const {
+    if (forwarding_.at_app()) return request_.stays() && (!request_.metadata.learns || stay_.has_held());
+    return request_.stays() || forwarding_.routing().to_holder() || (was_passed_on_ && stay_.may_name_stay());
   }
 
   Next on_start() override {
     if (request_.from_member && request_.here_only) ignore_name_of_host();
-    if (!request_.metadata.to_holder || forwarding_.routing().is_ours(exchange_.facts().cluster))
-      return Next::go;
-    if (is_held_here()) use_stay(&keys::Stay::forget);  // this node stops regarding itself as the holder
+    stay_.begin();
+    if (!request_.metadata.to_holder) return Next::go;
+    if (request_.metadata.offer && stay_.use() == keys::StayUse::request)
+      stay_.accept(*request_.metadata.offer);
+    if (forwarding_.routing().is_ours(exchange_.facts().cluster)) return Next::go;
+    if (stay_.is_held_here())  // this node stops regarding itself as the holder
+      context_.key_service->use_stay(request_.key, [](keys::Stay& stay) {
+        if (!stay.is_open()) stay.give_up();
+      });
     return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
   }
 
   void on_facts(forward::Facts& facts) override {
     const Metadata& metadata = request_.metadata;
     const bool app_is_up = context_.view->app.state == api::AppState::up;
-    const PlaceWish wish{.is_exclusive = request_.stays() || request_.keeps_state(context_),
-                         .by_holder = stay_use(),
-                         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
-                         .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up)};
+    const PlaceWish wish{
+        .is_exclusive = stay_.matters() && (request_.stays() || request_.keeps_state(context_) ||
+                                            (stay_.may_name_stay() && context_.routes.back().learns())),
+        .by_holder = stay_.matters() ? stay_.use() : std::nullopt,
+        .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
+        .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up),
+        .offered = metadata.stays ? std::string_view() : request_.offered_to};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     request_.goes_to_host = place.rule == keys::Place::Rule::host;
     facts.cluster = cluster_of(context_, place, metadata.hops);
   }
 
-  Next on_action(const forward::Action&) override {
-    if (!forwarding_.at_app()) {
-      on_end();
-    } else if (!stay_.use() && !forwarding_.has_response()) {
-      // stay_ keeps the key at this node until the response ends, so that no tunnel or stream is left at a
-      // former holder. A read of /v1/state does not acquire stay_, because it changes nothing.
-      const auto use = stay_use();
-      if (use && !(request_.metadata.of_state && request_.is_read())) stay_.acquire(request_.key, *use);
-      count_as_session();
-    }
-    return Next::go;
+  Next on_action(const forward::Action& action) override {
+    return stay_.matters() ? follow(action) : Next::go;
   }
 
   // Records the key as served, so that a drain can list it in its notice to the app (drain.app_path).
@@ -65,39 +69,47 @@ class AffinityStage final : public Stage {
     const ReplyNotes& notes = response.notes;
     if (const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error))
       if (on_refusal(*refusal, notes.served_by) == Next::stop) return Next::stop;
+    stay_.end_attempt(notes.error.empty() ? keys::Stay::GrantEnd::accepted : keys::Stay::GrantEnd::unknown);
     // Remembers the holder, so that the next request goes there directly.
-    if (request_.stays() && !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner())
-      use_stay([&](keys::Stay& stay) { stay.learn(notes.served_by, Clock::now()); });
+    was_passed_on_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
+    if (request_.stays() && was_passed_on_ && notes.served_by != context_.view->name)
+      context_.key_service->use_stay(request_.key,
+                                     [&](keys::Stay& stay) { stay.hint(notes.served_by, Clock::now()); });
     return Next::go;
   }
 
   void on_end() override {
-    count_as_session();
-    stay_.release();
+    if (stay_.matters()) stay_.end();
+    was_passed_on_ = false;
   }
 
  private:
-  // Returns how the request uses its key's stay; nullopt: not at all. The adapter's keys never stay.
-  [[nodiscard]] std::optional<keys::StayUse> stay_use() const {
-    if (request_.stays()) return keys::StayUse::request;
-    const bool visits = context_.key_service->has_stays() && request_.follows_ring() &&
-                        request_.keeps_state(context_) &&
-                        !(context_.adapter != nullptr && context_.adapter->owns(request_.key));
-    return visits ? std::optional(keys::StayUse::visit) : std::nullopt;
-  }
-
-  [[nodiscard]] bool is_held_here() const {
-    return context_.key_service->holder(request_.key, keys::StayUse::visit, Clock::now()).here;
-  }
-
-  void use_stay(const std::function<void(keys::Stay&)>& use) {
-    context_.key_service->use_stay(request_.key, use);
-  }
-
-  // Counts a key that this node holds as a session, so that a drain waits for it.
-  void count_as_session() {
-    if (stay_.use() == keys::StayUse::request)
-      context_.all_metrics.sessions.touch(forwarding_.routing().key_hash(), Clock::now());
+  // Enters or leaves the stay, and ends the grant of an attempt that is over.
+  Next follow(const forward::Action& action) {
+    const bool waits = std::holds_alternative<forward::Wait>(action);
+    if (waits && stay_.is_first_grant() && !forwarding_.routing().executed_maybe()) {
+      stay_.holder_refuses();  // the chosen member cannot be reached, and knows nothing of the key
+      return act(forwarding_.ring_changed(exchange_.facts()));
+    }
+    const auto* const to_peer = std::get_if<forward::SendToPeer>(&action);
+    if (to_peer != nullptr || forwarding_.at_app() || !forwarding_.active() || waits)
+      stay_.end_attempt(keys::Stay::GrantEnd::unknown);
+    if (!forwarding_.at_app()) {
+      stay_.leave();
+      if (to_peer != nullptr && forwarding_.routing().to_holder()) stay_.send_to_holder(to_peer->to);
+      return Next::go;
+    }
+    // The key remains at this node until the response ends, so that no tunnel or stream is left at a former holder.
+    const auto use = std::holds_alternative<forward::SendToApp>(action) && !stay_.has_entered()
+                         ? stay_.use()
+                         : std::nullopt;
+    switch (use ? stay_.enter(*use) : RequestStay::Entered::yes) {
+      case RequestStay::Entered::yes: return Next::go;
+      case RequestStay::Entered::is_full: return answer(too_many_keys(context_.view->name));
+      case RequestStay::Entered::is_elsewhere: break;
+    }
+    exchange_.failed(forward::Outcome::not_sent, "the key is at another member");
+    return Next::stop;
   }
 
   // Routes an adapter's key by the key again, because this node may have handed it over in the meantime. The
@@ -116,22 +128,21 @@ class AffinityStage final : public Stage {
     const forward::Routing& routing = forwarding_.routing();
     const bool of_session = !request_.session_host.empty(), is_detour = exchange_.attempt().is_detour;
     const auto retry = [&](forward::Outcome outcome) {
+      stay_.end_attempt(keys::Stay::GrantEnd::unknown);
       exchange_.failed(outcome, refusal.name);
       return Next::stop;
     };
-    // These codes say that the responding member does not serve the key and has not run the request.
-    const bool is_not_owner = code == Code::not_owner || code == Code::not_joined || code == Code::draining;
-    // These codes say that the responding member no longer serves its sessions or the keys that it held.
-    const bool has_stopped = is_not_owner || code == Code::app_down || code == Code::unknown_node;
+    const bool has_stopped = has_stopped_serving(code);
 
     // The error comes from the member that was to relay the request, not from the session's host. The host
     // may still serve the session, so the request is retried.
     if (is_detour && of_session && served_by != request_.session_host &&
         (has_stopped || code == Code::peer_unreachable || code == Code::circuit_open))
       return retry(forward::Outcome::not_executed);
-    if (of_session || routing.to_holder() ? has_stopped : is_not_owner && request_.node.empty()) {
-      if (routing.to_holder() && !is_detour) use_stay(&keys::Stay::forget);
-      return retry(forward::Outcome::ring_differs);
+    // A holder that answers app_down still has its keys.
+    if (of_session ? has_stopped : denies_key(code) && request_.node.empty()) {
+      const bool was_grant = routing.to_holder() && !is_detour && stay_.holder_refuses();
+      return retry(was_grant ? forward::Outcome::declined : forward::Outcome::ring_differs);
     }
     const bool too_many = code == Code::key_queue_full || code == Code::overloaded;
     if (too_many && routing.has_waited() && exchange_.request_body().replayable())
@@ -142,7 +153,8 @@ class AffinityStage final : public Stage {
                              " answered the last one with " + std::string(refusal.name)});
   }
 
-  keys::StayLease stay_;
+  RequestStay stay_;
+  bool was_passed_on_ = false;  // the response is from another member than the one that was asked
 };
 
 }  // namespace ringside::worker

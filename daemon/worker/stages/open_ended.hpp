@@ -25,7 +25,7 @@ class OpenEndedStage final : public Stage {
     const forward::Facts facts = exchange_.facts();
     const forward::Peer owner = facts.cluster.owner;
     const bool has_lost_key = affinity_.has_lost_key(owner.address);
-    if (request_.stays() && !has_lost_key) return;
+    if (affinity_.stays() && !has_lost_key) return;
     const bool has_owner = !owner.address.empty();
     if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
     // If the key has no owner, the app goes on serving it, unless this node drains as the last member.

@@ -4,6 +4,7 @@
 
 #include "daemon/worker/stages/admission.hpp"
 #include "daemon/worker/stages/body_turn.hpp"
+#include "daemon/worker/stages/learn.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/sessions.hpp"
@@ -45,6 +46,9 @@ class Stages {
     const bool has_turn = is_for_app && context.key_service->gives_turns() && request.has_key();
     const bool replays =
         has_turn && !is_adapters && http::find(request.http().fields, http::Name::idempotency_key);
+    const Metadata& metadata = request.metadata;
+    const bool has_offers =
+        request.begins || request.spills || metadata.stays || metadata.offer || metadata.learns;
     return std::tuple{
         // These stages act at every member that the request passes.
         context.spans != nullptr ? &trace() : nullptr,
@@ -54,12 +58,14 @@ class Stages {
         &affinity_,
         !request.http().upgrade.empty() ? &tunnel_ : nullptr,
         request.metadata.session || !request.sessions.empty() ? &sessions_ : nullptr,
+        has_offers ? &room() : nullptr,
         &report_,
         &waits_,
         // The stages below act only at the serving member, but that member is not known yet.
         // The exception is before_turn: at any member, it refuses a call if no member hosts the actor.
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
         request.metadata.of_state ? &state_api() : nullptr,
+        metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
         has_turn ? &turn_stages().small_body : nullptr,
         has_turn ? &turn_stages().gate : nullptr,
@@ -90,6 +96,16 @@ class Stages {
     return *state_api_;
   }
 
+  RoomStage& room() {
+    if (!room_) room_ = std::make_unique<RoomStage>(exchange_);
+    return *room_;
+  }
+
+  LearnStage& learn() {
+    if (!learn_) learn_ = std::make_unique<LearnStage>(exchange_);
+    return *learn_;
+  }
+
   TraceStage& trace() {
     if (!trace_) trace_ = std::make_unique<TraceStage>(exchange_, timing_, turn_stages().gate);
     return *trace_;
@@ -108,6 +124,8 @@ class Stages {
   AppStage app_{exchange_};
   std::unique_ptr<TurnStages> turn_;
   std::unique_ptr<StateApiStage> state_api_;
+  std::unique_ptr<RoomStage> room_;
+  std::unique_ptr<LearnStage> learn_;
   std::unique_ptr<TraceStage> trace_;
 };
 

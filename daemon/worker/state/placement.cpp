@@ -48,7 +48,8 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
   keys::Knowledge known{.ring = *view.ring,
                         .self = view.address,
                         .may_stand_in = stands_in(view, wish),
-                        .has_joined = view.has_joined};
+                        .has_joined = view.has_joined,
+                        .offered = wish.offered};
   if (wish.by_holder) known.holder = serving(view, context.key_service->holder(key, *wish.by_holder, now));
   if (wish.is_exclusive) known.handover_rings = view.holder_rings;
   return keys::place(key, hash, known);
@@ -58,6 +59,18 @@ keys::Place place_of(const Context& context, std::string_view key) {
   if (const auto place = context.adapter != nullptr ? context.adapter->place(key) : std::nullopt)
     return *place;
   return place_of(context, key, ring::fingerprint32(key), {.by_holder = keys::StayUse::visit}, Clock::now());
+}
+
+bool takes_offers(const api::View& view) {
+  return view.phase == api::Phase::ready && view.app.state == AppState::up &&
+         view.ring->find_address(view.address);
+}
+
+api::Problem too_many_keys(std::string_view member) {
+  return {.code = api::Code::overloaded,
+          .detail = std::string(member) + " keeps " + std::to_string(limits::placed_keys) +
+                    " keys that stay, which is the limit",
+          .remedy = "Shorten `stay` of the routes, or add hosts."};
 }
 
 forward::Cluster cluster_of(const Context& context, const keys::Place& place, int hops) {

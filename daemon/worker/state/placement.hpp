@@ -15,6 +15,7 @@ struct PlaceWish {
   std::optional<keys::StayUse> by_holder{};  // how the request uses a stay; nullopt: holders are ignored
   bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
   bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits
+  std::string_view offered{};  // as in keys::Knowledge
 };
 
 // Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).
@@ -22,6 +23,11 @@ struct PlaceWish {
                                    Instant now);
 // Returns where the key is served now, including the adapter's rules. Used for timers, erasures and lookups.
 [[nodiscard]] keys::Place place_of(const Context&, std::string_view key);
+
+// Whether this node may be chosen for a new key or session, or for a request that spills.
+[[nodiscard]] bool takes_offers(const api::View&);
+// The error for a request that would begin a key, if this node has reached limits::placed_keys.
+[[nodiscard]] api::Problem too_many_keys(std::string_view member);
 
 // Builds the input of forward::Routing. `hops` is the number of members that have forwarded the request.
 [[nodiscard]] forward::Cluster cluster_of(const Context&, const keys::Place&, int hops);

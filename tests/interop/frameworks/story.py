@@ -94,9 +94,10 @@ def go_on(groups, steps=STEPS):
     return found
 
 
-def story(hosts, client, things=(), outlives=False, notices=True):
+def story(hosts, client, things=(), outlives=False, notices=True, streams=False):
     """`things` are keys that users share; without any, each user has a session. `outlives`: what users do survives the death of a
-    host. `notices`: the app prints who has gone."""
+    host. `notices`: the app prints who has gone. `streams`: a session begins with a stream, which leaves its entry only if that
+    has many."""
     groups = []
 
     def come(series="", url=None):
@@ -111,7 +112,8 @@ def story(hosts, client, things=(), outlives=False, notices=True):
             assert not troubles, troubles
             if good(group):
                 return group
-            groups.pop().end()
+            if not streams:  # otherwise they stay, so that the entries fill up
+                groups.pop().end()
         return None
 
     def all_is_well(when, url=None):

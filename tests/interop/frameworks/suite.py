@@ -3,8 +3,8 @@
 
 Each framework has an app and clients as its users write them, and the routes that the guide recommends for it
 (config/guide/frameworks.md). The clients work all the time while a host is drained, returns, joins and is killed. Fails if one of them loses
-what the app holds for it. The packages come from npm and PyPI on the first run. The hosts run in a network of their own,
-which has only a loopback.
+what the app holds for it. The packages come from npm and PyPI on the first run, and Tomcat from the distribution. The hosts run in
+a network of their own, which has only a loopback.
 """
 import argparse
 import os
@@ -23,7 +23,8 @@ import peers  # noqa: E402
 
 # Their folders, and the packages they need (packages/).
 FRAMEWORKS = {"socketio": ["npm"], "mcp": ["npm", "mcp2"], "colyseus": ["npm"], "yjs": ["npm"], "fastmcp": ["mcp1", "mcp2"],
-              "shiny": ["shiny"], "gradio": ["gradio"]}
+              "shiny": ["shiny"], "gradio": ["gradio"], "tus": ["npm"], "a2a": ["npm", "a2a"], "mcp_sse": ["npm", "mcp1"],
+              "tomcat": ["tomcat"], "express_session": ["npm"]}
 
 
 def run(name, binary, haproxy=False, **options):
@@ -59,7 +60,7 @@ def main():
                 results.append((name, "skipped", str(skipped)))
     print()
     for result in results:
-        print("{:<10}{:<9}{}".format(*result))
+        print("{:<17}{:<9}{}".format(*result))
     return any(outcome == "FAILED" for _, outcome, _ in results)
 
 

@@ -14,6 +14,32 @@ class User {
   }
 }
 
+// `day()` yields the host of each step. After an exception another day begins.
+async function live(user, day, pauseMs = 250) {
+  const pause = () => new Promise((done) => setTimeout(done, pauseMs));
+  for (;;) {
+    try {
+      for await (const host of day()) {
+        user.step(host);
+        await pause();
+      }
+    } catch (error) {
+      user.trouble(error.cause ? `${error}: ${error.cause}` : error);
+      await pause();
+    }
+  }
+}
+
+// Each request of `fetch` gets a connection of its own, and so comes in at the next host.
+function closeConnections() {
+  const plain = fetch;
+  globalThis.fetch = (url, options) => {
+    const headers = new Headers(options?.headers);
+    headers.set("Connection", "close");
+    return plain(url, { ...options, headers });
+  };
+}
+
 // `prepare` can do something for the lines `verify` and `rest`, and the answer waits for it.
 function report(prepare = {}) {
   const lines = require("readline").createInterface({ input: process.stdin });
@@ -23,4 +49,4 @@ function report(prepare = {}) {
   });
 }
 
-module.exports = { User, report };
+module.exports = { User, closeConnections, live, report };

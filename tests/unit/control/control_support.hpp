@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "daemon/control/control_plane.hpp"
+#include "daemon/key_service/key_service.hpp"
 #include "tests/support/noted_admin.hpp"
 #include "tests/unit/net/tchannel_support.hpp"
 
@@ -64,7 +65,7 @@ struct TestNode : Workers {
   void gather_served_keys(ServedKeys answer) override {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}, true); });
   }
-  void gather_held_keys(std::shared_ptr<const api::View>, std::string,
+  void gather_held_keys(std::shared_ptr<const api::View>, std::string, std::string,
                         std::function<void(keys::HeldAnswer)> answer) override {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}); });
   }
@@ -79,7 +80,7 @@ struct TestNode : Workers {
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
     answer(std::make_shared<const api::Stats>());
   }
-  std::vector<keys::HeldBy> set_holders(const std::vector<keys::HeldBy>&) override { return {}; }
+  keys::KeyService& key_service() override { return service; }
   void give_up_keys(const std::vector<std::string>&) override {}
   void set_in_use_elsewhere(std::vector<std::string>, bool) override {}
   void cut(bool) override {}
@@ -110,6 +111,7 @@ struct TestNode : Workers {
   ringside::test::NotedAdmin admin;  // has no configuration to change
   obs::Metrics all_metrics;
   obs::ControlMetrics& metrics = all_metrics.control;
+  keys::KeyService service{{}, all_metrics.state, 1, 1};
   api::ViewPtr view;
   std::vector<Http2Handover> handovers;
   int exits = 0;

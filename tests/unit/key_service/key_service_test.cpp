@@ -27,7 +27,7 @@ constexpr std::size_t many = 250'000;
 std::string key_name(std::size_t number) {
   return "key-" + std::to_string(number);
 }
-bool any_key(const Key&) {
+bool any_key(std::string_view) {
   return true;
 }
 
@@ -58,7 +58,7 @@ struct Node {
   }
   // The request stays open, so the stay lasts however slowly the test runs.
   void hold(std::string_view key) {
-    service.use_stay(key, [](Stay& stay) { stay.enter(StayUse::request, Clock::now()); });
+    service.use_stay(key, [](Stay& stay) { stay.enter(StayUse::request, limits::stay_idle, Clock::now()); });
   }
   // "here", the name of a member, or empty.
   [[nodiscard]] std::string holder(std::string_view key) {
@@ -67,7 +67,7 @@ struct Node {
   }
   [[nodiscard]] std::map<std::string, Names> losers(const std::vector<HeldBy>& claims) {
     std::map<std::string, Names> by_member;
-    for (const HeldBy& loser : service.take_claims(claims))
+    for (const HeldBy& loser : service.take_claims(claims, Clock::now()))
       REQUIRE(by_member.emplace(loser.member, loser.keys).second);
     return by_member;
   }
@@ -195,9 +195,10 @@ TEST_CASE("a stay ends after its idle time only when its lease is destroyed") {
   };
   {
     StayLease lease(node.service);
-    lease.acquire("k", StayUse::visit);
+    CHECK_FALSE(lease.acquire("k", StayUse::request, limits::stay_idle, [](Stay&) { return false; }));
     CHECK_FALSE(lease.use());
-    lease.acquire("k", StayUse::request);
+    CHECK(node.holder("k") == "");
+    CHECK(lease.acquire("k", StayUse::request, limits::stay_idle, [](Stay&) { return true; }));
     CHECK(is_held_later());
   }
   CHECK(node.holder("k") == "here");
@@ -267,7 +268,7 @@ TEST_CASE("the claims of a silent member remain, and claims that are not repeate
   CHECK(node.holder("4").empty());
 
   CHECK(node.losers({}).empty());
-  node.service.scan(List::resident, [](Table&, Key& key) { FAIL(key.name << " still has a record"); });
+  node.service.in_shards(all_shards, [](Table& table, std::size_t) { CHECK(table.stays().empty()); });
 }
 
 TEST_CASE("the first claim to a key wins, and this node loses only to a member that outranks it") {
@@ -338,24 +339,31 @@ TEST_CASE("a report and a scan of 250,000 keys visit each once, and few under on
   }
 
   Visits reported(node);
-  const HeldAnswer answer = node.service.report([&](const Key& key) {
-    reported.count(key.hash);
+  const HeldAnswer answer = node.service.report([&](std::string_view key) {
+    reported.count(ring::fingerprint32(key));
     return true;
   });
-  CHECK(answer.keys.size() == many);
+  REQUIRE(is_full_page(answer.keys));
+  const Names rest = node.service.report(any_key, answer.keys.back()).keys;
+  CHECK_FALSE(is_full_page(rest));
+  CHECK(answer.keys.size() + rest.size() == many);
+  CHECK(std::ranges::is_sorted(answer.keys));
+  CHECK(answer.keys.back() < rest.at(0));
   CHECK(answer.in_use.size() == many / 10);
   CHECK(reported.all == many + many / 10);
   CHECK(reported.most_under_one_lock == limits::keys_scanned);
 
   Visits scanned(node);
   std::vector<bool> was_visited(many);
-  node.service.scan(List::resident, [&](Table&, Key& key) {
-    scanned.count(key.hash);
-    was_visited.at(std::stoul(key.name.substr(key.name.find('-') + 1))) = true;
+  node.service.scan_stays([&](const std::string& key, Stay&) {
+    scanned.count(ring::fingerprint32(key));
+    was_visited.at(std::stoul(key.substr(key.find('-') + 1))) = true;
   });
   CHECK(scanned.all == many);
   CHECK(std::count(was_visited.begin(), was_visited.end(), false) == 0);
   CHECK(scanned.most_under_one_lock == limits::keys_scanned);
+  CHECK(node.metrics.held.value() == many);
+  CHECK(node.service.is_full());
 }
 
 TEST_CASE("a report and a scan visit none of 250,000 cached rows") {
@@ -369,14 +377,15 @@ TEST_CASE("a report and a scan visit none of 250,000 cached rows") {
     });
   }
   node.hold("held");
+  node.service.set_handover({"awaited"}, Handover::awaited);
   node.service.with_key("used", [&](Table& table) { use(table, "used", {1}, now); });
   REQUIRE(node.metrics.keys.value() == many + 1);
 
   std::size_t asked = 0;
-  CHECK(node.service.report([&](const Key&) { return ++asked > 0; }) ==
+  CHECK(node.service.report([&](std::string_view) { return ++asked > 0; }) ==
         HeldAnswer{.keys = {"held"}, .in_use = {"used"}});
   CHECK(asked == 2);
-  for (const auto& [list, key] : {std::pair{List::resident, "held"}, {List::in_use, "used"}}) {
+  for (const auto& [list, key] : {std::pair{List::resident, "awaited"}, {List::in_use, "used"}}) {
     Names visited;
     node.service.scan(list, [&](Table&, Key& each) { visited.push_back(each.name); });
     REQUIRE(visited.size() == 1);
@@ -390,7 +399,7 @@ TEST_CASE("a report names the wanted keys that this node holds or uses, and no c
   const Request third(node.workers[0], "3"), fourth(node.workers[1], "4");
   REQUIRE(node.losers({{"b", {"5"}}}).empty());
   CHECK(node.service.report(any_key) == HeldAnswer{.keys = {"1", "2"}, .in_use = {"3", "4"}});
-  const auto is_wanted = [](const Key& key) { return key.name == "2" || key.name == "3"; };
+  const auto is_wanted = [](std::string_view key) { return key == "2" || key == "3"; };
   CHECK(node.service.report(is_wanted) == HeldAnswer{.keys = {"2"}, .in_use = {"3"}});
 }
 
@@ -439,7 +448,7 @@ TEST_CASE_METHOD(Timers,
   CHECK(calls == 1);
   add_alarm(4, 8s);
   CHECK(calls == 2);
-  service.use_stay("k", [&](Stay& stay) { stay.learn("b", start.steady); });  // each lane has its own time
+  service.use_stay("k", [&](Stay& stay) { stay.hint("b", start.steady); });  // each lane has its own time
   CHECK(calls == 3);
 
   service.on_sooner(nullptr);
@@ -450,11 +459,11 @@ TEST_CASE_METHOD(Timers,
 
 TEST_CASE_METHOD(Timers, "timers that need no request are fired in all shards by one call") {
   for (std::size_t shard = 0; shard < service.shards(); ++shard)
-    service.use_stay(key_in(shard), [&](Stay& stay) { stay.learn("b", start.steady); });
+    service.use_stay(key_in(shard), [&](Stay& stay) { stay.hint("b", start.steady); });
   CHECK(service.next_due(Lane::memory) == start.steady + limits::stay_idle);
   CHECK_FALSE(service.take_due(Lane::memory, after(limits::stay_idle)));
   CHECK(service.next_due(Lane::memory) == never);
-  service.scan(List::resident, [](Table&, Key& key) { FAIL(key.name << " still has a record"); });
+  service.in_shards(all_shards, [](Table& table, std::size_t) { CHECK(table.stays().empty()); });
 }
 
 // --- the store's threads

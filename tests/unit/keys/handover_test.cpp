@@ -2,6 +2,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "daemon/base/limits.hpp"
+
 namespace handover_test {
 
 using namespace ringside::keys;
@@ -22,6 +24,15 @@ TEST_CASE("a malformed request or response about held keys is refused") {
     CHECK_FALSE(read_held_question(text));
   for (const char* text : {"", "7", "7 5:abc", "7 abc", "7 -1:a", "7 3:abcd"})
     CHECK_FALSE(read_held_answer(text));
+}
+
+TEST_CASE("a page of held keys is full before its text exceeds the limit") {
+  const std::string key(GENERATE(1000U, ringside::limits::key_bytes), 'k');
+  HeldAnswer page{.keys = std::vector((ringside::limits::held_page_bytes - 1) / page_bytes(key), key)};
+  CHECK_FALSE(is_full_page(page.keys));
+  CHECK(to_text(page).size() <= ringside::limits::held_page_bytes + to_text(HeldAnswer{}).size());
+  page.keys.push_back(key);
+  CHECK(is_full_page(page.keys));
 }
 
 }  // namespace handover_test

@@ -114,13 +114,14 @@ TEST_CASE_METHOD(Stored, "a missing row is no loss once the store may have delet
 }
 
 TEST_CASE("a row that was evicted is not compared") {
-  Node node({.memory = 0});
-  node.table.use_stay("k", node.now.steady,
-                      [&](Stay& stay) { stay.enter(StayUse::request, node.now.steady); });
+  const bool evicts = GENERATE(false, true);
+  Node node({.memory = evicts ? 0U : 1U << 20});
+  node.table.set_handover(std::vector<std::string>{"k"}, Handover::overdue, node.now);  // keeps the record
   node.put_stored(1, "k", "x");
+  REQUIRE(node.table.find("k") != nullptr);
   node.store.clear();
   node.put_stored(2, "k", "y");
-  CHECK(node.table.take_losses().empty());
+  CHECK(node.table.take_losses().empty() == evicts);
 }
 
 // --- verify()

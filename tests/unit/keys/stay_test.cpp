@@ -1,4 +1,4 @@
-// The holder of a key with `stay: true`, as a table records it.
+// The holder of a key that stays, as a table records it.
 #include "daemon/keys/stay.hpp"
 
 #include <catch2/catch.hpp>
@@ -20,10 +20,9 @@ constexpr Instant start{1h};
 struct Node {
   explicit Node(Settings settings = {}) : table(settings, status, 1) {}
 
-  bool enter(std::string_view key, Instant now, StayUse use = StayUse::request) {
-    bool has_entered = false;
-    table.use_stay(key, now, [&](Stay& stay) { has_entered = stay.enter(use, now); });
-    return has_entered;
+  void enter(std::string_view key, Instant now, StayUse use = StayUse::request,
+             Millis idle = limits::stay_idle) {
+    table.use_stay(key, now, [&](Stay& stay) { stay.enter(use, idle, now); });
   }
   void leave(std::string_view key, Instant now, StayUse use = StayUse::request) {
     table.use_stay(key, now, [&](Stay& stay) { stay.leave(use, now); });
@@ -32,35 +31,34 @@ struct Node {
     enter(key, now);
     leave(key, now);
   }
-  void learn(std::string_view key, std::string_view member, Instant now) {
-    table.use_stay(key, now, [&](Stay& stay) { stay.learn(member, now); });
+  void hint(std::string_view key, std::string_view member, Instant now) {
+    table.use_stay(key, now, [&](Stay& stay) { stay.hint(member, now); });
   }
-  [[nodiscard]] Holder peek(std::string_view name, Instant now) const {
-    const Key* const key = table.find(name);
-    return key != nullptr && key->stay ? key->stay->holder(now) : Holder();
+  void forget(std::string_view key, std::string_view member, Instant now) {
+    table.use_stay(key, now, [&](Stay& stay) { stay.forget(member, now); });
   }
+  Holder peek(std::string_view key, Instant now) { return table.stays().holder(key, StayUse::visit, now); }
   // A request of the stay passes this node.
-  Holder find(std::string_view key, Instant now) {
-    table.use_stay(key, now, [&](Stay& stay) { stay.touch(now); });
-    return peek(key, now);
+  Holder find(std::string_view key, Instant now) { return table.stays().holder(key, StayUse::request, now); }
+  void scan(Instant now, const Stays::Visit& visit) {
+    for (std::string cursor; table.stays().scan(cursor, 2, now, visit);) {
+    }
   }
   Names held_here(Instant now) {
     Names names;
-    table.scan(Table::List::resident, size(), [&](const Key& key) {
-      if (key.stay->holder(now).here) names.push_back(key.name);
+    scan(start, [&](const std::string& key, const Stay& stay) {
+      if (stay.holder(now).here) names.push_back(key);
     });
     return names;
   }
-  // One round of claims. Returns a verdict for each claimed key.
+  // One round of claims, which begins and ends at `now`. Returns a verdict for each claimed key.
   Verdicts take_claims(const std::vector<HeldBy>& claims, Instant now, const Names& silent = {}) {
-    const ClaimRound round{++rounds, silent};
+    const ClaimRound round{now, silent};
     Verdicts verdicts;
     for (const HeldBy& claim : claims)
       for (const std::string& key : claim.keys)
         table.use_stay(key, now, [&](Stay& stay) { verdicts.push_back(stay.claim(claim, round, now)); });
-    table.scan(Table::List::resident, size(), [&](const Key& key) {
-      table.use_stay(key.name, now, [&](Stay& stay) { stay.end_round(round); });
-    });
+    scan(now, [&](const std::string&, Stay& stay) { stay.end_round(round); });
     return verdicts;
   }
   void fire_timers(Instant now) {
@@ -77,11 +75,15 @@ struct Node {
     REQUIRE(table.commit(key, access.id, nullptr, {start, {}}) == Committed::stored);
     return reads;
   }
-  [[nodiscard]] std::size_t size() const { return table.size(Table::List::resident); }
+  std::size_t size() {
+    std::size_t records = 0;
+    scan(start, [&](const std::string&, Stay&) { ++records; });
+    return records;
+  }
 
   StoreStatus status;
   Table table;
-  std::uint64_t rounds = 0, accesses = 0;
+  std::uint64_t accesses = 0;
 };
 
 }  // namespace
@@ -104,7 +106,7 @@ TEST_CASE("a key is held while a request is open, and for a while after it") {
     CHECK(node.find("room", idle + 1s).here);
   }
   SECTION("the key can be released earlier") {
-    node.table.use_stay("room", start + 3h, &Stay::forget);
+    node.table.use_stay("room", start + 3h, &Stay::give_up);
     CHECK_FALSE(node.find("room", start + 3h).here);
     CHECK(node.table.next_due(Lane::memory) == never);
   }
@@ -117,14 +119,15 @@ TEST_CASE("a slice is listed for as long as one of its keys has a stay") {
   const auto only = [](std::string_view key) {
     return Slices().set(static_cast<std::size_t>(slice_of(key)));
   };
-  const auto lists = [&](const Slices& slices) { return node.table.slices_with_stays() == slices; };
+  const auto lists = [&](const Slices& slices) { return node.table.stays().slices() == slices; };
   node.enter("room", start, StayUse::visit);
+  node.leave("room", start, StayUse::visit);
   CHECK(lists({}));
   node.serve("room", start);
   node.serve(neighbour, start + 1s);
-  node.learn("hall", "b", start + 1s);
+  node.hint("hall", "b", start + 1s);
   CHECK(lists(only("room") | only("hall")));
-  node.table.use_stay("hall", start + 1s, &Stay::forget);
+  node.forget("hall", "b", start + 1s);
   node.fire_timers(start + limits::stay_idle);
   CHECK(lists(only("room")));
   node.fire_timers(start + 1s + limits::stay_idle);
@@ -133,24 +136,27 @@ TEST_CASE("a slice is listed for as long as one of its keys has a stay") {
 
 TEST_CASE("a visit neither begins a stay nor restarts its idle time") {
   Node node;
-  CHECK_FALSE(node.enter("room", start, StayUse::visit));
-  CHECK(node.table.find("room") == nullptr);
+  node.enter("room", start, StayUse::visit);
+  CHECK_FALSE(node.peek("room", start).here);
+  node.leave("room", start, StayUse::visit);
+  CHECK(node.size() == 0);
   node.serve("room", start);
   const Instant idle = start + limits::stay_idle;
   CHECK(node.peek("room", idle - 1ms).here);
-  REQUIRE(node.enter("room", idle - 1ms, StayUse::visit));
+  node.enter("room", idle - 1ms, StayUse::visit);
   node.fire_timers(idle);
   CHECK(node.peek("room", idle).here);
   node.leave("room", idle, StayUse::visit);
   CHECK_FALSE(node.peek("room", idle).here);
-  CHECK_FALSE(node.enter("room", idle, StayUse::visit));
+  node.enter("room", idle, StayUse::visit);
+  CHECK_FALSE(node.peek("room", idle).here);
 }
 
 TEST_CASE("a holder that was learned from a response is forgotten when it is not used") {
   Node node;
-  node.learn("room", "b", start);
+  node.hint("room", "b", start);
   CHECK(node.find("room", start + limits::stay_idle - 1ms).member == "b");
-  node.learn("room", "c", start + limits::stay_idle);
+  node.hint("room", "c", start + limits::stay_idle);
   CHECK(node.find("room", start + limits::stay_idle).member == "c");
   CHECK(node.find("room", start + 3 * limits::stay_idle).member.empty());
 }
@@ -176,13 +182,13 @@ TEST_CASE("the owner loses a key to a member that outranks it, although a reques
   node.enter("room", start);
   CHECK(node.take_claims({{"b", {"room"}, true}}, start) == Verdicts{displaces_this_node});
   CHECK(node.find("room", start).member == "b");
-  node.take_claims({}, start, {"b"});  // b does not answer
+  node.take_claims({}, start + 1s, {"b"});  // b does not answer
   CHECK(node.find("room", start).member == "b");
   SECTION("and the member says that it holds nothing") {
-    node.take_claims({}, start);
+    node.take_claims({}, start + 2s);
   }
   SECTION("and the member refuses a request") {
-    node.table.use_stay("room", start, &Stay::forget);
+    node.forget("room", "b", start + 2s);
   }
   CHECK(node.find("room", start).member.empty());
   node.leave("room", start);
@@ -216,7 +222,7 @@ TEST_CASE("the timer removes a stay that has ended, and is set again for one tha
   CHECK(node.peek("room", start + limits::stay_idle).here);
   CHECK(node.table.next_due(Lane::memory) == start + 1s + limits::stay_idle);
   node.fire_timers(start + 1s + limits::stay_idle);
-  CHECK(node.table.find("room") == nullptr);
+  CHECK(node.size() == 0);
   CHECK(node.table.next_due(Lane::memory) == never);
 }
 
@@ -234,11 +240,12 @@ TEST_CASE("the eviction of a row keeps the key's stay") {
   Node node({.memory = 0});
   node.serve("room", start);
   REQUIRE(node.reads_row("room"));
-  CHECK(node.table.counts() == Table::Counts{});
+  CHECK(node.table.counts() == Table::Counts{.held = 1, .placed = 1});
   CHECK(node.peek("room", start).here);
   CHECK(node.reads_row("room"));
   node.fire_timers(start + limits::stay_idle);
   CHECK(node.table.find("room") == nullptr);
+  CHECK(node.size() == 0);
 }
 
 TEST_CASE("the end of a stay keeps the key's cached row") {
@@ -255,9 +262,107 @@ TEST_CASE("a row that was read before or during a stay at another member is read
   REQUIRE(node.reads_row("room"));
   node.take_claims({{"b", {"room"}}}, start);
   if (GENERATE(false, true)) CHECK(node.reads_row("room"));
-  node.take_claims({}, start);
+  node.take_claims({}, start + 2s);
   CHECK(node.reads_row("room"));
   CHECK_FALSE(node.reads_row("room"));
+}
+
+TEST_CASE("a stay lasts for the longest idle time of its requests") {
+  Node node;
+  node.enter("room", start, StayUse::request, 0s);
+  CHECK(node.peek("room", start + 1h).here);
+  node.leave("room", start);
+  CHECK(node.size() == 0);
+  for (const Millis idle : {1s, 9s, 0s}) node.enter("room", start, StayUse::request, idle);
+  for (int i = 0; i < 3; ++i) node.leave("room", start);
+  CHECK(node.peek("room", start + 9s - 1ms).here);
+  CHECK_FALSE(node.peek("room", start + 9s).here);
+}
+
+TEST_CASE("a request for a learned key prolongs its stay, and begins none") {
+  Node node;
+  node.serve("known", start);
+  for (const char* key : {"known", "unknown"}) {
+    node.enter(key, start + 1s, StayUse::learned);
+    node.leave(key, start + 1s, StayUse::learned);
+  }
+  CHECK(node.held_here(start + limits::stay_idle) == Names{"known"});
+  CHECK(node.size() == 1);
+}
+
+// Each letter is one event at the key's owner, a second after the one before. `b` is the other member.
+//   g  grant     s  a grant is sent     a, r, u  a grant is accepted, refused, or ends without an answer
+//   l  b announces the key     h  a response of c gives a hint     c  c claims the key in a round
+//   q  a question is sent, or a round begins     n  b answers the question with no     e  the round ends
+TEST_CASE("an entry of the directory ends only by an answer to a question that is newer than the entry") {
+  const auto [events, holder, is_grant] = GENERATE(table<std::string, std::string, bool>({
+      {"g", "b", true},       {"gsa", "b", false},     {"gsu", "b", true},      {"gqsrn", "", false},
+      {"gqssrn", "b", false}, {"gqssrnrn", "", false}, {"gqssrna", "b", false}, {"gqssarn", "b", false},
+      {"gqssurn", "b", true}, {"lqn", "", false},      {"qln", "b", false},     {"lqln", "b", false},
+      {"lqe", "", false},     {"qle", "b", false},     {"gsqe", "b", true},     {"gsuqe", "", false},
+      {"lh", "b", false},     {"hl", "b", false},      {"hqn", "c", false},     {"lqce", "c", false},
+      {"qlce", "b", false},   {"gsqce", "b", true},
+  }));
+  CAPTURE(events);
+  Node node;
+  Instant now = start, asked{};
+  for (const char event : events)
+    node.table.use_stay("room", now += 1s, [&](Stay& stay) {
+      using enum Stay::GrantEnd;
+      switch (event) {
+        case 'g': return stay.grant("b", 1, now);
+        case 's': REQUIRE(stay.begin_grant("b")); return;
+        case 'a': return stay.end_grant("b", accepted, now);
+        case 'r': return stay.end_grant("b", refused, now);
+        case 'u': return stay.end_grant("b", unknown, now);
+        case 'l': return stay.record("b", now);
+        case 'h': return stay.hint("c", now);
+        case 'c': return static_cast<void>(stay.claim({"c", {}}, {asked, {}}, now));
+        case 'n': return stay.forget("b", asked);
+        case 'e': return stay.end_round({asked, {}});
+        default: asked = now;
+      }
+    });
+  CHECK(node.peek("room", now).member == holder);
+  CHECK(node.size() == (holder.empty() ? 0 : 1));
+  node.table.use_stay("room", now, [&, expected = is_grant](Stay& stay) {
+    CHECK_FALSE(stay.begin_grant("c"));
+    CHECK(stay.begin_grant("b") == expected);
+  });
+}
+
+TEST_CASE("each entry of the directory is due for a check once a period, and no hint or held key") {
+  Node node;
+  node.take_claims({{"b", {"blue"}}, {"c", {"red"}}}, start);
+  node.hint("hinted", "b", start);
+  node.enter("held", start);
+  const auto unchecked = [&](Instant now) {
+    node.fire_timers(now);
+    Stays::ByMember all;
+    node.table.stays().take_unchecked(all);
+    return all;
+  };
+  const Instant due = start + limits::holder_check_period;
+  CHECK(unchecked(due - 1ms).empty());
+  CHECK(unchecked(due) == Stays::ByMember{{"b", {"blue"}}, {"c", {"red"}}});
+  CHECK(unchecked(due).empty());
+  node.forget("red", "c", due);
+  CHECK(unchecked(due + limits::holder_check_period) == Stays::ByMember{{"b", {"blue"}}});
+}
+
+TEST_CASE(
+    "held keys and entries count towards the limit by their length, and hints have a limit of their own") {
+  Node node;
+  const Stays::Counts& counts = node.table.stays().counts();
+  const std::string longer(limits::placed_key_bytes + 1, 'k');
+  node.serve(std::string(limits::placed_key_bytes, 'k'), start);
+  node.take_claims({{"b", {longer}}}, start);
+  for (std::size_t i = 0; i < 2 * limits::holder_hints; ++i) node.hint(std::to_string(i), "b", start);
+  CHECK(std::tuple(counts.held, counts.placed, counts.hints) == std::tuple(1U, 3U, limits::holder_hints));
+  CHECK(node.size() == 2 + limits::holder_hints);
+  node.forget(longer, "b", start);
+  node.fire_timers(start + limits::stay_idle);
+  CHECK(counts.held + counts.placed + counts.hints == 0);
 }
 
 }  // namespace ringside::stay_test

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <set>
 #include <sstream>
 
 #include "daemon/forward/routing.hpp"
+#include "daemon/keys/loads.hpp"
 #include "daemon/keys/placement.hpp"
 #include "daemon/keys/table.hpp"
 #include "daemon/sim/event_queue.hpp"
@@ -56,7 +58,7 @@ const ring::SnapshotPtr& ring_of(const Statuses& statuses) {
   return rings[set];
 }
 
-enum class KeyKind : std::uint8_t { stays, state, actor };
+enum class KeyKind : std::uint8_t { stays, state, actor, learned };
 constexpr std::array key_kinds{KeyKind::stays, KeyKind::stays, KeyKind::state, KeyKind::actor};
 
 struct Key {
@@ -68,12 +70,15 @@ struct Key {
   std::size_t index = 0;
   std::string name;
   std::uint32_t hash = 0;
-  keys::Row row;  // in the store
+  KeyKind kind{};
+  Millis idle = limits::stay_idle;         // of its route
+  bool is_made = false, is_named = false;  // of a learned key: an app has made it; a client knows it
+  keys::Row row;                           // in the store
   std::array<Presence, members_max> stays{};
   // [a][b]: a has got a claim or a response of the holder b, and no refusal from it since
   std::array<std::array<bool, members_max>, members_max> heard{};
 
-  [[nodiscard]] bool is(KeyKind kind) const { return key_kinds[index] == kind; }
+  [[nodiscard]] bool is(KeyKind wanted) const { return kind == wanted; }
 };
 
 std::string_view owner_in(const ring::Snapshot& ring, std::uint32_t hash) {
@@ -112,6 +117,11 @@ using OnReply = std::function<void(Reply)>;
 struct Hop {
   int count = 0;
   bool to_holder = false;  // Ringside-Stay: held
+  struct Offer {
+    bool has_bound;
+    std::uint32_t ring;
+  };
+  std::optional<Offer> offer{};
 };
 
 struct Round {
@@ -149,7 +159,6 @@ struct Node {
   keys::StoreStatus store;
   keys::Table table;
   bool is_touched = false, has_stays = false, reads = false, writes = false;
-  std::uint64_t claim_rounds = 0;
   Instant armed = never;
 
   // --- the query of holders
@@ -172,6 +181,9 @@ struct Exchange {
   std::uint64_t step = 0;  // a timer of an earlier step is void
   std::optional<StayUse> stay{};
   keys::AccessId access{};
+  Instant asked{};                     // when the last attempt was sent to a holder
+  std::string_view granted{};          // the member to which the attempt in flight is a grant
+  std::vector<std::string> refused{};  // the members that have refused a grant
 
   // --- for the invariants
   bool is_in_stay = false, has_lost = false;
@@ -238,12 +250,15 @@ class World {
     for (std::size_t i = 0; i < keys_.size(); ++i) {
       Key& key = keys_[i];
       key.index = i;
-      key.name = std::array{"game", "cart", "actor"}[static_cast<std::size_t>(key_kinds[i])] +
+      key.kind = options_.has_offers && key_kinds[i] == KeyKind::state ? KeyKind::learned : key_kinds[i];
+      if (options_.has_offers && rng_.chance(1, 3)) key.idle = {};
+      key.name = std::array{"game", "cart", "actor", "task"}[static_cast<std::size_t>(key.kind)] +
                  std::to_string(rng_.below(1000) * keys_.size() + i);
       key.hash = ring::fingerprint32(key.name);
     }
     for (std::size_t i = 0; i < members_max; ++i)
       nodes_.emplace_back(i, rng_.next()).has_type = rng_.chance(3, 5);
+    for (Node& node : nodes_) node.has_stays = options_.has_offers;
     started_ = 2 + rng_.below(3);
     std::fill_n(truth_.begin(), started_, Status::alive);
     for (std::size_t i = 0; i < started_; ++i) {
@@ -260,6 +275,8 @@ class World {
       const auto plan_request = [&](Millis offset) {
         Key& key = rng_.chance(1, 2) ? busy : keys_[rng_.below(keys_.size())];
         after(at + offset, [this, &key] { send_any(key); });
+        for (int i = 0; i < 3 && options_.has_offers && rng_.chance(1, 3); ++i)
+          after(at + offset + between(0, 10), [this, &key] { send_any(key); });
       };
       after(at, [this] { change_members(); });
       if (rng_.chance(1, 2)) after(at + between(0, 1500), [this] { change_members(); });
@@ -279,15 +296,18 @@ class World {
   }
 
   void send_any(Key& key) {
+    if (key.is(KeyKind::learned) && !key.is_named) return make_key(any_node(), key);
     Request request{&key, Kind::visit, rng_.chance(1, 4) ? between(200, 3000) : between(1, 40)};
     const auto choice = rng_.below(10);
-    if (choice < 6 && key.is(KeyKind::stays)) request.kind = choice == 0 ? Kind::stream : Kind::stay;
+    if (choice < 6 && (key.is(KeyKind::stays) || key.is(KeyKind::learned)))
+      request.kind = choice == 0 && key.is(KeyKind::stays) ? Kind::stream : Kind::stay;
     if (choice >= 8) request.kind = rng_.chance(1, 4) ? Kind::state_read : Kind::state_write;
     if (request.kind == Kind::stream) request.length = between(10'000, 100'000);
     if (request.of_state()) request.length = {};
     if (request.kind == Kind::state_write || (request.kind == Kind::stay && rng_.chance(1, 5)))
       request.alarm = now().wall + (rng_.chance(1, 2) ? between(1, 4000) : between(4000, 80'000));
-    if (request.kind != Kind::state_read && agreement() != 0) {
+    if (request.kind != Kind::state_read && agreement() != 0 &&
+        (!options_.has_offers || key.is(KeyKind::actor))) {
       request.looked_up = place_of(nodes_[index_of(true_owner(key))], key).member.name;
       note("a lookup of ", key.name, " at its owner ", true_owner(key), " names ", request.looked_up);
       if (!key.is(KeyKind::actor)) check_named(key, nodes_[index_of(request.looked_up)]);
@@ -437,10 +457,7 @@ class World {
   }
 
   keys::Holder holder(Node& node, const Key& key, StayUse use) {
-    const keys::Key* const record = node.has_stays ? node.table.find(key.name) : nullptr;
-    if (record == nullptr || !record->stay) return {};
-    if (use == StayUse::request) record->stay->touch(now_);
-    return record->stay->holder(now_);
+    return node.table.stays().holder(key.name, use, now_);
   }
 
   void use_stay(Node& node, std::string_view key, const std::function<void(keys::Stay&)>& use) {
@@ -454,16 +471,14 @@ class World {
 
   keys::HeldAnswer report(Node& node, std::string_view owner) {
     keys::HeldAnswer answer{node.ring->digest(), {}};
-    const auto is_wanted = [&](const keys::Key& key) {
+    const auto is_wanted = [&](const Key& key) {
       return owner_in(*node.ring, key.hash) == owner ||
-             (key_named(key.name).is(KeyKind::actor) &&
-              place_of(node, key_named(key.name)).member.address == owner);
+             (key.is(KeyKind::actor) && place_of(node, key).member.address == owner);
     };
-    scan(node, keys::Table::List::resident, [&](const keys::Key& key) {
-      if (key.stay && is_wanted(key) && key.stay->holder(now_).here) answer.keys.push_back(key.name);
-    });
+    for (const Key& key : keys_)
+      if (is_wanted(key) && holder(node, key, StayUse::visit).here) answer.keys.push_back(key.name);
     scan(node, keys::Table::List::in_use, [&](const keys::Key& key) {
-      if (is_wanted(key) && key.is_in_use()) answer.in_use.push_back(key.name);
+      if (is_wanted(key_named(key.name)) && key.is_in_use()) answer.in_use.push_back(key.name);
     });
     return answer;
   }
@@ -474,7 +489,7 @@ class World {
     std::vector<std::string> silent;
     for (const keys::HeldBy& claim : claims)
       if (!claim.has_answered) silent.push_back(claim.member);
-    const keys::ClaimRound round{++node.claim_rounds, silent};
+    const keys::ClaimRound round{node.round->began, silent};
     std::vector<keys::HeldBy> losers(1);
     for (const keys::HeldBy& claim : claims) {
       losers.push_back({claim.member, {}});
@@ -487,9 +502,9 @@ class World {
         if (verdict == Verdict::displaces_this_node) losers.front().keys.push_back(key);
       }
     }
-    scan(node, keys::Table::List::resident, [&](const keys::Key& key) {
-      if (key.stay) use_stay(node, key.name, [&](keys::Stay& stay) { stay.end_round(round); });
-    });
+    std::string cursor;
+    table(node).stays().scan(cursor, keys_.size(), now_,
+                             [&](const std::string&, keys::Stay& stay) { stay.end_round(round); });
     std::erase_if(losers, [](const keys::HeldBy& each) { return each.keys.empty(); });
     return losers;
   }
@@ -502,7 +517,7 @@ class World {
     if (!node.writes && node.table.servers_with_writes() != 0) write_rows(node);
     const Instant due =
         std::min(node.table.next_due(keys::Lane::stored), node.table.next_due(keys::Lane::memory));
-    if (due >= node.armed) return;
+    if (due >= node.armed || due > polls_until_ + 200s) return;  // entries may be checked for ever
     node.armed = due;
     after(std::max(due, now_) - now_, node, [this, &node, due] {
       if (node.armed == due) fire_timers(node);
@@ -696,16 +711,19 @@ class World {
     Exchange& x = exchanges_.emplace_back(
         Exchange{node, request, hop, std::move(on_reply), forward::Routing({}, subject, node.name)});
     node.open.push_back(&x);
+    if (hop.offer) accept(x, *hop.offer);
     const forward::Cluster cluster = cluster_of(x);
     if (!hop.to_holder || x.routing.is_ours(cluster)) return act(x, x.routing.start(now_, cluster));
     if (holder(node, *request.key, StayUse::visit).here)
-      use_stay(node, request.key->name, &keys::Stay::forget);
+      use_stay(node, request.key->name, [](keys::Stay& stay) {
+        if (!stay.is_open()) stay.give_up();
+      });
     reach(Situation::holder_refuses);
     finish(x, {Reply::not_owner, node.name});
   }
 
   static std::optional<StayUse> stay_use(const Exchange& x) {
-    if (x.request.stays()) return StayUse::request;
+    if (x.request.stays()) return x.request.key->is(KeyKind::learned) ? StayUse::learned : StayUse::request;
     return x.node.has_stays && !x.request.key->is(KeyKind::actor) ? std::optional(StayUse::visit)
                                                                   : std::nullopt;
   }
@@ -736,7 +754,9 @@ class World {
       release(x);
       return finish(x, {Reply::failed, x.node.name});
     }
-    if (std::holds_alternative<forward::SendToApp>(step)) return await_turn(x);
+    end_attempt(x, keys::Stay::GrantEnd::unknown);
+    if (std::holds_alternative<forward::SendToApp>(step))
+      return enter_stay(x) ? await_turn(x) : retry(x, Outcome::not_sent);
     release(x);
     if (const auto* send = std::get_if<forward::SendToPeer>(&step)) return forward_to(x, send->to.name);
     if (const auto* wait = std::get_if<forward::Wait>(&step)) {
@@ -749,34 +769,54 @@ class World {
     finish(x, {is_elsewhere && !executed_maybe ? Reply::not_owner : Reply::failed, x.node.name});
   }
 
+  // With offers, a connection may break. The request still arrives, even after its sender has noticed that.
   void forward_to(Exchange& x, std::string_view name) {
-    note_at(x, "goes to ", name, x.routing.to_holder() ? ", the holder" : "");
+    const Hop hop{x.hop.count + 1, x.routing.to_holder(),
+                  x.routing.to_holder() ? send_to_holder(x, name) : std::nullopt};
+    const bool breaks = options_.has_offers && rng_.chance(1, 20);
+    note_at(x, "goes to ", name,
+            hop.offer       ? " as a grant"
+            : hop.to_holder ? ", the holder"
+                            : "",
+            breaks ? "; the connection breaks" : "");
     set_state(x, State::at_peer);
-    after(latency(), [this, &x, &peer = nodes_[index_of(name)]] {
-      const auto respond = [this, &x](Reply reply) {
-        after(latency(), x.node, [this, &x, reply] { on_response(x, reply); });
-      };
-      if (!is_up(peer)) return respond({Reply::refused, {}});
-      start(peer, x.request, {x.hop.count + 1, x.routing.to_holder()}, respond);
+    const auto respond = [this, &x](Reply reply) {
+      after(latency(), x.node, [this, &x, reply] { on_response(x, reply); });
+    };
+    if (breaks) {
+      if (hop.offer) reach(Situation::grant_unanswered);
+      cut_off_.insert(x.request.number);
+      respond({Reply::broken, {}});
+    }
+    after(latency(), [this, &x, &peer = nodes_[index_of(name)], hop,
+                      on_reply = breaks ? OnReply([](Reply) {}) : OnReply(respond)] {
+      if (!is_up(peer)) return on_reply({Reply::refused, {}});
+      start(peer, x.request, hop, on_reply);
     });
   }
 
   void on_response(Exchange& x, Reply reply) {
+    using enum keys::Stay::GrantEnd;
     if (reply.code == Reply::refused) return retry(x, Outcome::not_executed);
     if (reply.code == Reply::broken) return retry(x, Outcome::maybe_executed);
     const std::string& key = x.request.key->name;
     if (reply.code == Reply::not_owner) {
+      const bool was_grant = !x.granted.empty();
       if (x.routing.to_holder()) {
-        use_stay(x.node, key, &keys::Stay::forget);
+        note_at(x, "is refused by ", x.routing.owner());
+        if (was_grant) x.refused.push_back(x.routing.owner());
+        end_attempt(x, refused);
+        use_stay(x.node, key, [&](keys::Stay& stay) { stay.forget(x.routing.owner(), x.asked); });
         x.request.key->heard[x.node.index][index_of(x.routing.owner())] = false;
       }
-      return retry(x, Outcome::ring_differs);
+      return retry(x, was_grant ? Outcome::not_sent : Outcome::ring_differs);
     }
-    if (x.request.stays() && reply.by != x.routing.owner()) {
+    end_attempt(x, reply.code == Reply::served ? accepted : unknown);
+    if (x.request.stays() && reply.by != x.routing.owner() && reply.by != x.node.name) {
       note_at(x, "learns the holder ", reply.by);
       reach(Situation::holder_learned);
       x.request.key->heard[x.node.index][index_of(reply.by)] = true;
-      use_stay(x.node, key, [&](keys::Stay& stay) { stay.learn(reply.by, now_); });
+      use_stay(x.node, key, [&](keys::Stay& stay) { stay.hint(reply.by, now_); });
     }
     finish(x, reply);
   }
@@ -785,12 +825,68 @@ class World {
     act(x, x.routing.on_failure(now_, outcome, true, cluster_of(x)));
   }
 
-  void acquire_stay(Exchange& x) {
+  // --- worker/stages/stay.hpp. Chance replaces the loads.
+
+  // Returns false if the key is at another member.
+  bool enter_stay(Exchange& x) {
     const auto use = stay_use(x);
-    if (x.stay || !use || x.request.kind == Kind::state_read) return;
+    if (x.stay || !use || x.request.kind == Kind::state_read) return true;
     use_stay(x.node, x.request.key->name, [&](keys::Stay& stay) {
-      if (stay.enter(*use, now_)) x.stay = use;
+      const keys::Holder known = stay.holder(now_);
+      const bool is_elsewhere = !known.member.empty() && serves(x.node.known[index_of(known.member)]);
+      if (!known.here && (x.routing.to_holder() || is_elsewhere)) return;
+      if (use == StayUse::request && !known.here && !stay.is_open() && grant(x, stay)) return;
+      stay.enter(*use, x.request.key->idle, now_);
+      x.stay = use;
     });
+    return x.stay.has_value();
+  }
+
+  bool decides(Exchange& x) {
+    const keys::Place place = place_of(x.node, *x.request.key, std::nullopt, true);
+    return place.member.address == x.node.name && !place.awaits_handover;
+  }
+
+  bool grant(Exchange& x, keys::Stay& stay) {
+    if (!options_.has_offers || x.hop.count >= forward::Policy().max_hops || !decides(x) ||
+        x.refused.size() >= limits::room_offers)
+      return false;
+    const auto servers = x.node.ring->servers();
+    const std::string& member = servers[rng_.below(servers.size())].name;
+    if (member == x.node.name || std::ranges::count(x.refused, member) > 0) return false;
+    note_at(x, "chooses ", member);
+    stay.grant(member, 1, now_);
+    return true;
+  }
+
+  std::optional<Hop::Offer> send_to_holder(Exchange& x, std::string_view member) {
+    x.asked = now_;
+    std::optional<Hop::Offer> offer;
+    if (stay_use(x) != StayUse::request || !decides(x)) return offer;
+    use_stay(x.node, x.request.key->name, [&](keys::Stay& stay) {
+      if (!stay.begin_grant(member)) return;
+      x.granted = names[index_of(member)];
+      offer = Hop::Offer{stay.grant_bound() != keys::no_bound, x.node.ring->digest()};
+    });
+    if (offer && std::ranges::any_of(x.node.open, [&](const Exchange* other) {
+          return other != &x && other->request.key == x.request.key && !other->granted.empty();
+        }))
+      reach(Situation::grant_followed);
+    return offer;
+  }
+
+  void end_attempt(Exchange& x, keys::Stay::GrantEnd end) {
+    if (const std::string_view member = std::exchange(x.granted, {}); !member.empty())
+      use_stay(x.node, x.request.key->name, [&](keys::Stay& stay) { stay.end_grant(member, end, now_); });
+  }
+
+  void accept(Exchange& x, const Hop::Offer& offer) {
+    if (offer.ring != x.node.ring->digest()) return reach(Situation::grant_of_other_ring);
+    if (offer.has_bound && rng_.chance(1, 2)) return reach(Situation::grant_refused);
+    reach(Situation::grant_accepted);
+    use_stay(x.node, x.request.key->name,
+             [&](keys::Stay& stay) { stay.enter(StayUse::request, x.request.key->idle, now_); });
+    x.stay = StayUse::request;
   }
 
   void release(Exchange& x) {
@@ -802,6 +898,7 @@ class World {
 
   void finish(Exchange& x, Reply reply) {
     note_at(x, "ends: ", reply_names[reply.code]);
+    end_attempt(x, keys::Stay::GrantEnd::unknown);
     release(x);
     set_state(x, State::over);
     std::erase(x.node.open, &x);
@@ -809,11 +906,73 @@ class World {
     x.on_reply(reply);
   }
 
+  // --- worker/stages/learn.hpp and control/directory.cpp
+
+  // The app of `node` names the key in a response.
+  void make_key(Node& node, Key& key) {
+    if (truth_[node.index] != Status::alive || std::exchange(key.is_made, true)) return;
+    note(node.name, " makes ", key.name);
+    use_stay(node, key.name, [&](keys::Stay& stay) { stay.enter(StayUse::request, key.idle, now_); });
+    announce_key(node, key, now_ + limits::announce_time);
+  }
+
+  void announce_key(Node& node, Key& key, Instant until) {
+    const auto again = [this, &node, &key, until] {
+      after(limits::holders_ask_pause, node, [this, &node, &key, until] { announce_key(node, key, until); });
+    };
+    if (now_ >= until) return name_key(node, key, false);
+    if (node.holder_rings.size() > 1) return again();
+    Node& owner = nodes_[index_of(owner_in(*node.ring, key.hash))];
+    if (&owner == &node) return name_key(node, key, true);
+    after(latency(), [this, &node, &key, &owner, again] {
+      if (!is_up(owner)) return again();
+      note(owner.name, " records ", node.name, " as the holder of ", key.name);
+      use_stay(owner, key.name, [&](keys::Stay& stay) { stay.record(node.name, now_); });
+      after(latency(), node, [this, &node, &key] { name_key(node, key, true); });
+    });
+  }
+
+  // The client gets the key, and uses it at once. The response may be a stream.
+  void name_key(Node& node, Key& key, bool is_announced) {
+    note("a client learns ", key.name, is_announced ? "" : ", which is not announced");
+    key.is_named = is_announced;
+    if (is_announced) {
+      key.stays[node.index] = {.open = 1, .since = now_};
+      after(latency(), [this, &key] { send_any(key); });
+    }
+    after(rng_.chance(1, 2) ? between(0, 3) : between(100, 20'000), node, [this, &node, &key] {
+      if (Key::Presence& stay = key.stays[node.index]; key.is_named) {
+        --stay.open;
+        stay.until = now_ + key.idle;
+      }
+      use_stay(node, key.name, [&](keys::Stay& stay) { stay.leave(StayUse::request, now_); });
+    });
+  }
+
+  void check_entries(Node& node) {
+    keys::Stays::ByMember unchecked;
+    node.table.stays().take_unchecked(unchecked);
+    if (!options_.has_offers) return;
+    for (const auto& [member, entries] : unchecked)
+      for (const std::string& name : entries) check_entry(node, nodes_[index_of(member)], key_named(name));
+  }
+
+  void check_entry(Node& node, Node& asked, const Key& key) {
+    const auto forget = [this, &node, &asked, &key, sent = now_] {
+      note(node.name, " has checked that ", asked.name, " does not hold ", key.name);
+      reach(Situation::entry_checked);
+      use_stay(node, key.name, [&](keys::Stay& stay) { stay.forget(asked.name, sent); });
+    };
+    if (!serves(node.known[asked.index])) return forget();
+    after(latency(), asked, [this, &node, &asked, &key, forget] {
+      if (!holder(asked, key, StayUse::visit).here) after(latency(), node, forget);
+    });
+  }
+
   // --- worker/stages/gate.hpp and commit.hpp, and the app
 
   void await_turn(Exchange& x) {
     const Request& request = x.request;
-    acquire_stay(x);
     accesses_.push_back(&x);
     x.access = {accesses_.size()};
     const keys::Access access{.id = x.access,
@@ -843,7 +1002,6 @@ class World {
     if (x.access != id) return;
     if (const auto* granted = std::get_if<keys::Runs>(&event)) {
       if (leave_if_moved(x)) return;
-      acquire_stay(x);
       return run(x, granted->seen);
     }
     x.access = {};
@@ -901,6 +1059,7 @@ class World {
     for (const keys::Lane lane : keys::lanes)
       while (table(node).next_due(lane) <= now_)
         if (const auto due = node.table.fire(lane, now())) deliver(node, key_named(due->key), due->alarm);
+    check_entries(node);
   }
 
   void deliver(Node& node, Key& key, WallTime alarm) {
@@ -1000,7 +1159,7 @@ class World {
     if (!x.request.looked_up.empty() && is_undisturbed(x.request)) check_lookup(x);
     count_run(x);
     if (!stays_at(key, x.node)) key.stays[x.node.index].since = now_;
-    x.is_in_stay = x.request.stays() || stays_at(key, x.node);
+    x.is_in_stay = stay_use(x) == StayUse::request || stays_at(key, x.node);
     key.stays[x.node.index].open += x.is_in_stay;
   }
 
@@ -1008,7 +1167,7 @@ class World {
     if (!x.is_in_stay) return;
     Key::Presence& stay = x.request.key->stays[x.node.index];
     --stay.open;
-    if (x.request.stays()) stay.until = now_ + limits::stay_idle;
+    if (x.request.stays()) stay.until = now_ + x.request.key->idle;
   }
 
   void check_overlap(const Exchange& earlier, const Exchange& x) {
@@ -1049,6 +1208,7 @@ class World {
     }
     if (is_at_owner && kind == Kind::alarm) reach(Situation::alarm_at_owner);
     if (is_at_owner || !stays_at(key, x.node)) return;
+    if (key.is(KeyKind::learned)) reach(Situation::learned_key_found);
     reach(x.request.stays()     ? Situation::runs_at_holder
           : kind == Kind::visit ? Situation::visit_at_holder
           : kind == Kind::alarm ? Situation::alarm_at_holder
@@ -1060,7 +1220,8 @@ class World {
   // An alarm may be stale, and its key's stay may end before it is sent.
   void check_reply(const Request& request, Reply reply) {
     const bool has_run = reply.code == Reply::served || reply.code == Reply::conflict;
-    if (!has_run && request.kind != Kind::alarm && is_undisturbed(request))
+    if (!has_run && request.kind != Kind::alarm && is_undisturbed(request) &&
+        !cut_off_.contains(request.number))
       violate("#", request.number, " fails while the members agree: ", reply_names[reply.code]);
   }
 
@@ -1074,10 +1235,12 @@ class World {
     if (agreement() == 0) violate("the members never agree");
     for (const Key& key : keys_)
       if (awaits_alarm(key)) violate("the alarm of ", key.name, " is never delivered");
-    for (const Node& node : nodes_) {
+    for (Node& node : nodes_) {
       if (!node.open.empty()) violate("#", node.open.front()->request.number, " never ends at ", node.name);
       if (is_up(node) && node.table.size(keys::Table::List::in_use) > 0)
         violate("a key remains in use at ", node.name);
+      if (is_up(node) && options_.has_offers && !node.table.stays().empty())
+        violate("a stay or an entry of the directory remains at ", node.name);
     }
   }
 
@@ -1098,7 +1261,8 @@ class World {
   std::uint64_t epoch_ = 1;  // increases with everything that begins or ends an agreement
   Instant disturbed_at_ = start_;
   int losses_in_flight_ = 0;
-  bool is_confused_ = false;  // invariant 2 is suspended
+  std::set<std::size_t> cut_off_;  // the numbers of the requests whose connection has broken
+  bool is_confused_ = false;       // invariant 2 is suspended
 };
 
 }  // namespace

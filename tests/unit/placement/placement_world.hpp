@@ -1,4 +1,4 @@
-// A cluster in virtual time that exercises the placement of keys (daemon/decisions/0067). keys::place(),
+// A cluster in virtual time that exercises the placement of keys (daemon/decisions/0067, 0092). keys::place(),
 // keys::Table, forward::Routing and the ring are the real ones. The shells around them are modelled; each section
 // of placement_world.cpp names its original.
 //
@@ -6,10 +6,14 @@
 // determines the requests of a route with `stay`, visits, calls of /v1/state, actor calls, alarms, reminders and
 // lookups. The cluster has a store, which never fails here (tests/unit/keys/world.hpp), and no partitions.
 //
+// Options::has_offers adds grants, requests that arrive together, `stay: 0s`, a learned key, the check of the
+// directory's entries, and connections that break. Only actors are looked up then.
+//
 // Terms:
 // - A key *runs* at a member while its app has a request for the key, and when /v1/state changes it there.
-// - A key *stays* at a member from the start of a request with `stay` in its app, until limits::stay_idle after the
-//   end of the last one, and during visits that began in that time. The stay also ends with the member's process,
+// - A key *stays* at a member from the start of a request with `stay` in its app, until its idle time after the
+//   end of the last one, and during visits that began in that time. A learned key stays from the moment at which
+//   a client knows it. The stay also ends with the member's process,
 //   or when the member is told that its claim has lost. The simulator records this itself, without keys::Stay.
 // - The members *agree* while each one knows the true status of all (so they have the same ring), no round of
 //   /held-keys is open or planned, and no /lost-keys is in flight. A round is open while it finds keys in use.
@@ -21,13 +25,13 @@
 //    suspended only from a round that timed out on a living member until the next agreement. Only a kill that the
 //    members detect at different times causes such a round; a join or a drain never does. Otherwise a stay loses
 //    to a claim only if it began during the round that brought the claim, which is outdated by then.
-// 3. A request that begins and ends within one agreement is served, if it is no call of an actor without a host.
-//    An actor runs in an app that has its type.
+// 3. A request that begins and ends within one agreement is served, if its connection does not break and it is no
+//    call of an actor without a host. An actor runs in an app that has its type.
 // 4. Within one agreement, a lookup at the key's owner names the owner, the actor's host, or a holder that the owner
 //    has heard of and that has not refused it a request since. The next request runs at the named member, or at
 //    the owner if the named holder's stay has ended.
 // 5. No alarm or reminder is early, or 30 seconds late within one agreement. In the end all are delivered, unless
-//    no member has the actor's type. Every request has ended, and the members agree.
+//    no member has the actor's type. Every request has ended, the members agree, and the directory is empty.
 #pragma once
 
 #include <array>
@@ -73,6 +77,13 @@ enum class Situation : std::uint8_t {
   host_awaits_handover,
   last_host_gone_during_call,
   outdated_claim_wins,
+  grant_accepted,
+  grant_followed,
+  grant_refused,
+  grant_of_other_ring,
+  grant_unanswered,
+  entry_checked,
+  learned_key_found,
   count_
 };
 inline constexpr std::array<std::string_view, static_cast<std::size_t>(Situation::count_)> situation_names{
@@ -107,9 +118,17 @@ inline constexpr std::array<std::string_view, static_cast<std::size_t>(Situation
     "lookup of former holder",
     "host awaits handover",
     "last host gone during call",
-    "outdated claim wins"};
+    "outdated claim wins",
+    "grant accepted",
+    "grant followed",
+    "grant refused",
+    "grant of other ring",
+    "grant unanswered",
+    "entry checked",
+    "learned key found"};
 
 struct Options {
+  bool has_offers = false;
   bool is_traced = false;
 };
 

@@ -1,5 +1,5 @@
-// 10,000 small clusters whose members change. `RINGSIDE_SEEDS=100000 test_state "[placement]"` plays more of them,
-// from the seed RINGSIDE_SEED on.
+// 10,000 small clusters whose members change, half of them with offers.
+// `RINGSIDE_SEEDS=100000 test_state "[placement]"` plays more of them, from the seed RINGSIDE_SEED on.
 #include "tests/unit/placement/placement_world.hpp"
 
 #include <catch2/catch.hpp>
@@ -20,11 +20,12 @@ decltype(Played::situations) play_all() {
   decltype(Played::situations) situations{};
   const std::uint64_t first = setting("RINGSIDE_SEED", 1), count = setting("RINGSIDE_SEEDS", 10'000);
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
-    const Played played = play(seed);
+    const bool has_offers = seed % 2 == 1;
+    const Played played = play(seed, {has_offers});
     for (std::size_t i = 0; i < situations.size(); ++i) situations[i] += played.situations[i];
     if (played.violation.empty()) continue;
     std::string text;
-    for (const auto& line : play(seed, {.is_traced = true}).trace) text += line + "\n";
+    for (const auto& line : play(seed, {has_offers, true}).trace) text += line + "\n";
     FAIL(text << "seed " << seed << "\nVIOLATED: " << played.violation);
   }
   return situations;
@@ -46,9 +47,9 @@ TEST_CASE("a holder keeps its key after it has forwarded a request that came bac
 }
 
 TEST_CASE("a seed gives the same placements each time", "[placement]") {
-  const auto trace = play(7, {.is_traced = true}).trace;
+  const auto trace = play(7, {.has_offers = true, .is_traced = true}).trace;
   CHECK_FALSE(trace.empty());
-  CHECK(trace == play(7, {.is_traced = true}).trace);
+  CHECK(trace == play(7, {.has_offers = true, .is_traced = true}).trace);
 }
 
 // During a round a claimed stay ends, and another begins. 83547: the round waits for a killed member, and the new

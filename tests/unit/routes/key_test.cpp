@@ -22,7 +22,7 @@ struct Asked {
 // "yes KEY", "no WHAT" or "bad WHY".
 std::string made(std::string_view text, const Asked& asked) {
   const auto path = Path::parse("/users/{id}/**");
-  const auto key = Key::parse(text, *path);
+  const auto key = Key::parse(text, &*path);
   if (!key) FAIL(key.error());
   http::RequestHead head;
   head.method = "GET";
@@ -32,12 +32,13 @@ std::string made(std::string_view text, const Asked& asked) {
   Values values{};
   REQUIRE(path->match(head.target.substr(0, head.target.find('?')), values));
   std::string out = "left from before";
-  const Found found = key->make(head, values, "10.0.0.9", out);
+  const Found found = key->make({head.fields, {}, &head, &values, "10.0.0.9"}, out);
   return (found == Found::yes ? "yes " : found == Found::no ? "no " : "bad ") + out;
 }
 
 std::string fault(std::string_view text) {
-  const auto key = Key::parse(text, *Path::parse("/users/{id}/{item}"));
+  const auto path = Path::parse("/users/{id}/{item}");
+  const auto key = Key::parse(text, &*path);
   return key ? "" : key.error();
 }
 
@@ -54,7 +55,7 @@ TEST_CASE("a key combines variables of the path with literal text") {
 TEST_CASE("the client's address can be a part of a key") {
   CHECK(made("{id}@{client}", {}) == "yes 42@10.0.0.9");
   const auto path = Path::parse("/{client}");
-  CHECK_FALSE(Key::parse("{client}", *path)->wants_client());
+  CHECK_FALSE(Key::parse("{client}", &*path)->reads(Key::Source::client));
 }
 
 TEST_CASE("path variables are percent-decoded once and otherwise unchanged") {
@@ -167,7 +168,7 @@ TEST_CASE("an invalid key template is refused with a reason") {
       {"{id}}", "a } has no {"},
       {"{{id}}", "a { is not closed"},
       {"x}", "a } has no {"},
-      {"{headr:X}", "'headr' is not one of header, query, cookie; did you mean {header:X}?"},
+      {"{headr:X}", "'headr' is not one of header, query, cookie, param, json; did you mean {header:X}?"},
       {"{path:id}", "'path' is not one of header, query, cookie"},
       {"{header:}", "'' is not the name of a header field"},
       {"{header:a b}", "'a b' is not the name of a header field"},

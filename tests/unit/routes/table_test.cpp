@@ -34,10 +34,10 @@ std::vector<std::string> faults(const Rules& rules) {
 }
 
 const Rules shop = {
-    {.match = "/users/{id}/orders", .methods = {"GET", "HEAD"}, .key = "orders:{id}"},
-    {.match = "/users/{id}/**", .key = "user:{id}"},
+    {.match = "/users/{id}/orders", .methods = {"GET", "HEAD"}, .key = {"orders:{id}"}},
+    {.match = "/users/{id}/**", .key = {"user:{id}"}},
     {.match = "/health", .missing = Missing::local},
-    {.match = "/**", .key = "{header:X-Tenant}", .missing = Missing::random},
+    {.match = "/**", .key = {"{header:X-Tenant}"}, .missing = Missing::random},
 };
 
 }  // namespace
@@ -54,15 +54,15 @@ TEST_CASE("the first route that matches path and method wins; the query is ignor
   CHECK(taken(shop, "/health/") == 4);
   CHECK(taken(shop, "*", "OPTIONS") == 0);
   CHECK(taken({}, "/") == 0);
-  CHECK(taken({{.match = "/a", .key = "k"}}, "/b") == 0);
+  CHECK(taken({{.match = "/a", .key = {"k"}}}, "/b") == 0);
 }
 
 TEST_CASE("all errors of the routes are reported at once, each with the number of its route") {
   CHECK(faults(shop).empty());
-  CHECK(faults({{.match = "", .key = "k"},
-                {.match = "a", .key = "k"},
-                {.match = "/a", .key = "{id}"},
-                {.match = "/b", .methods = {"GET", "P OST"}, .key = "k"},
+  CHECK(faults({{.match = "", .key = {"k"}},
+                {.match = "a", .key = {"k"}},
+                {.match = "/a", .key = {"{id}"}},
+                {.match = "/b", .methods = {"GET", "P OST"}, .key = {"k"}},
                 {.match = "/c"}}) ==
         std::vector<std::string>{
             "1 match: is missing: the path that the route takes, e.g. /users/{id}/**",
@@ -75,7 +75,7 @@ TEST_CASE("all errors of the routes are reported at once, each with the number o
 
 TEST_CASE("a route that can never match because of an earlier one is an error") {
   const auto shaded = [](Rule first, Rule second) {
-    first.key = second.key = "k";
+    first.key = second.key = {"k"};
     const auto all = faults({first, second});
     return !all.empty() &&
            all.front().find("never matches: route 1 (" + first.match + ")") != std::string::npos;
@@ -93,9 +93,9 @@ TEST_CASE("a route that can never match because of an earlier one is an error") 
 
 TEST_CASE("there are at most 256 routes") {
   Rules rules;
-  for (int i = 0; i < 256; ++i) rules.push_back({.match = "/" + std::to_string(i), .key = "k"});
+  for (int i = 0; i < 256; ++i) rules.push_back({.match = "/" + std::to_string(i), .key = {"k"}});
   CHECK(faults(rules).empty());
-  rules.push_back({.match = "/more", .key = "k"});
+  rules.push_back({.match = "/more", .key = {"k"}});
   CHECK(faults(rules) == std::vector<std::string>{"257 : more than 256 routes"});
 }
 

@@ -27,7 +27,7 @@ TEST_CASE("a held request counts as a stream, and as in flight only if there are
 }
 
 TEST_CASE("a client that leaves gives back its route's slot, and a refused one takes none") {
-  Rig rig([](Config& config) { config.routes = {{.match = "/**", .key = "k", .concurrency = 1}}; });
+  Rig rig([](Config& config) { config.routes = {{.match = "/**", .key = {"k"}, .concurrency = 1}}; });
   Caller& first = rig.send();
   CHECK(rig.send()["Ringside-Error"] == "overloaded");
   CHECK(rig.held() == "requests=1 of_route=1 at_app=1");

@@ -5,17 +5,20 @@ namespace affinity_test {
 using namespace stages_rig;
 
 void with_stays(Config& config) {
-  config.routes = {{.match = "/stay", .key = "k", .stay = true}, {.match = "/free", .key = "k"}};
+  config.routes = {{.match = "/stay", .key = {"k"}, .stay = limits::stay_idle},
+                   {.match = "/free", .key = {"k"}},
+                   {.match = "/other", .key = {"other"}}};
 }
 
-TEST_CASE("a key that stays is served at its holder after the ring has moved it") {
+TEST_CASE("a key that stays is served at its holder after the ring has moved it, on any route") {
   Rig rig(with_stays);
   rig.send({.path = "/stay"});
   rig.at(0).respond();
   rig.set_ring("b");
   rig.send({.path = "/stay"});
   rig.send({.path = "/free"});
-  CHECK(rig.sent() == "app/stay app/stay b/free");
+  rig.send({.path = "/other"});
+  CHECK(rig.sent() == "app/stay app/stay app/free b/other");
 }
 
 TEST_CASE("a key stays at a holder whose app is down or starting only if its health is not required") {

@@ -125,6 +125,12 @@ struct Try final : Received, worker::Upstream {
   void cancel() override { aborted = true; }
 };
 
+// A learned key that the control thread is to tell its owner.
+struct Announcement {
+  std::string key;
+  std::function<void(keys::Announced)> answer;
+};
+
 inline void with_turns(Config& config) {
   config.app.key_concurrency = 1;
 }
@@ -272,6 +278,13 @@ class Rig : worker::Dispatcher, worker::Control {
     adapter_ = std::move(adapter);
     context.adapter = adapter_.get();
   }
+  // A key that `member` owns in the current ring.
+  [[nodiscard]] std::string key_of(std::string_view member) const {
+    for (int i = 0;; ++i)
+      if (std::string key = "k" + std::to_string(i);
+          view_.ring->server(*view_.ring->owner(key)).name == member)
+        return key;
+  }
   // A key that `a` still owns in the ring "ab".
   static std::string key_that_remains() {
     const auto ring = ring_of("ab", 1);
@@ -383,6 +396,9 @@ class Rig : worker::Dispatcher, worker::Control {
   void proxy(net::ProxyCall) override {}
   void receive(net::IncomingCall) override {}
   void adopt_gossip(net::Stream::Released, std::string) override {}
+  void announce(std::string key, std::function<void(keys::Announced)> done) override {
+    announcements.push_back({std::move(key), std::move(done)});
+  }
   void app_refused() override {}
   void peer_lost(const std::string&) override {}
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) override {}
@@ -400,6 +416,7 @@ class Rig : worker::Dispatcher, worker::Control {
   worker::Context context{io_, config_, metrics_, metrics, 1};
   worker::Load load{1};
   std::deque<Try> tries;
+  std::deque<Announcement> announcements;
   std::map<std::string, keys::Row> rows;  // of the store
 
  private:

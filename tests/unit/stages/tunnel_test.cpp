@@ -5,7 +5,7 @@ namespace tunnel_test {
 using namespace stages_rig;
 
 void with_upgrades(Config& config) {
-  config.routes = {{.match = "/**", .key = "k", .upgrade = true}};
+  config.routes = {{.match = "/**", .key = {"k"}, .upgrade = true}};
 }
 
 Caller& open_tunnel(Rig& rig, std::string_view protocol) {

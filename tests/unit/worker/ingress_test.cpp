@@ -134,7 +134,7 @@ struct Pair {
 
 TEST_CASE("a route gives the key, and the request reaches the owner with its path untouched") {
   Pair pair;
-  pair.a.config.routes = {{.match = "/users/{id}/**", .key = "user:{id}"}};
+  pair.a.config.routes = {{.match = "/users/{id}/**", .key = {"user:{id}"}}};
   pair.start();
   for (const Host* owner : {&pair.a, &pair.b}) {
     const auto number = pair.number_of(*owner, "user:");
@@ -169,8 +169,8 @@ TEST_CASE("a route's request without a key goes to the local app or a random one
 TEST_CASE("a route's timeout holds on every hop, shorter or longer than the general one") {
   ScriptedApp silent([](Peer& peer, int) { (void)peer.read_all(); });
   Host a("a", ""), b("b", silent.address());
-  a.config.routes = {{.match = "/soon/**", .key = "k", .timeout = Millis(50)},
-                     {.match = "/late/**", .key = "k", .timeout = Millis(400)}};
+  a.config.routes = {{.match = "/soon/**", .key = {"k"}, .timeout = Millis(50)},
+                     {.match = "/late/**", .key = {"k"}, .timeout = Millis(400)}};
   a.config.forward.timeout = Millis(100);
   b.config.forward.timeout = Millis(150);
   a.open();
@@ -194,7 +194,8 @@ TEST_CASE("retry: 0 of a route is kept by the node that runs the request") {
     if (!peer.read_until("\r\n\r\n").empty()) ++runs;
   });
   Host a("a", ""), b("b", fails.address());
-  a.config.routes = {{.match = "/once", .key = "k", .retry = 0}, {.match = "/again", .key = "k", .retry = 1}};
+  a.config.routes = {{.match = "/once", .key = {"k"}, .retry = 0},
+                     {.match = "/again", .key = {"k"}, .retry = 1}};
   a.open();
   b.open();
   a.start({b.server()});
@@ -215,8 +216,8 @@ TEST_CASE("a route has no more requests in flight than its concurrency, counted 
       peer.send("k");
     }
   });
-  alone.host.config.routes = {{.match = "/few/**", .key = "k", .concurrency = 2},
-                              {.match = "/**", .key = "k"}};
+  alone.host.config.routes = {{.match = "/few/**", .key = {"k"}, .concurrency = 2},
+                              {.match = "/**", .key = {"k"}}};
   alone.start();
   std::vector<Peer> held;
   for (int i = 0; i < 2; ++i) {

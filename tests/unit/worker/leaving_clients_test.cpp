@@ -69,8 +69,8 @@ TEST_CASE("a long poll and an event stream end at once when the client half-clos
   const bool poll = GENERATE(true, false);
   SilentApp silent(poll ? "" : event_stream);
   Host host("a", silent.app.address());
-  host.config.routes = {{.match = "/poll", .key = "k", .timeout = Millis(0)},
-                        {.match = "/events", .key = "k"}};
+  host.config.routes = {{.match = "/poll", .key = {"k"}, .timeout = Millis(0)},
+                        {.match = "/events", .key = {"k"}}};
   host.open();
   host.start({host.server()});
   Peer client = Peer::connect(host.ingress_port());

@@ -213,7 +213,8 @@ TEST_CASE("a route can name the member that serves a request") {
   CHECK(route.kind == Route::Kind::node);
   CHECK(route.node == "host b");
   CHECK(route.target == head.target);
-  CHECK_FALSE(routes::Table::compile({{.match = "/{process}", .key = "k", .node = "{process}"}}).has_value());
+  CHECK_FALSE(
+      routes::Table::compile({{.match = "/{process}", .key = {"k"}, .node = "{process}"}}).has_value());
 }
 
 TEST_CASE("a key can be the client's address, which only trusted proxies may name") {
@@ -237,7 +238,7 @@ TEST_CASE("a key can be the client's address, which only trusted proxies may nam
   head.method = "GET";
   head.target = "/";
   for (const auto& value : row.forwarded) head.fields.push_back({"X-Forwarded-For", value});
-  const auto table = routes::Table::compile({{.match = "/**", .key = "{client}"}});
+  const auto table = routes::Table::compile({{.match = "/**", .key = {"{client}"}}});
   REQUIRE(table.has_value());
   CHECK(routed_on_ingress(head, config, *table).key == row.key);
 }
@@ -273,9 +274,9 @@ TEST_CASE("the telemetry listener serves only health pages and metrics, even to 
 
 TEST_CASE("on ingress the first matching route gives the key, or decides on a request without one") {
   const auto table = *routes::Table::compile({
-      {.match = "/users/{id}/**", .methods = {"GET"}, .key = "user:{id}", .timeout = Millis(2000)},
-      {.match = "/users/**", .key = "tenant-{header:X-Tenant}"},
-      {.match = "/near/**", .key = "{query:k}", .missing = routes::Missing::local},
+      {.match = "/users/{id}/**", .methods = {"GET"}, .key = {"user:{id}"}, .timeout = Millis(2000)},
+      {.match = "/users/**", .key = {"tenant-{header:X-Tenant}"}},
+      {.match = "/near/**", .key = {"{query:k}"}, .missing = routes::Missing::local},
       {.match = "/far", .missing = routes::Missing::random},
   });
   struct Row {

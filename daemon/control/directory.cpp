@@ -1,0 +1,130 @@
+#include "daemon/control/directory.hpp"
+
+#include "daemon/control/control_plane.hpp"
+#include "daemon/control/peer_calls.hpp"
+#include "daemon/key_service/key_service.hpp"
+
+namespace ringside::control {
+
+using keys::Announced;
+
+void Directory::stop() {
+  send_.cancel();
+  tick_.cancel();
+}
+
+void Directory::announce(std::string key, std::function<void(Announced)> done) {
+  waiting_.push_back({std::move(key), std::move(done), Clock::now() + limits::announce_time});
+  send_.after({});
+}
+
+// The owner is looked up for each call. Once this node's ring has another owner, that member asks for the held
+// keys anyway. But it may have done so before this key was made.
+void Directory::send() {
+  const ring::Snapshot& ring = *plane_.view->ring;
+  const Instant now = Clock::now();
+  // Until a round of /held-keys has shown that all have this ring, a member may still ask the former owner.
+  const bool is_agreed =
+      std::ranges::all_of(plane_.view->holder_rings, [&](const auto& each) { return each.get() == &ring; });
+  if (!is_agreed && !waiting_.empty() && now < waiting_.front().until)
+    return send_.after(limits::holders_ask_pause);
+  std::map<std::string, std::vector<Announcement>> calls;
+  for (Announcement& each : std::exchange(waiting_, {})) {
+    const auto id = ring.owner(each.key);
+    const std::string& owner = id ? ring.server(*id).address : plane_.self;
+    if (owner == plane_.self || now >= each.until)
+      each.done(owner == plane_.self ? Announced::known : Announced::unknown);
+    else
+      (called_.contains(owner) || calls[owner].size() == limits::keys_per_call ? waiting_ : calls[owner])
+          .push_back(std::move(each));
+  }
+  for (auto& [owner, all] : calls) send_to(owner, std::move(all));
+}
+
+void Directory::send_to(const std::string& owner, std::vector<Announcement> all) {
+  keys::HeldAnswer message;
+  for (const Announcement& each : all) message.keys.push_back(each.key);
+  auto call = json_call(net::ringside_service, keys::learned_keys_endpoint, keys::to_text(message));
+  call.headers.emplace_back(keys::member_header, plane_.view->name);
+  called_.insert(owner);
+  plane_.peers->call(
+      owner, std::move(call), Clock::now() + limits::announce_call_time,
+      [this, owner, all = std::move(all)](const net::CallResult& result) mutable {
+        called_.erase(owner);
+        if (!result &&
+            !result.error().message.starts_with(tchannel::to_string(tchannel::ErrorCode::bad_request))) {
+          std::ranges::move(all, std::back_inserter(waiting_));
+          return send_.after(limits::holders_ask_pause);
+        }
+        const bool is_understood = result && result->code == 0 && result->arg3.size() == all.size();
+        for (std::size_t i = 0; i < all.size(); ++i)
+          all[i].done(is_understood ? static_cast<Announced>(result->arg3[i]) : Announced::unknown);
+        send_.after({});
+      });
+}
+
+// An announcement is recorded whatever this node's ring says, because the sender may know of a change first.
+void Directory::receive(const net::IncomingCall& call) const {
+  const auto message = keys::read_held_answer(call.request.arg3);
+  const std::string_view sender = tchannel::find(call.request.headers, keys::member_header);
+  const bool announces = call.request.arg1 == keys::learned_keys_endpoint;
+  if (!message || (announces && sender.empty()) || std::ranges::any_of(message->keys, &std::string::empty))
+    return reject(call.responder, "ringside.bad-request", "no keys, or no member");
+  keys::KeyService& service = plane_.workers_.key_service();
+  const Instant now = Clock::now();
+  std::string answer;
+  bool is_open_here = false;
+  const auto record = [&](keys::Stay& stay) {
+    const keys::Holder known = stay.holder(now);
+    const bool is_taken = known.here || (!known.is_hint && known.member != sender &&
+                                         api::is_serving_holder(*plane_.view, known.member));
+    const auto result = is_taken ? Announced::taken : service.is_full() ? Announced::full : Announced::known;
+    if (result == Announced::known) stay.record(sender, Clock::now());
+    is_open_here = is_open_here || stay.is_open();
+    answer += static_cast<char>(result);
+  };
+  for (const std::string& key : message->keys) {
+    if (announces)
+      service.use_stay(key, record);
+    else
+      answer += service.holder(key, keys::StayUse::visit, now).here ? 'y' : 'n';
+  }
+  if (is_open_here) plane_.workers_.give_up_keys({});  // ends the streams of keys that have a holder now
+  call.responder.answer(0, std::move(answer));
+}
+
+void Directory::tick() {
+  tick_.after(std::chrono::seconds(1));
+  keys::KeyService& service = plane_.workers_.key_service();
+  service.loads.count_sessions(static_cast<std::uint32_t>(plane_.all_metrics.sessions.count(Clock::now())));
+  service.loads.with([this](keys::Loads& loads, keys::Load) { loads.keep_only(*plane_.view->ring); });
+  if (!service.has_stays()) return;
+  keys::Stays::ByMember unchecked;
+  service.in_shards(keys::all_shards,
+                    [&](keys::Table& table, std::size_t) { table.stays().take_unchecked(unchecked); });
+  for (auto& [member, names] : unchecked)
+    for (auto rest = std::span(names); !rest.empty();) {
+      const auto some = rest.first(std::min(rest.size(), limits::keys_per_call));
+      check(member, {some.begin(), some.end()});
+      rest = rest.subspan(some.size());
+    }
+}
+
+// If the call fails, the entries remain until their next check.
+void Directory::check(const std::string& member, std::vector<std::string> names) const {
+  const Instant asked = Clock::now();
+  const auto apply = [&service = plane_.workers_.key_service(), member, names,
+                      asked](std::string_view answer) {
+    for (std::size_t i = 0; i < names.size() && answer.size() == names.size(); ++i)
+      if (answer[i] == 'n') service.use_stay(names[i], [&](keys::Stay& stay) { stay.forget(member, asked); });
+  };
+  if (!api::is_serving_holder(*plane_.view, member)) return apply(std::string(names.size(), 'n'));
+  plane_.peers->call(api::find_member(*plane_.view, member)->address,
+                     json_call(net::ringside_service, keys::still_held_endpoint,
+                               keys::to_text(keys::HeldAnswer{0, std::move(names)})),
+                     asked + limits::holders_ask_time, [apply](const net::CallResult& result) {
+                       if (result && result->code == 0) apply(result->arg3);
+                     });
+}
+
+}  // namespace ringside::control

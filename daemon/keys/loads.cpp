@@ -1,0 +1,123 @@
+#include "daemon/keys/loads.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+
+namespace ringside::keys {
+namespace {
+
+std::uint64_t weight_of(const ring::Server& server) {
+  return static_cast<std::uint64_t>(server.weight);
+}
+
+bool has_refused(const Loads::Question& question, const ring::Server& server) {
+  return std::ranges::find(question.refused, server.address) != question.refused.end();
+}
+
+std::uint32_t bound_of(std::uint64_t dividend, std::uint64_t divisor) {
+  return static_cast<std::uint32_t>(
+      std::min<std::uint64_t>((dividend + divisor - 1) / divisor, no_bound - 1));
+}
+
+}  // namespace
+
+std::string to_text(Load load) {
+  return std::to_string(load.keys) + " " + std::to_string(load.requests);
+}
+
+// Further words are for later versions. The limit keeps the sums and products of loads within 64 bits.
+std::optional<Load> read_load(std::string_view text) {
+  constexpr std::int64_t most = 1 << 24;
+  const auto keys = parse_integer(take_until(text, ' ')), requests = parse_integer(take_until(text, ' '));
+  if (!keys || !requests || std::min(*keys, *requests) < 0 || std::max(*keys, *requests) > most)
+    return std::nullopt;
+  return Load{static_cast<std::uint32_t>(*keys), static_cast<std::uint32_t>(*requests)};
+}
+
+void Loads::report(std::string_view address, Load load) {
+  by_address_.insert_or_assign(std::string(address), load);
+}
+
+void Loads::keep_only(const ring::Snapshot& ring) {
+  boost::unordered::erase_if(by_address_, [&](const auto& entry) { return !ring.find_address(entry.first); });
+}
+
+std::optional<Load> Loads::load_of(const Question& question, const ring::Server& server) const {
+  if (server.address == question.self) return question.own;
+  const auto found = by_address_.find(server.address);
+  return found == by_address_.end() ? std::nullopt : std::optional(found->second);
+}
+
+// A member without a report counts as empty, so that a new one is tried.
+std::optional<Choice> Loads::begin(const Question& question, bool may_keep, std::uint32_t margin, Rng& rng) {
+  const auto servers = question.ring.servers();
+  const auto self = may_keep ? question.ring.find_address(question.self) : std::nullopt;
+  const bool is_last = question.refused.size() >= limits::room_offers;
+  if (self ? is_last : question.refused.size() > limits::room_offers) return std::nullopt;
+
+  std::uint64_t all_keys = 0, all_weights = 0, candidates = 0, ties = 0;
+  std::uint64_t least = 0, weight = 0;  // of the lightest candidate
+  MemberId lightest{};
+  for (std::uint32_t i = 0; i < servers.size(); ++i) {
+    const std::uint64_t keys = load_of(question, servers[i]).value_or(Load()).keys;
+    all_keys += keys;
+    all_weights += weight_of(servers[i]);
+    if (servers[i].address == question.self || has_refused(question, servers[i])) continue;
+    const auto order = candidates++ == 0 ? std::strong_ordering::less
+                                         : (keys + 1) * weight <=> (least + 1) * weight_of(servers[i]);
+    if (std::is_gt(order)) continue;
+    ties = std::is_lt(order) ? 1 : ties + 1;
+    if (rng.below(ties) == 0)
+      std::tie(lightest, least, weight) = std::tuple(MemberId{i}, keys, weight_of(servers[i]));
+  }
+  if (candidates == 0) return std::nullopt;
+
+  // These are keys of a member of weight `of`, multiplied by all_weights.
+  const auto mean = [&](std::uint64_t of) { return all_keys * of; };
+  const auto slack = [&](std::uint64_t of) { return std::max(margin * all_weights, mean(of) / 10); };
+  Choice choice{lightest};
+  if (self) {
+    const std::uint64_t own = question.own.keys + 1ULL, own_weight = weight_of(question.ring.server(*self));
+    const bool is_above = own * all_weights > mean(own_weight) + slack(own_weight);
+    const bool is_below = least * all_weights + slack(weight) < mean(weight);
+    // With the key, the other member must still be the lighter one.
+    choice.bound = bound_of(own * weight, own_weight) - 1;
+    if ((!is_above && !is_below) || least >= choice.bound) return std::nullopt;
+  } else if (!is_last && candidates > 1) {
+    choice.bound = bound_of(mean(weight) + slack(weight), all_weights);
+  }
+  ++by_address_[question.ring.server(lightest).address].keys;
+  return choice;
+}
+
+// Members without a report are left out of the mean, unless the request could go there. In a large cluster they would make it too low.
+std::optional<Choice> Loads::spill(const Question& question, std::string_view key) const {
+  std::array<MemberId, limits::spill_members> memory;
+  const auto order = std::span(memory).first(question.ring.owners(key, memory));
+  if (order.empty() || question.refused.size() > order.size()) return std::nullopt;
+
+  const auto next = std::ranges::find_if(
+      order, [&](MemberId id) { return !has_refused(question, question.ring.server(id)); });
+  if (next == order.end()) {
+    return Choice{*std::ranges::min_element(order, {}, [&](MemberId id) {
+      const ring::Server& server = question.ring.server(id);
+      const auto load = load_of(question, server);
+      return load ? load->requests * 1000ULL / weight_of(server) : UINT64_MAX;
+    })};
+  }
+  std::uint64_t requests = 1, weights = 0;
+  for (const ring::Server& server : question.ring.servers()) {
+    const auto load = load_of(question, server);
+    if (load) weights += weight_of(server);
+    requests += load.value_or(Load()).requests;
+  }
+  for (const MemberId id : order)
+    if (!load_of(question, question.ring.server(id))) weights += weight_of(question.ring.server(id));
+  return Choice{*next, bound_of(limits::spill_percent * requests * weight_of(question.ring.server(*next)),
+                                100 * weights)};
+}
+
+}  // namespace ringside::keys

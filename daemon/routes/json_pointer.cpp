@@ -1,0 +1,130 @@
+#include "daemon/routes/json_pointer.hpp"
+
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "daemon/base/hex.hpp"
+#include "daemon/base/text.hpp"
+
+namespace ringside::routes {
+namespace {
+
+// Follows the pointer through the events of nlohmann's SAX parser. An event that returns false ends the parse.
+class JsonSearch {
+ public:
+  JsonSearch(const JsonPointer& pointer, JsonValue& found) : pointer_(pointer), found_(found) {}
+
+  bool null() { return scalar('0', ""); }
+  bool boolean(bool value) { return scalar('b', value ? "true" : "false"); }
+  bool number_integer(std::int64_t value) { return scalar('n', std::to_string(value)); }
+  bool number_unsigned(std::uint64_t value) { return scalar('n', std::to_string(value)); }
+  bool number_float(double, const std::string& written) { return scalar('n', written); }
+  bool string(const std::string& value) { return scalar('s', value); }
+  bool start_object(std::size_t) { return open('{'); }
+  bool start_array(std::size_t) { return open('['); }
+  bool end_object() { return close(); }
+  bool end_array() { return close(); }
+  static bool binary(const auto&) { return false; }
+  static bool parse_error(std::size_t, const std::string&, const auto&) { return false; }
+
+  bool key(const std::string& name) {
+    if (gather('k', name) || depth_ != followed_ || name != pointer_[depth_ - 1]) return true;
+    found_.is_twice = std::exchange(named_, depth_) >= depth_;
+    is_named_ = true;
+    return !found_.is_twice;
+  }
+
+ private:
+  // Call once at the start of each value. Returns whether the pointer leads to it or through it.
+  bool is_selected() {
+    if (depth_ != followed_) return false;
+    if (depth_ == 0) return true;
+    return index_ ? std::to_string((*index_)++) == pointer_[depth_ - 1] : std::exchange(is_named_, false);
+  }
+
+  // Adds an event to the container that the pointer names. Returns false outside of that container.
+  bool gather(char kind, std::string_view text = {}) {
+    if (gathered_) gathered_->append(1, kind).append(std::to_string(text.size())).append(":").append(text);
+    return gathered_.has_value();
+  }
+
+  bool scalar(char kind, std::string_view text) {
+    if (!gather(kind, text) && is_selected() && depth_ == pointer_.size()) found_.text = text;
+    return true;
+  }
+
+  bool open(char bracket) {
+    if (!gather(bracket) && is_selected()) {
+      if (depth_ == pointer_.size()) {
+        gathered_.emplace(1, bracket);
+      } else {
+        ++followed_;
+        index_ = bracket == '[' ? std::optional<std::size_t>(0) : std::nullopt;
+      }
+    }
+    ++depth_;
+    return true;
+  }
+
+  bool close() {
+    --depth_;
+    if (gather(')') && depth_ == pointer_.size()) found_.text = hash_text(*std::exchange(gathered_, {}));
+    if (followed_ > depth_) {
+      --followed_;
+      index_.reset();  // no later element of the parent can be selected
+    }
+    return true;
+  }
+
+  const JsonPointer& pointer_;
+  JsonValue& found_;
+  std::size_t depth_ = 0;             // open containers
+  std::size_t followed_ = 0;          // of these, the outer ones through which the pointer leads
+  std::size_t named_ = 0;             // depth of the last name that the pointer has selected
+  bool is_named_ = false;             // the next value has that name
+  std::optional<std::size_t> index_;  // of the next element, if the innermost followed container is an array
+  std::optional<std::string> gathered_;
+};
+
+}  // namespace
+
+std::optional<JsonPointer> parse_json_pointer(std::string_view text) {
+  if (!text.starts_with('/')) return std::nullopt;
+  JsonPointer pointer;
+  while (!text.empty()) {
+    if (take_prefix(text, "/")) {
+      pointer.emplace_back();
+    } else if (text.starts_with("~0") || text.starts_with("~1")) {
+      pointer.back() += text[1] == '0' ? '~' : '/';
+      text.remove_prefix(2);
+    } else if (text.starts_with('~')) {
+      return std::nullopt;
+    } else {
+      pointer.back() += text.front();
+      text.remove_prefix(1);
+    }
+  }
+  return pointer;
+}
+
+JsonValue find_json(std::string_view text, const JsonPointer& pointer) {
+  JsonValue found;
+  JsonSearch search(pointer, found);
+  // A text that ends within a number would give a part of that number. An object or array never ends so.
+  const std::string_view safe = text.substr(0, text.find_last_not_of("0123456789+-.eE") + 1);
+  found.is_valid = nlohmann::json::sax_parse(safe.begin(), safe.end(), &search) && safe.size() == text.size();
+  return found;
+}
+
+bool may_be_json(std::string_view start) {
+  const auto first = start.find_first_not_of(" \t\r\n\xEF\xBB\xBF");  // white space, and a byte order mark
+  return first == start.npos || start[first] == '{' || start[first] == '[';
+}
+
+std::string hash_text(std::string_view text) {
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  return "#" + hex(hash, 16);
+}
+
+}  // namespace ringside::routes

@@ -1,0 +1,71 @@
+#include "daemon/routes/learner.hpp"
+
+#include <numeric>
+
+#include "daemon/base/text.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::routes {
+namespace {
+
+// Appends the value of a line of an event stream to the event's data, if it is a data line.
+void add_event_data(std::string_view line, std::string& data) {
+  take_prefix(line, "\xEF\xBB\xBF");  // a stream may begin with a byte order mark
+  if (!take_prefix(line, "data:")) return;
+  take_prefix(line, " ");
+  data.append(data.empty() ? "" : "\n").append(line);
+}
+
+bool is_event_stream(const http::ResponseHead& head) {
+  auto type = http::find(head.fields, http::Name::content_type).value_or("");
+  return http::equals_ignore_case(http::trim(take_until(type, ';')), "text/event-stream");
+}
+
+}  // namespace
+
+Learner::Learner(std::span<const Key> templates, const http::ResponseHead& head)
+    : templates_(templates),
+      head_(head),
+      open_(head.status < 400 ? templates.size() : 0),
+      has_events_(is_event_stream(head)) {
+  std::iota(open_.begin(), open_.end(), 0);
+}
+
+std::vector<Learner::Finding> Learner::read(std::string_view piece, bool is_last) {
+  const bool is_cut = piece.size() > limits::searched_bytes - text_.size();
+  text_.append(piece.substr(0, limits::searched_bytes - text_.size()));
+  // A client knows from the length that it has the whole body, so that must not wait for a later call.
+  is_last = is_last || head_.status == 101 ||
+            (head_.framing.kind == http::BodyKind::length && head_.framing.length == text_.size());
+  std::vector<Finding> findings;
+  if (!has_events_) {
+    search({text_, is_last && !is_cut}, is_last || is_cut, findings);
+    return findings;
+  }
+  for (std::size_t end = 0; (end = text_.find_first_of("\r\n", line_)) != text_.npos; line_ = end + 1) {
+    if (end > line_) {
+      add_event_data(std::string_view(text_).substr(line_, end - line_), data_);
+    } else if (!data_.empty() &&
+               (text_[end] == '\r' || text_[end - 1] == '\n')) {  // an empty line, not the LF of CRLF
+      search({std::exchange(data_, {})}, false, findings);
+    }
+  }
+  if (is_cut) add_event_data(std::string_view(text_).substr(line_), data_);
+  search({is_cut ? std::string_view(data_) : "", false}, is_last || is_cut, findings);
+  return findings;
+}
+
+void Learner::search(Body body, bool is_final, std::vector<Finding>& findings) {
+  std::erase_if(open_, [&](std::size_t index) {
+    const Key& key = templates_[index];
+    Finding finding{index, Found::bad, "the response is compressed"};
+    if (!key.reads_body() || !is_encoded(head_.fields))
+      finding.found = key.make({head_.fields, body}, finding.text);
+    const bool may_follow = has_events_ ? key.reads_body() : key.needs_more(body.text);
+    if (finding.found == Found::no && may_follow && !is_final) return false;
+    findings.push_back(std::move(finding));
+    return true;
+  });
+}
+
+}  // namespace ringside::routes

@@ -1,0 +1,187 @@
+// For routes with `learn`: this node becomes the holder of the keys that its app names in a response
+// (routes/learner.hpp). The part of the response that names a key is held back until the key's owner knows the
+// holder, because the client may use the key at once (decisions/0092).
+#pragma once
+
+#include <boost/asio/post.hpp>
+#include <list>
+
+#include "daemon/key_service/lease.hpp"
+#include "daemon/obs/log.hpp"
+#include "daemon/routes/learner.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
+#include "daemon/worker/state/placement.hpp"
+
+namespace ringside::worker {
+
+class LearnStage final : public Stage {
+ public:
+  using Stage::Stage;
+
+  Next on_response(Response& response) override {
+    if (!forwarding_.at_app() || !exchange_.has_client() || response.head.status >= 400) return Next::go;
+    routes::Values values;
+    const routes::Entry* const route =
+        request_.route != nullptr ? request_.route : context_.routes.back().find(request_.http(), values);
+    if (route == nullptr || route->learn.empty()) {
+      warn("the route of this member has no learn; give all members the same routes");
+      return Next::go;
+    }
+    search_ = std::make_shared<Search>(response.head, route->learn);
+    if (read({}, response.end) == Next::stop) return Next::stop;
+    if (is_waiting() || !search_->learner.is_done()) exchange_.divert(this);
+    if (!is_waiting()) return Next::go;
+    search_->held_head = {response.end, response.repeat};
+    forwarding_.response_waits();
+    exchange_.set_timer();
+    return Next::stop;
+  }
+
+  [[nodiscard]] std::optional<std::size_t> backlog() const override {
+    return is_waiting() ? std::optional(search_->body.size()) : std::nullopt;
+  }
+
+  Next on_response_body(std::string_view data) override {
+    if (read(data, false) == Next::stop) return Next::stop;
+    if (is_waiting()) search_->body += data;
+    return hold_or_pass();
+  }
+
+  Next on_response_end(const http::Trailers& trailers) override {
+    if (read({}, true) == Next::stop) return Next::stop;
+    if (is_waiting()) search_->trailers.emplace().assign(trailers);
+    return hold_or_pass();
+  }
+
+  Next on_response_broken() override {
+    search_->is_broken = true;
+    return hold_or_pass();
+  }
+
+  void on_failure(forward::Failure why, api::Problem& problem) override {
+    if (why == forward::Failure::not_stored && is_waiting())
+      problem.detail = "the app has answered, and the owner of the new key did not confirm it in time";
+  }
+
+  void on_end() override {
+    search_.reset();
+    leases_.clear();
+  }
+
+ private:
+  struct Search {
+    Search(const http::ResponseHead& of, std::span<const routes::Key> templates)
+        : head(of), learner(templates, head.get()) {}
+
+    OwnedReply head;
+    routes::Learner learner;
+    std::size_t unconfirmed = 0;  // keys that were announced without an answer yet
+    // What is held back.
+    struct Head {
+      bool end;
+      std::string_view repeat;
+    };
+    std::optional<Head> held_head;
+    std::string body;
+    std::optional<http::OwnedTrailers> trailers;
+    bool is_broken = false;
+  };
+
+  [[nodiscard]] bool is_waiting() const { return search_ && search_->unconfirmed > 0; }
+
+  Next hold_or_pass() {
+    if (is_waiting()) return Next::stop;
+    if (search_->learner.is_done()) exchange_.divert(nullptr);  // long bodies need not pass through memory
+    return Next::go;
+  }
+
+  // Returns Next::stop if the request has ended.
+  Next read(std::string_view piece, bool is_last) {
+    if (search_->learner.is_done()) return Next::go;
+    for (auto& [index, found, text] : search_->learner.read(piece, is_last)) {
+      if (found == routes::Found::bad) warn(text);
+      if (found == routes::Found::yes && hold(std::move(text)) == Next::stop) return Next::stop;
+    }
+    return Next::go;
+  }
+
+  Next hold(std::string key) {
+    keys::KeyService& service = *context_.key_service;
+    bool is_new = false, is_taken = false;
+    const auto may_enter = [&](keys::Stay& stay) {
+      const keys::Holder known = stay.holder(Clock::now());
+      is_new = !known.here;
+      is_taken = !known.is_hint && api::is_serving_holder(*context_.view, known.member);
+      return !is_new || (!is_taken && !service.is_full());
+    };
+    if (!leases_.emplace_back(service).acquire(key, keys::StayUse::request, request_.metadata.stay_time,
+                                               may_enter))
+      return on_result(is_taken ? keys::Announced::taken : keys::Announced::full, context_.view->name);
+    const keys::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
+    if (!is_new || (owner.address == context_.self_address && context_.view->holder_rings.size() <= 1))
+      return Next::go;
+
+    ++search_->unconfirmed;
+    const auto resume = [this, search = std::weak_ptr(search_),
+                         name = std::string(owner.name)](keys::Announced result) {
+      if (search.expired()) return;  // the request has ended, and this stage may be gone
+      --search_->unconfirmed;
+      if (on_result(result, name) == Next::go && !is_waiting()) pass_on();
+    };
+    context_.control->announce(key, [key, resume, &service, &io = context_.io](keys::Announced result) {
+      if (result == keys::Announced::taken || result == keys::Announced::full)
+        service.use_stay(key, &keys::Stay::give_up);
+      boost::asio::post(io, [resume, result] { resume(result); });
+    });
+    return Next::go;
+  }
+
+  Next on_result(keys::Announced result, std::string_view member) {
+    if (result == keys::Announced::known) return Next::go;
+    if (result == keys::Announced::taken) {
+      warn("another member holds the key that the response names");
+    } else if (result == keys::Announced::full) {
+      api::Problem problem = too_many_keys(member);
+      warn(problem.detail);
+      problem.code = api::Code::app_error;
+      problem.detail = "the app has made a key, and " + problem.detail;
+      return forwarding_.has_response() ? act(forward::Abort{}) : answer(std::move(problem));
+    } else if (context_.unannounced_keys.due(Clock::now())) {
+      obs::log(obs::Level::warn, "key_not_announced",
+               {{"owner", member},
+                {"meaning", "other members may not find a new key until the ring changes"},
+                {"remedy", "check that this member can reach the owner, and that it runs the same version"}});
+    }
+    return Next::go;
+  }
+
+  // The key is not logged: it may be a session's secret.
+  void warn(std::string_view cause) {
+    if (context_.unlearned_keys.due(Clock::now()))
+      obs::log(obs::Level::warn, "key_not_learned",
+               {{"cause", cause}, {"request_id", request_.metadata.request_id}});
+  }
+
+  void pass_on() {
+    const auto search = search_;  // the request may end below
+    exchange_.divert(nullptr);
+    if (const auto held = std::exchange(search->held_head, std::nullopt)) {
+      forwarding_.response_settled();
+      http::ResponseHead head =
+          search->head.get();  // the other stages change it, and the learner still reads it
+      Response response{.head = head, .end = held->end, .repeat = held->repeat};
+      exchange_.resume(*this, response);
+    }
+    if (search == search_ && !search->body.empty()) exchange_.reply_body(std::exchange(search->body, {}));
+    if (search != search_) return;
+    if (search->is_broken) return exchange_.reply_broken();
+    if (search->trailers) return exchange_.reply_end(search->trailers->get());
+    if (!search->learner.is_done()) exchange_.divert(this);
+    exchange_.attempt().more_reply();
+  }
+
+  std::shared_ptr<Search> search_;     // null before the response
+  std::list<keys::StayLease> leases_;  // a key stays at least until the response that names it ends
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,157 @@
+// Offers a request to a member with room, and answers the offers of others (keys/loads.hpp, decisions/0092). The
+// entry offers requests that spill or that may begin a session. Keys that stay are offered by affinity.hpp.
+#pragma once
+
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/worker/exchange/http_exchange.hpp"
+#include "daemon/worker/state/placement.hpp"
+
+namespace ringside::worker {
+
+// Whether the error says that the responding member has not run the request, and does not serve its key.
+[[nodiscard]] inline bool denies_key(api::Code code) {
+  return code == api::Code::not_owner || code == api::Code::not_joined || code == api::Code::draining;
+}
+// The same, or that the member no longer serves its sessions or the keys that it held.
+[[nodiscard]] inline bool has_stopped_serving(api::Code code) {
+  return denies_key(code) || code == api::Code::app_down || code == api::Code::unknown_node;
+}
+
+class RoomStage final : public Stage {
+ public:
+  explicit RoomStage(HttpExchange& exchange) : Stage(exchange), loads_(context_.key_service->loads) {}
+
+  Next on_start() override {
+    const auto& offer = request_.metadata.offer;
+    if (offer && !request_.metadata.stays && !take(*offer)) {
+      request_.load = keys::to_text(loads_.own());
+      return answer({api::Code::not_owner, context_.view->name + " has no room for the request"});
+    }
+    if ((request_.begins || request_.spills) && api::ringpop_member(*context_.view) == nullptr) choose();
+    return Next::go;
+  }
+
+  Next on_app() override {
+    const bool makes_key = request_.metadata.learns && !request_.has_key();
+    return makes_key && context_.key_service->is_full() ? answer(too_many_keys(context_.view->name))
+                                                        : Next::go;
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (std::holds_alternative<forward::SendToPeer>(action)) give_back();
+    if (!std::holds_alternative<forward::Wait>(action) || request_.metadata.stays ||
+        request_.offered_to.empty())
+      return Next::go;
+    // The member cannot be reached. Any other one will do, so the request does not wait for it.
+    give_back();
+    note_refusal();
+    choose();
+    return act(forwarding_.ring_changed(exchange_.facts()));
+  }
+
+  Next on_response(Response& response) override {
+    if (forwarding_.at_app()) return answer_offer(response);
+    const std::string& address = exchange_.attempt().address;
+    if (const auto load = response.notes.load.empty() ? std::nullopt : keys::read_load(response.notes.load))
+      loads_.with([&](keys::Loads& all, keys::Load) { all.report(address, *load); });
+    const api::CodeRow* const refusal = api::find_row(response.notes.error);
+    if (request_.metadata.stays || refusal == nullptr || address != request_.offered_to ||
+        !has_stopped_serving(refusal->code))
+      return Next::go;
+    note_refusal();
+    choose();
+    exchange_.failed(forward::Outcome::declined, refusal->name);
+    return Next::stop;
+  }
+
+  void on_end() override {
+    give_back();
+    refused_.clear();
+  }
+
+ private:
+  // Sets IncomingRequest::offered_to. Without a choice the ring places the request.
+  void choose() {
+    const api::View& view = *context_.view;
+    for (;; note_refusal()) {
+      const auto choice = request_.spills ? choose_by_key() : choose_for_session();
+      request_.offered_to = choice ? view.ring->server(choice->member).address : "";
+      if (!choice) return;
+      const Offer offer{request_.spills, choice->bound, view.ring->digest()};
+      request_.offer = to_text(offer);
+      if (request_.offered_to != view.address || take(offer)) return;
+    }
+  }
+
+  std::optional<keys::Choice> choose_by_key() {
+    return loads_.with([this](const keys::Loads& all, keys::Load own) {
+      return all.spill({*context_.view->ring, context_.view->address, own, refused_}, request_.key);
+    });
+  }
+
+  std::optional<keys::Choice> choose_for_session() {
+    const api::View& view = *context_.view;
+    // A browser sends several requests before it has the cookie. With HTTP/2 they share a connection, and so a key.
+    const bool shares_host = request_.metadata.session && request_.http().http2 && refused_.empty();
+    const std::uint32_t hash = forwarding_.routing().key_hash();
+    Context::SessionHost& shared = context_.session_hosts[hash % context_.session_hosts.size()];
+    if (shares_host && shared.hash == hash && exchange_.started() < shared.until)
+      if (const auto id = view.ring->find_address(shared.address)) return keys::Choice{*id};
+
+    const bool may_keep = has_space(false) && std::ranges::count(refused_, view.address) == 0;
+    const bool is_bound = request_.is_event_stream() || !request_.http().upgrade.empty();
+    auto choice = loads_.with([&](keys::Loads& all, keys::Load own) {
+      return all.begin({*view.ring, view.address, own, refused_}, may_keep,
+                       is_bound ? limits::room_margin_of_streams : limits::room_margin, context_.rng);
+    });
+    if (!choice && may_keep) choice = keys::Choice{*view.ring->find_address(view.address)};
+    if (!choice || !shares_host) return choice;
+    shared = {hash, view.ring->server(choice->member).address,
+              exchange_.started() + limits::connection_host_time};
+    return keys::Choice{choice->member};  // a bound could separate the requests
+  }
+
+  void note_refusal() {
+    context_.metrics.offers_refused.add();
+    refused_.push_back(request_.offered_to);
+  }
+
+  [[nodiscard]] bool has_space(bool spills) const {
+    return takes_offers(*context_.view) &&
+           (spills || !request_.metadata.learns || !context_.key_service->is_full());
+  }
+
+  // Counts the request in this node's load, if the offer allows it.
+  [[nodiscard]] bool take(Offer offer) {
+    const auto slots = static_cast<std::uint32_t>(context_.config.app.max_concurrency);
+    if (offer.spills && offer.bound != keys::no_bound && slots > 0)
+      offer.bound = std::min(offer.bound, slots);
+    const auto part = offer.spills ? &keys::Load::requests : &keys::Load::keys;
+    if (!has_space(offer.spills) || !loads_.take(part, offer.bound)) return false;
+    taken_ = part;
+    return true;
+  }
+
+  void give_back(bool began_session = false) {
+    if (taken_ != nullptr) loads_.give_back(std::exchange(taken_, nullptr), began_session);
+  }
+
+  // A request that spills counts until its end. Any other has begun its session or key by now, which counts instead.
+  Next answer_offer(Response& response) {
+    if (const auto& session = request_.metadata.session; taken_ == &keys::Load::keys)
+      give_back(session && (session->source >= routes::Session::Source::query ||
+                            !routes::new_session_id(response.head, *session).empty()));
+    if (!request_.metadata.offer) return Next::go;
+    keys::Load load = loads_.own();
+    load.requests -= taken_ != nullptr;  // most responses end at once
+    request_.load = keys::to_text(load);
+    response.head.fields.push_back({"Ringside-Load", request_.load, http::Name::ringside});
+    return Next::go;
+  }
+
+  keys::SharedLoads& loads_;
+  keys::SharedLoads::Part taken_ = nullptr;  // the part of this node's load in which the request counts
+  std::vector<std::string> refused_;         // addresses of the members that have refused the request
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,167 @@
+// Keeps a key at this node while its request is at the app (keys/stay.hpp). At the key's owner, a key that begins may
+// instead be granted to a member with room (decisions/0092).
+#pragma once
+
+#include "daemon/key_service/lease.hpp"
+#include "daemon/worker/stages/room.hpp"
+#include "daemon/worker/state/adapter.hpp"
+
+namespace ringside::worker {
+
+// A part of AffinityStage, which calls it.
+class RequestStay {
+ public:
+  explicit RequestStay(HttpExchange& exchange)
+      : context_(exchange.context()),
+        request_(exchange.request()),
+        routing_(exchange.forwarding().routing()),
+        service_(*context_.key_service),
+        lease_(service_) {}
+
+  // Returns how the request uses its key's stay; nullopt: not at all. The adapter's keys never stay.
+  [[nodiscard]] std::optional<keys::StayUse> use() const {
+    if (request_.stays()) return request_.metadata.learns ? keys::StayUse::learned : keys::StayUse::request;
+    const bool visits = (may_name_stay() || (service_.has_stays() && request_.keeps_state(context_))) &&
+                        request_.follows_ring() &&
+                        !(context_.adapter != nullptr && context_.adapter->owns(request_.key));
+    return visits ? std::optional(keys::StayUse::visit) : std::nullopt;
+  }
+  // Call at the start of each request. A request that does not matter() needs no other call.
+  void begin() {
+    may_name_stay_ = !request_.spills && context_.routes.back().may_stay(request_.key) && request_.has_key();
+    matters_ = may_name_stay_ || request_.metadata.stays || request_.metadata.to_holder ||
+               request_.keeps_state(context_);
+  }
+  [[nodiscard]] bool matters() const { return matters_; }
+  [[nodiscard]] bool may_name_stay() const { return may_name_stay_; }  // as routes::Table::may_stay()
+  [[nodiscard]] bool has_entered() const { return lease_.use().has_value(); }
+  [[nodiscard]] bool has_held() const { return has_held_; }  // the key stayed here when the request entered
+  [[nodiscard]] bool is_held_here() const {
+    return service_.holder(request_.key, keys::StayUse::visit, Clock::now()).here;
+  }
+
+  // Begins the stay that the key's owner grants, if this node has room. With another ring this node may already have
+  // told a new owner that it does not hold the key.
+  void accept(const Offer& offer) {
+    const api::View& view = *context_.view;
+    const keys::Load load = service_.loads.own();
+    request_.load = keys::to_text(load);
+    const bool has_room = takes_offers(view) && load.keys < offer.bound && !service_.is_full();
+    if (has_room && offer.ring == view.ring->digest())
+      has_held_ = lease_.acquire(request_.key, keys::StayUse::request, request_.metadata.stay_time,
+                                 [](keys::Stay&) { return true; });
+  }
+
+  // Call before an attempt at this node's app. The key may have got or lost a holder since the request was placed.
+  enum class Entered : std::uint8_t { yes, is_elsewhere, is_full };
+  [[nodiscard]] Entered enter(keys::StayUse use) {
+    if (use == keys::StayUse::visit && !counts_visit()) return Entered::yes;
+    Entered entered = Entered::is_elsewhere;
+    lease_.acquire(request_.key, use, request_.metadata.stay_time, [&](keys::Stay& stay) {
+      const keys::Holder holder = stay.holder(Clock::now());
+      const bool is_new = use == keys::StayUse::request && !holder.here;
+      if (!holder.here && (routing_.to_holder() || api::is_serving_holder(*context_.view, holder.member)))
+        return false;
+      if (is_new && service_.is_full())
+        entered = Entered::is_full;
+      else if (!is_new || stay.is_open() || !grant(stay))
+        entered = Entered::yes;
+      has_held_ = entered == Entered::yes && use != keys::StayUse::visit && (holder.here || is_new);
+      return entered == Entered::yes;
+    });
+    return entered;
+  }
+  void leave() {
+    lease_.release();
+    has_held_ = false;
+  }
+
+  // Call before an attempt at the key's holder. The attempt is a grant if the holder may not know of the key yet.
+  void send_to_holder(const forward::Peer& to) {
+    asked_ = Clock::now();
+    if (use() != keys::StayUse::request || !decides()) return;
+    Offer offer{.ring = context_.view->ring->digest()};
+    service_.use_stay(request_.key, [&](keys::Stay& stay) {
+      if (stay.begin_grant(to.name)) granted_ = to.name;
+      offer.bound = stay.grant_bound();
+    });
+    if (granted_.empty()) return;
+    request_.offered_to = to.address;
+    request_.offer = to_text(offer);
+  }
+  // Whether the attempt is the first that could have told the chosen member of the key.
+  [[nodiscard]] bool is_first_grant() const { return !granted_.empty() && has_chosen_; }
+  void end_attempt(keys::Stay::GrantEnd end) {
+    if (granted_.empty()) return;
+    service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.end_grant(granted_, end, Clock::now()); });
+    granted_.clear();
+    has_chosen_ = false;
+    request_.offered_to.clear();
+  }
+  // The member of the last attempt does not hold the key. Returns whether that attempt was a grant.
+  bool holder_refuses() {
+    const bool was_grant = !granted_.empty();
+    if (was_grant) {
+      context_.metrics.offers_refused.add();
+      refused_.push_back(routing_.owner_address());
+    }
+    end_attempt(keys::Stay::GrantEnd::refused);
+    service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.forget(routing_.owner(), asked_); });
+    return was_grant;
+  }
+
+  void end() {
+    leave();
+    end_attempt(keys::Stay::GrantEnd::unknown);
+    refused_.clear();
+    has_chosen_ = false;
+  }
+
+ private:
+  // A read of /v1/state changes nothing. At the owner a visit keeps the key only for its state or its stream. A caller
+  // may also ask for this node's app, wherever the key is.
+  [[nodiscard]] bool counts_visit() const {
+    const bool is_unchecked = request_.from_member && request_.metadata.check == config::ForwardCheck::none;
+    if ((request_.metadata.of_state && request_.is_read()) || routing_.preferred() || is_unchecked)
+      return false;
+    const bool lasts =
+        request_.keeps_state(context_) || request_.metadata.held || !request_.http().upgrade.empty();
+    return (lasts && may_name_stay()) || (routing_.to_holder() && !routing_.substitutes());
+  }
+
+  // Whether this node is the key's owner, and knows all holders of its keys.
+  [[nodiscard]] bool decides() const {
+    const keys::Place place =
+        place_of(context_, request_.key, routing_.key_hash(), {.is_exclusive = true}, {});
+    return place.member.address == context_.self_address && !place.awaits_handover;
+  }
+
+  // Returns false if the key begins here. Other entries need two hops to reach a holder.
+  [[nodiscard]] bool grant(keys::Stay& stay) {
+    const api::View& view = *context_.view;
+    const int max_hops = context_.config.forward.max_hops;
+    if (max_hops < 2 || request_.metadata.hops >= max_hops || !decides() ||
+        api::ringpop_member(view) != nullptr)
+      return false;
+    const auto choice = service_.loads.with([&](keys::Loads& all, keys::Load own) {
+      return all.begin({*view.ring, view.address, own, refused_}, true, limits::room_margin, context_.rng);
+    });
+    if (!choice) return false;
+    stay.grant(view.ring->server(choice->member).name, choice->bound, Clock::now());
+    has_chosen_ = true;
+    return true;
+  }
+
+  Context& context_;
+  IncomingRequest& request_;
+  const forward::Routing& routing_;
+  keys::KeyService& service_;
+  keys::StayLease lease_;
+  bool matters_ = false, may_name_stay_ = false, has_held_ = false;
+  Instant asked_{};                   // when the last attempt was sent to a holder
+  std::string granted_;               // the member to which the attempt in flight is a grant; empty: none
+  bool has_chosen_ = false;           // this request has chosen the holder
+  std::vector<std::string> refused_;  // addresses of the members that have refused a grant
+};
+
+}  // namespace ringside::worker

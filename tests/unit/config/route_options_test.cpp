@@ -1,0 +1,74 @@
+// The options of routes that place keys: lists of templates, `stay`, `learn` and `spill`.
+#include <catch2/catch.hpp>
+
+#include "daemon/config/load.hpp"
+#include "daemon/config/show.hpp"
+
+namespace route_options_test {
+
+using namespace ringside;
+using namespace std::chrono_literals;
+
+namespace {
+
+auto with_route(const std::string& fields, const std::string& other_options = {}) {
+  const std::string yaml = "routes: [{match: /a, " + fields + "}]\n" + other_options;
+  return config::load(std::vector<std::string>{"-c", "r.yaml"}, {},
+                      [&](const std::string&) { return Result<std::string>(yaml); });
+}
+
+routes::Rule rule_of(const std::string& fields) {
+  const auto loaded = with_route(fields);
+  if (!loaded) FAIL(config::render_problems(loaded.error()));
+  return loaded->config.routes.at(0);
+}
+
+}  // namespace
+
+TEST_CASE("stay is a switch or a duration, and learn has its own defaults") {
+  CHECK_FALSE(rule_of("key: k, stay: false").keeps_keys());
+  CHECK(rule_of("key: k, stay: true").stay_time() == 60s);
+  CHECK(rule_of("key: k, stay: 0s").stay == 0s);
+  CHECK(rule_of("key: k, stay: 720h").stay == 720h);
+  CHECK(rule_of("learn: '{header:Id}'").stay_time() == 1h);
+  CHECK(rule_of("learn: '{header:Id}', stay: 5m").stay_time() == 5min);
+  CHECK(rule_of("learn: '{header:Id}'").missing == routes::Missing::begin);
+  CHECK(rule_of("learn: '{header:Id}', key: k, missing: reject").missing == routes::Missing::reject);
+  CHECK(rule_of("key: [b, a]").key == std::vector<std::string>{"b", "a"});
+}
+
+TEST_CASE("an invalid template, or a combination that cannot place a key, is refused with a reason") {
+  const auto [fields, others, reason] = GENERATE(table<std::string, std::string, std::string>({
+      {"key: []", "", "key is empty"},
+      {"key: [a, {b}]", "", "key holds texts, and braces need quotes around them"},
+      {"key: [a, b, c, d, e, f, g, h, i]", "", "more than 8 templates"},
+      {"key: [a, '{id}']", "", "the path has no variable {id}"},
+      {"key: 'json:/id'", "", "did you mean {json:/id}?"},
+      {"key: '{json:id}'", "", "'id' is not a JSON pointer"},
+      {"key: '{param:a b}'", "", "'a b' is not the name of a path parameter"},
+      {"key: '{body}'", "", "{body} needs a pattern"},
+      {"key: '{path ~ }'", "", "the pattern is empty"},
+      {"key: '{path ~ (a}'", "", "'(a' is not a regular expression"},
+      {"key: '{path ~ a{2}'", "", "a { is not closed"},
+      {"key: k, stay: 721h", "", "'721h' is not one of true, false, or a duration from 0s to"},
+      {"key: k, stay: yes", "", "'yes' is not one of true, false, or a duration"},
+      {"missing: begin, stay: 1s", "", "stay is for keys, and the route has none"},
+      {"learn: {id}", "", "braces need quotes around them"},
+      {"learn: id", "", "a text without braces reads nothing of a response"},
+      {"learn: '{query:id}'", "", "a response has no {query:id}"},
+      {"learn: '{id}'", "", "a response has no {id}"},
+      {"learn: '{header:Id}', node: b", "", "excludes session and node"},
+      {"learn: '{header:Id}', key: k, turn: body", "", "excludes turn: body"},
+      {"learn: '{header:Id}'", "forward: {max_hops: 1}", "set forward.max_hops to 2 or more"},
+      {"missing: begin, spill: true", "", "spill is for keys, and the route has none"},
+      {"key: k, spill: true, stay: true", "", "excludes stay, learn and turn"},
+      {"key: k, spill: true, learn: '{header:Id}'", "", "excludes stay, learn and turn"},
+      {"key: k, spill: true", "app: {key_concurrency: 1}", "need its single owner"},
+  }));
+  CAPTURE(fields, others);
+  const auto loaded = with_route(fields, others);
+  REQUIRE_FALSE(loaded.has_value());
+  CHECK_THAT(config::render_problems(loaded.error()), Catch::Contains(reason));
+}
+
+}  // namespace route_options_test

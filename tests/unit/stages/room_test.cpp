@@ -1,0 +1,220 @@
+// Offers of requests to members with room: the stages `room` and `stay`.
+#include "tests/unit/stages/rig.hpp"
+
+namespace room_test {
+
+using namespace stages_rig;
+
+void with_routes(Config& config) {
+  config.routes = {{.match = "/room/{id}", .key = {"{id}"}, .stay = limits::stay_idle},
+                   {.match = "/brief/{id}", .key = {"{id}"}, .stay = 0s},
+                   {.match = "/new", .missing = routes::Missing::begin},
+                   {.match = "/spill/{id}", .key = {"{id}"}, .spill = true}};
+}
+
+// The ring has all three members, and `a` knows the loads of the others.
+struct Loaded : Rig {
+  Loaded(int own, std::uint32_t of_b, std::uint32_t of_c) : Rig(with_routes) {
+    set_ring("abc");
+    all_metrics.state.held.add(own);
+    service.loads.with([&](keys::Loads& loads, keys::Load) {
+      loads.report("b:1", {of_b, 0});
+      loads.report("c:1", {of_c, 0});
+    });
+  }
+
+  Caller& join() { return send({.key = "", .path = room}); }
+  [[nodiscard]] std::string offer(std::uint32_t bound, bool spills = false) const {
+    return to_text(worker::Offer{spills, bound, context.view->ring->digest()});
+  }
+  // The receivers of all attempts so far.
+  std::string receivers() {
+    poll();
+    std::string text;
+    for (const Try& each : tries) text += (text.empty() ? "" : " ") + each.to;
+    return text;
+  }
+  void refuse(std::size_t attempt, std::string_view its_load) {
+    at(attempt).respond(503, {{"Ringside-Error", "not_owner"}, {"Ringside-Load", its_load}});
+  }
+  // "here", the name of a member, or empty.
+  std::string holder(std::string_view key) {
+    const keys::Holder found = service.holder(key, keys::StayUse::visit, Clock::now());
+    return found.here ? "here" : found.member;
+  }
+  const std::string& own_key() {
+    if (room.empty()) room = "/room/" + (key_ = key_of("a"));
+    return key_;
+  }
+
+  std::string room;
+
+ private:
+  std::string key_;
+};
+
+// --- keys that stay, at their owner
+
+TEST_CASE("a key begins at its owner unless another member has clearly less") {
+  const auto [own, of_b, of_c, receiver] =
+      GENERATE(table<int, std::uint32_t, std::uint32_t, std::string>({{0, 0, 0, "app"},
+                                                                      {20, 20, 20, "app"},
+                                                                      {20, 19, 21, "app"},
+                                                                      {30, 10, 20, "b"},
+                                                                      {30, 20, 10, "c"},
+                                                                      {5, 20, 20, "app"}}));
+  CAPTURE(own, of_b, of_c);
+  Loaded rig(own, of_b, of_c);
+  const std::string key = rig.own_key();
+  rig.join();
+  CHECK(rig.receivers() == receiver);
+  CHECK(rig.holder(key) == (receiver == "app" ? "here" : receiver));
+}
+
+TEST_CASE("concurrent first requests follow the grant with the same bound, and later ones are no offers") {
+  Loaded rig(30, 10, 20);
+  rig.own_key();
+  rig.join();
+  rig.join();
+  CHECK(rig.at(0)["Ringside-Stay"] == "held");
+  CHECK_THAT(rig.at(0)["Ringside-Offer"], Catch::StartsWith("keys 000000"));
+  CHECK(rig.at(1)["Ringside-Offer"] == rig.at(0)["Ringside-Offer"]);
+  rig.at(0).respond(200, {{"Ringside-Served-By", "b"}});
+  rig.join();
+  CHECK(rig.at(2)["Ringside-Offer"] == "none");
+  CHECK(rig.receivers() == "b b b");
+}
+
+TEST_CASE("a key that two members refuse begins at its owner") {
+  Loaded rig(30, 10, 20);
+  const std::string key = rig.own_key();
+  Caller& caller = rig.join();
+  rig.refuse(0, "40 0");
+  rig.refuse(1, "40 0");
+  CHECK(rig.receivers() == "b c app");
+  CHECK(rig.holder(key) == "here");
+  CHECK(rig.metrics.offers_refused.value() == 2);
+  rig.at(2).respond();
+  CHECK(caller.status == 200);
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("a refused key begins nowhere else while another grant to the same member is in flight") {
+  Loaded rig(30, 10, 20);
+  const std::string key = rig.own_key();
+  rig.join();
+  rig.join();
+  rig.refuse(0, "40 0");
+  rig.at(1).respond(200, {{"Ringside-Served-By", "b"}});
+  rig.run_until([&] { return rig.tries.size() == 3; });
+  CHECK(rig.receivers() == "b b b");
+  CHECK(rig.holder(key) == "b");
+}
+
+TEST_CASE("the next request is a grant too if the client of a grant has left") {
+  Loaded rig(30, 10, 20);
+  rig.own_key();
+  rig.join().exchange.leave();
+  if (rig.tries[0].exchange() != nullptr)
+    rig.at(0).detach().failed(forward::Outcome::maybe_executed, "reset");
+  rig.join();
+  CHECK(rig.receivers() == "b b");
+  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
+}
+
+TEST_CASE("with stay: 0s a key is held only while a request is open") {
+  Loaded rig(0, 0, 0);
+  const std::string key = rig.own_key();
+  rig.send({.key = "", .path = "/brief/" + key});
+  CHECK(rig.holder(key) == "here");
+  rig.at(0).respond();
+  CHECK(rig.holder(key) == "");
+  CHECK(rig.all_metrics.state.placed.value() == 0);
+}
+
+TEST_CASE("at the limit of placed keys no key begins, and those that have begun are served") {
+  Loaded rig(0, 0, 0);
+  rig.set_ring("a");
+  rig.all_metrics.state.placed.add(limits::placed_keys - 1);
+  rig.send({.key = "", .path = "/room/1"});
+  const Caller& refused = rig.send({.key = "", .path = "/room/2"});
+  rig.send({.key = "", .path = "/room/1"});
+  CHECK(refused["Ringside-Error"] == "overloaded");
+  CHECK_THAT(refused.body, Catch::Contains("250000 keys that stay"));
+  CHECK(rig.sent() == "app/room/1 app/room/1");
+}
+
+// --- keys that stay, at the member that gets the grant
+
+TEST_CASE("a member takes a grant only below the bound, in the same ring, and below the limit of keys") {
+  const std::string obstacle = GENERATE("none", "bound", "ring", "limit", "app");
+  CAPTURE(obstacle);
+  Loaded rig(5, 0, 0);
+  const std::string key = rig.key_of("b"), offer = rig.offer(obstacle == "bound" ? 5 : 6);
+  if (obstacle == "ring") rig.set_ring("ab");
+  if (obstacle == "limit") rig.all_metrics.state.placed.add(limits::placed_keys);
+  if (obstacle == "app") rig.set_app(api::AppState::down);
+  const Caller& caller = rig.send(
+      {.key = key, .fields = {{"Ringside-Stay", "held"}, {"Ringside-Offer", offer}}, .from_peer = true});
+  const bool takes = obstacle == "none";
+  if (takes) rig.at(0).respond();
+  CHECK(caller["Ringside-Error"] == (takes ? "none" : "not_owner"));
+  CHECK(caller["Ringside-Load"] == (takes ? "6 0" : "5 0"));
+  CHECK(rig.holder(key) == (takes ? "here" : ""));
+}
+
+// --- requests that may begin something
+
+TEST_CASE(
+    "a request with missing: begin stays at its entry unless that is clearly fuller; a stream stays longer") {
+  const auto [own, accept, receiver] =
+      GENERATE(table<int, std::string, std::string>({{10, "*/*", "app"},
+                                                     {16, "*/*", "b"},
+                                                     {16, "text/event-stream", "app"},
+                                                     {30, "text/event-stream", "b"}}));
+  CAPTURE(own, accept);
+  Loaded rig(own, 10, 11);
+  rig.send({.key = "", .method = "GET", .path = "/new", .fields = {{"Accept", accept}}});
+  CHECK(rig.receivers() == receiver);
+}
+
+TEST_CASE("the entry keeps a request that two members refuse, and remembers their loads") {
+  Loaded rig(30, 10, 20);
+  rig.send({.key = "", .path = "/new"});
+  rig.refuse(0, "40 0");
+  rig.refuse(1, "40 0");
+  rig.at(2).respond();
+  rig.send({.key = "", .path = "/new"});
+  CHECK(rig.receivers() == "b c app app");
+}
+
+TEST_CASE("an offered request counts in the load of its receiver until it is answered") {
+  const bool spills = GENERATE(false, true);
+  Loaded rig(0, 0, 0);
+  const std::string key = rig.key_of("b"), offer = rig.offer(1, spills);
+  const Ask ask{.key = key, .fields = {{"Ringside-Offer", offer}}, .from_peer = true};
+  Caller& first = rig.send(ask);
+  const Caller& second = rig.send(ask);
+  CHECK(second["Ringside-Error"] == "not_owner");
+  CHECK(second["Ringside-Load"] == (spills ? "0 1" : "1 0"));
+  if (GENERATE(false, true)) first.exchange.leave();
+  if (rig.tries[0].exchange() != nullptr) rig.at(0).respond();
+  rig.send(ask);
+  CHECK(rig.receivers() == "app app");
+}
+
+// --- spill
+
+TEST_CASE("a request with spill goes to its key's owner, and to another member if that refuses") {
+  Loaded rig(0, 0, 0);
+  Caller& caller = rig.send({.key = "", .path = "/spill/" + rig.key_of("b")});
+  CHECK(rig.at(0).to == "b");
+  CHECK(rig.at(0)["Ringside-Offer"] == rig.offer(1, true));
+  rig.refuse(0, "0 9");
+  CHECK(rig.at(1).to != "b");
+  rig.at(1).respond();
+  CHECK(caller.status == 200);
+  CHECK(rig.service.loads.own().requests == 0);
+}
+
+}  // namespace room_test
