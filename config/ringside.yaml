@@ -269,7 +269,8 @@ forward:
   # Maximum time between two parts of a body.
   # DURATION, 100ms to 24h. Default 1m: twice the usual keep-alive interval of 30 s.
   idle_timeout: 1m
-  # Maximum number of times that a request is forwarded between members.
+  # Maximum number of times that a request is forwarded between members. One more hop to the holder
+  # of a key that stays is allowed.
   # NUMBER, 1 to 8 hops. Default 2: one hop to the owner, and one more when the ring has just
   # changed.
   max_hops: 2

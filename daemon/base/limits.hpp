@@ -297,8 +297,11 @@ inline constexpr auto stay_max = 720h;    // longest duration of `stay`
 inline constexpr std::int64_t placed_keys = 250'000;
 inline constexpr std::size_t placed_key_bytes = 128;
 inline constexpr std::size_t holder_hints = 512;  // most holders of other members' keys remembered, per shard
-inline constexpr auto holder_check_period =
-    60s;                                        // how often an owner asks a holder whether it still has a key
+inline constexpr auto holder_check_period = 60s;  // how often an owner checks an entry with its holder
+inline constexpr auto lost_grant_time =
+    500ms;  // how long a grant may still arrive after its connection broke
+inline constexpr auto redirect_time =
+    1s;  // how long a holder keeps a key for a request that it has sent back
 inline constexpr auto announce_time = 10s;      // how long a response waits until the owner knows its new key
 inline constexpr auto announce_call_time = 1s;  // time for one such call; the owner is then looked up again
 inline constexpr std::size_t keys_per_call = 1000;               // most keys announced or checked in one call
@@ -306,9 +309,8 @@ inline constexpr std::size_t held_page_bytes = 2 * 1024 * 1024;  // a report of 
 // A load differs clearly from the mean by a tenth, and by at least this many keys.
 inline constexpr std::uint32_t room_margin = 2;
 inline constexpr std::uint32_t room_margin_of_streams = 8;  // for a session that may end with its entry
-inline constexpr std::size_t room_offers = 2;  // most members that may refuse a new key or session
-inline constexpr auto connection_host_time =
-    5s;  // new sessions of an HTTP/2 connection share a host this long
+inline constexpr std::size_t room_offers = 2;        // most members that may refuse a new key or session
+inline constexpr auto connection_host_time = 5s;     // an HTTP/2 client's new sessions share a host
 inline constexpr std::size_t spill_members = 8;      // most members that may refuse a request with `spill`
 inline constexpr std::uint64_t spill_percent = 125;  // a member's bound, relative to the mean
 inline constexpr auto holders_ask_time = 3s;  // time for other members to report the keys that they hold

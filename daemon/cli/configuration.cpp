@@ -181,7 +181,7 @@ void add_owner(const Endpoint& api, const std::string& key, Json& out) {
 std::string render_route(const Json& out, bool explain) {
   std::string text;
   const auto row = [&text](const std::string& name, const std::string& value) {
-    text += padded(name, 9) + " " + value + "\n";
+    text += padded(name, 9) + " " + printable(value) + "\n";
   };
   if (explain) {
     row("request", text_at(out, "method") + " " + text_at(out, "target"));

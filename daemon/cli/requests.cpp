@@ -134,7 +134,8 @@ std::string read_data(const Terminal& terminal, const std::string& data) {
   if (!data.starts_with('@')) return data;
   std::ifstream file;
   if (data != "@-") file.open(data.substr(1), std::ios::binary);
-  if (!file) throw Stop(failed, "the file " + data.substr(1) + " cannot be read");
+  if (file.is_open()) file.peek();  // a directory can be opened, but not read
+  if (file.fail()) throw Stop(failed, "the file " + data.substr(1) + " cannot be read");
   std::istream& in = data == "@-" ? terminal.in : file;
   return {std::istreambuf_iterator<char>(in), {}};
 }

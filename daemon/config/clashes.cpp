@@ -31,7 +31,7 @@ class ClashFinder {
     ingress();
     callbacks();
     turns();
-    placement();
+    spill();
     identity();
     times();
     statistics();
@@ -186,17 +186,14 @@ class ClashFinder {
                 most == 0 ? "set state.store, or app.key_concurrency: 1" : "set app.key_concurrency: 1");
   }
 
-  void placement() {
-    for (std::size_t i = 0; i < config_.routes.size(); ++i) {
-      const routes::Rule& rule = config_.routes[i];
-      const std::string route = "route " + std::to_string(i + 1) + " (" + rule.match + ")";
-      if (rule.spill && (!config_.state.store.empty() || config_.app.key_concurrency > 0))
-        problem("routes", route + " sets spill, but the state and the turns of a key need its single owner",
+  void spill() {
+    if (config_.state.store.empty() && config_.app.key_concurrency == 0) return;
+    for (std::size_t i = 0; i < config_.routes.size(); ++i)
+      if (config_.routes[i].spill)
+        problem("routes",
+                "route " + std::to_string(i + 1) + " (" + config_.routes[i].match +
+                    ") sets spill, but the state and the turns of a key need its single owner",
                 "leave out spill, or state.store and app.key_concurrency");
-      if (!rule.learn.empty() && config_.forward.max_hops < 2)
-        problem("routes", route + " sets learn, but a request cannot go on from a key's owner to its holder",
-                "set forward.max_hops to 2 or more");
-    }
   }
 
   void identity() {

@@ -306,7 +306,8 @@ const auto option_table = std::to_array<Option>({
      .reason = "twice the usual keep-alive interval of 30 s.",
      .range = {100, 24 * hour}},
     {.path = RINGSIDE_OPTION(forward.max_hops),
-     .help = "Maximum number of times that a request is forwarded between members.",
+     .help = "Maximum number of times that a request is forwarded between members. One more hop to the "
+             "holder of a key that stays is allowed.",
      .reason = "one hop to the owner, and one more when the ring has just changed.",
      .range = {1, 8, "hops"}},
     {.path = RINGSIDE_OPTION(forward.check),

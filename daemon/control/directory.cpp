@@ -15,7 +15,7 @@ void Directory::stop() {
 
 void Directory::announce(std::string key, std::function<void(Announced)> done) {
   waiting_.push_back({std::move(key), std::move(done), Clock::now() + limits::announce_time});
-  send_.after({});
+  if (!send_.pending()) send_.after({});
 }
 
 // The owner is looked up for each call. Once this node's ring has another owner, that member asks for the held
@@ -78,7 +78,8 @@ void Directory::receive(const net::IncomingCall& call) const {
     const keys::Holder known = stay.holder(now);
     const bool is_taken = known.here || (!known.is_hint && known.member != sender &&
                                          api::is_serving_holder(*plane_.view, known.member));
-    const auto result = is_taken ? Announced::taken : service.is_full() ? Announced::full : Announced::known;
+    const bool is_full = service.is_full() && (known.is_hint || known.member != sender);
+    const auto result = is_taken ? Announced::taken : is_full ? Announced::full : Announced::known;
     if (result == Announced::known) stay.record(sender, Clock::now());
     is_open_here = is_open_here || stay.is_open();
     answer += static_cast<char>(result);

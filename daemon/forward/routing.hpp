@@ -72,8 +72,7 @@ struct Subject {
   Peer named = {};             // if set, the only member that may serve the request; must outlive the routing
   Place place = Place::owner;  // set prefer_local only while this node's app is available
   bool sticky = false;         // if the `pinned` or `named` app refuses the request, it is routed by its key
-  bool stays =
-      false;  // the ring alone does not place the request: its key may have a holder, or it is offered
+  bool stays = false;          // the key may have a holder, or the request is offered
 };
 
 // What this node knows of the cluster when an event is handled.
@@ -188,10 +187,10 @@ class Routing {
   // Whether this node's app may still serve the request. The ring may have changed since the SendToApp.
   [[nodiscard]] bool is_ours(const Cluster&) const;
 
-  // Whether this node owned the key recently and its app is available.
+  // Whether this node owned the key recently, its app is available, and no other member holds the key.
   [[nodiscard]] bool owned_lately(Instant now, const Cluster& cluster) const {
     return past_ != nullptr && !cluster.app_unavailable && follows_ring() && !subject_.stays &&
-           past_->owned(now, subject_.key, self_address_);
+           !cluster.is_holder && past_->owned(now, subject_.key, self_address_);
   }
 
   // Records that the current attempt may have reached the app. The attempt continues.

@@ -128,8 +128,9 @@ bool StayLease::acquire(std::string_view key, StayUse use, Millis idle,
 }
 
 void StayLease::release() {
+  // The time is taken first, so that the table sees a stay of 0s as ended and removes it at once.
   if (const auto use = std::exchange(use_, std::nullopt))
-    service_.use_stay(key_, [use](Stay& stay) { stay.leave(*use, Clock::now()); });
+    service_.use_stay(key_, [use, now = Clock::now()](Stay& stay) { stay.leave(*use, now); });
 }
 
 }  // namespace ringside::keys

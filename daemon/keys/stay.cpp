@@ -21,7 +21,7 @@ Holder Stay::holder(Instant now) const {
 }
 
 void Stay::touch(Instant now) {
-  if (!is_entry() && now < end()) at_ = now;
+  if (!is_entry() && now < end()) at_ = std::max(at_, now);
 }
 
 void Stay::assign(Basis basis, std::string_view member, Instant now) {
@@ -43,7 +43,11 @@ void Stay::enter(StayUse use, Millis idle, Instant now) {
 void Stay::leave(StayUse use, Instant now) {
   assert(open_ > 0);
   --open_;
-  if (use != StayUse::visit && basis_ == Basis::here) at_ = now;
+  if (use != StayUse::visit) await(now);
+}
+
+void Stay::await(Instant until) {
+  if (basis_ == Basis::here) at_ = std::max(at_, until);
 }
 
 void Stay::give_up() {
@@ -76,12 +80,15 @@ bool Stay::begin_grant(std::string_view member) {
   return true;
 }
 
-// A grant without an answer may still arrive. A refusal would not exclude that, so later attempts are grants too.
+// A grant without an answer may still arrive. So the entry is dated ahead, which protects it from all refusals until
+// then, and later attempts are grants too.
 void Stay::end_grant(std::string_view member, GrantEnd end, Instant now) {
   assert(grants_ > 0);
   --grants_;
-  if (end != GrantEnd::refused && is_entry() && member_.get() == member)
-    assign(end == GrantEnd::accepted ? Basis::claimed : Basis::granted, member, now);
+  if (!is_entry() || member_.get() != member) return;
+  if (end == GrantEnd::unknown) assign(Basis::granted, member, now + limits::lost_grant_time);
+  if (end == GrantEnd::not_sent && limit_ != 0) forget(member, now);  // no grant has reached the member
+  if (end == GrantEnd::accepted && at_ <= now) record(member, now);
 }
 
 bool Stay::outlasts(const ClaimRound& round) const {

@@ -53,7 +53,8 @@ class Stay {
   // longest `idle` of its requests that are no visits. `idle` is at most limits::stay_max.
   void enter(StayUse, Millis idle, Instant now);
   void leave(StayUse, Instant now);
-  void give_up();  // ends this node's stay even with open requests, which must still call leave()
+  void await(Instant until);  // a request will come, so the idle time begins no sooner, or when one enters
+  void give_up();             // ends this node's stay even with open requests, which must still call leave()
 
   // --- at other members
 
@@ -71,7 +72,7 @@ class Stay {
   [[nodiscard]] std::uint32_t grant_bound() const { return limit_ == 0 ? UINT32_MAX : limit_; }
   // Returns whether an attempt that is sent to `member` now is a grant. If so, end_grant() must follow.
   [[nodiscard]] bool begin_grant(std::string_view member);
-  enum class GrantEnd : std::uint8_t { accepted, refused, unknown };
+  enum class GrantEnd : std::uint8_t { accepted, refused, not_sent, unknown };
   void end_grant(std::string_view member, GrantEnd, Instant now);
 
   // claim() records that a member reports holding the key; the first claim of a round wins. If this node
@@ -97,7 +98,7 @@ class Stay {
 
   // A member may have hundreds of thousands of stays, so this is 24 bytes.
   boost::flyweight<std::string> member_;
-  Instant at_{};                  // of an entry: when it was last written; otherwise the last use
+  Instant at_{};                  // of an entry: older answers do not change it; otherwise the last use
   std::uint32_t limit_ = 0;       // `here`: the idle time in ms; `granted`: the bound, or 0
   std::uint32_t open_ : 21 = 0;   // requests for the key now at this node's app, including visits
   std::uint32_t grants_ : 8 = 0;  // attempts in flight that are grants
@@ -110,8 +111,8 @@ class Stays {
   Stays() = default;
   ~Stays();
   [[nodiscard]] bool empty() const { return records_.empty(); }
-  [[nodiscard]] Holder holder(std::string_view key, StayUse,
-                              Instant now);  // touches the stay, except for a visit
+  // Also touches the stay, except for a visit.
+  [[nodiscard]] Holder holder(std::string_view key, StayUse, Instant now);
   // Calls `change` with the key's Stay, creating one if needed. A Stay that has ended is removed afterwards.
   void use(std::string_view key, Instant now, const std::function<void(Stay&)>& change);
   // Like use(), for up to `count` keys after `cursor`, in their order. Advances `cursor`. Returns false at the end.

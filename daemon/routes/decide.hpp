@@ -31,8 +31,7 @@ struct Decision {
   Kind kind = Kind::key;
   const Entry* entry = nullptr;  // the route that matches; nullptr: none
   std::string text{};
-  std::vector<std::string>
-      missed{};  // what the request lacks, for each alternative of the key that was passed over
+  std::vector<std::string> missed{};  // what the request lacks for each key template that was passed over
 
   [[nodiscard]] bool is_for_an_app() const { return kind < Kind::server; }
 };

@@ -33,12 +33,26 @@ OnlyValue find_header(const Message& message, std::string_view name) {
   return found;
 }
 
+// Whether a Set-Cookie field removes its cookie (RFC 6265 5.2.2). The value is then empty or a filler, such as PHP's "deleted".
+bool removes_cookie(std::string_view value) {
+  auto cookie = take_until(value, ';');
+  take_until(cookie, '=');
+  if (http::trim(cookie).empty()) return true;
+  while (!value.empty()) {
+    auto attribute = take_until(value, ';');
+    if (!http::equals_ignore_case(http::trim(take_until(attribute, '=')), "max-age")) continue;
+    if (const auto seconds = parse_integer(http::trim(attribute))) return *seconds <= 0;
+  }
+  return false;
+}
+
 // Finds a cookie among name=value pairs (RFC 6265 4.2.1), which may span several fields (RFC 9113 8.2.3). In
 // Set-Cookie only the first pair is a cookie (RFC 6265 4.1.1).
 OnlyValue find_cookie(const Message& message, std::string_view name) {
   OnlyValue found;
   for (const auto& field : message.fields) {
     if (!http::equals_ignore_case(field.name, message.request != nullptr ? "cookie" : "set-cookie")) continue;
+    if (message.request == nullptr && removes_cookie(field.value)) continue;
     auto rest = message.request != nullptr ? field.value : field.value.substr(0, field.value.find(';'));
     while (!rest.empty()) found.offer_pair(take_until(rest, ';'), name);
   }
@@ -125,6 +139,7 @@ Result<Key::Part, std::string> Key::parse_source(std::string_view inside, const 
       return Part{Source::variable, std::string(inside), static_cast<std::size_t>(found - variables.begin())};
     if (inside == "client") return Part{Source::client, {}};
     if (inside == "path") return Part{Source::path, {}};
+    if (inside == "query") return Part{Source::whole_query, {}};
     if (inside == "body") return Part{Source::body, {}};
     if (!is_variable_name(inside)) return shown + " is not a variable; a variable is {name}";
     if (path == nullptr) return Part{Source::variable, {}};  // refused by the caller
@@ -206,6 +221,7 @@ std::string Key::name_of(const Part& part) {
     case Source::client: return "client's address";
     case Source::param: return "path parameter " + quote(part.text);
     case Source::path: return "path";
+    case Source::whole_query: return "query";
     case Source::json: return "JSON field " + quote(part.text);
     case Source::body: return "body";
   }
@@ -268,6 +284,9 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
     case Source::cookie: return take_only(find_cookie(message, part.text));
     case Source::param: return take_only(find_path_parameter(path(), part.text));
     case Source::path: return take(path());
+    case Source::whole_query:
+      return path().size() + 1 < head->target.size() ? take(head->target.substr(path().size() + 1))
+                                                     : missing();
     case Source::client: return take(message.client);
     case Source::body: return take(message.body.text);
     case Source::json: {

@@ -5,7 +5,7 @@
 //   {query:user}               a parameter of the query, decoded like a form: %XX, and + for a space
 //   {cookie:session}           a cookie, unchanged
 //   {client}                   the client's address, unless the path has a variable of that name
-//   {path}                     the path, unchanged, with the same exception
+//   {path}, {query}            the path or the query, unchanged, with the same exception
 //   {param:jsessionid}         a parameter of a path segment (;name=value), percent-decoded
 //   {json:/params/id}          a value in the body (json_pointer.hpp)
 //   {header:Location ~ /(.+)}  what a pattern finds in a part (pattern.hpp); also in {body ~ PATTERN}
@@ -59,6 +59,7 @@ class Key {
     query,
     param,
     path,
+    whole_query,
     client,
     header,
     cookie,
@@ -80,8 +81,8 @@ class Key {
   }
   [[nodiscard]] std::string prefix() const;  // the text with which all its keys begin
   [[nodiscard]] bool reads_body() const { return reads(Source::json) || reads(Source::body); }
-  [[nodiscard]] bool needs_more(
-      std::string_view body_start) const;  // the rest may change the result of make()
+  // Whether the rest of a body may change the result of make().
+  [[nodiscard]] bool needs_more(std::string_view body_start) const;
 
  private:
   struct Part {

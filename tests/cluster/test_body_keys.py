@@ -320,6 +320,18 @@ class Explain(unittest.TestCase):
                 self.assertEqual(code, 1, said)
                 self.assertIn(f"nobody: {error}\n", said)
 
+    def test_it_prints_no_control_character_of_a_key(self):
+        self.assertIn("key       ?[31m ", self.explain("/tasks", "-d", r'{"id": "\u001b[31m"}')[1])
+
+    def test_it_names_a_body_that_cannot_be_read(self):
+        code, said = self.explain("/tasks", "-d", f"@{self.folder}")
+        self.assertEqual(code, 1, said)
+        self.assertIn(f"the file {self.folder} cannot be read", said)
+
+    def test_it_refuses_a_route_whose_learned_keys_would_not_stay(self):
+        (self.folder / "ringside.yaml").write_text('routes: [{match: /, learn: "{json:/id}", stay: false}]', encoding="utf-8")
+        self.assertIn("stay: a learned key always stays", self.explain("/")[1])
+
     def test_it_shows_what_each_template_of_learn_finds_in_a_response(self):
         (self.folder / "response").write_bytes(b'HTTP/1.1 201 Created\r\nLocation: /tasks/7f3a\r\n\r\n{"talk": 5}')
         code, said = self.explain("/tasks", "--response", f"@{self.folder / 'response'}")

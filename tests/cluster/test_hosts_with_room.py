@@ -13,6 +13,7 @@ from support import ClusterTest
 HOSTS, COUNT, PLAYERS = 10, 200, 3
 MOST = 1.15  # times the mean
 ROUTES = """
+dev: true
 forward: {timeout: 60s}
 routes:
   - {match: "/rooms/{room}", key: "{room}", stay: 1h}
@@ -115,6 +116,24 @@ class HostsWithRoom(ClusterTest):
     def uneven_entries(self):
         """Three hosts get twice the requests of the others. Equal shares would be even without any offer."""
         return self.hosts + self.hosts[:3]
+
+    def test_rooms_pass_over_the_lightest_host_if_their_owner_cannot_reach_it(self):
+        self.hosts = a, b, c = [self.add(name) for name in "abc"]
+        self.cluster.start()
+        self.cluster.wait_agreed(WAIT_SECONDS)
+        self.assertLess(a.get(f"/v1/faults/{b.peer}", method="PUT", body=b'{"drop": true}').status, 300)
+        self.hosts = [a, c]
+        apps = self.play([room for room in rooms("room", 150) if a.owner(room) == "a"], at_once=8)
+        self.assertEqual(set(apps.values()), {"a", "c"})
+
+    def test_a_holder_is_reached_although_the_request_has_used_its_hops(self):
+        self.hosts = [self.add(name, "--forward-max-hops", "1") for name in "abc"]
+        self.cluster.start()
+        self.cluster.wait_agreed(WAIT_SECONDS)
+        names = [room for room in rooms("room", 90) if self.hosts[0].owner(room) == "a"]
+        apps = self.play(names)
+        self.assertEqual(set(apps.values()), {"a", "b", "c"})
+        self.assertEqual(self.play(names[1:] + names[:1]), apps)  # through other entries
 
     def test_a_few_sessions_and_keys_begin_at_their_entry(self):
         self.hosts = [self.add(name) for name in "abc"]

@@ -80,6 +80,7 @@ class ThreeHosts(SharedHosts):
             piece = response.read1()
             self.assertTrue(piece, f"the stream has ended after {response.status} {text}")
             text += piece
+        self.stream_hops = response.headers["Ringside-Hops"]
         return response.headers["X-App"]
 
     def make_stream(self, path):
@@ -169,6 +170,10 @@ class Learning(ThreeHosts):
         for path, seen in (("/pages", "none"), ("/pages?id=1", "none"), ("/tasks", "none"), ("/files/", "gzip"), ("/plain/1", "gzip")):
             self.assertEqual({ask(host, path, {"Accept-Encoding": "gzip"})["X-Accept-Encoding"] for host in self.hosts}, {seen}, path)
 
+    def test_accept_encoding_identity_remains(self):
+        """rclone 1.73.3 signs it, and MinIO refuses a request that lacks a signed header."""
+        self.assertEqual(ask(self.hosts[0], "/pages", {"Accept-Encoding": "identity"})["X-Accept-Encoding"], "identity")
+
     def test_a_compressed_response_passes_and_is_logged(self):
         key, holder = self.make(lambda entry, key: ask(entry, "/pages", reply({"Content-Encoding": "gzip"}, f"?id={key} "))["X-App"])
         self.assertEqual(self.apps_of(f"/pages?id={key}"), {self.hosts[0].owner(key)})
@@ -204,6 +209,26 @@ class Learning(ThreeHosts):
                 self.assertEqual((answer.status, answer["X-App"]), (200, other.name))
                 self.assertEqual(self.apps_of(f"/files/{key}"), {holder})
                 self.assert_logs(other.daemon, "key_not_learned")
+
+
+class Streams(ThreeHosts):
+    def test_a_stream_has_no_member_between_its_entry_and_its_holder(self):
+        """It would end with that member."""
+        key, holder = self.make_file()
+        entry = next(host for host in self.hosts if host.name not in (holder, host.owner(key)))
+        for path, headers, hops in ((f"/plain/{key}", {}, "2"), (f"/plain/{key}", EVENTS_WANTED, "1"), (f"/files/{key}", EVENTS_WANTED, "1")):
+            answer = ask(entry, path, headers)
+            self.assertEqual((answer["X-App"], answer["Ringside-Hops"]), (holder, hops), path)
+
+    def test_the_stream_that_begins_a_room_at_a_host_with_room_is_direct_too(self):
+        owner, entry, _ = self.hosts
+        apps = collections.Counter()
+        for room in [room for room in (f"room-{number}" for number in range(90)) if owner.owner(room) == owner.name]:
+            app = self.open_stream(entry, f"/rooms/{room}", ["hello"], "hello")
+            self.assertEqual(self.stream_hops, "0" if app == entry.name else "1")
+            apps[app] += 1
+        self.assertEqual(len(apps), 3, apps)
+        self.assertEqual([metric(host, 'ringside_errors_total{executed="no"}') for host in self.hosts], [0, 0, 0])
 
 
 class Durations(ThreeHosts):

@@ -110,7 +110,8 @@ class Script(types.SimpleNamespace):
             return self.content
         body = f"{self.key}:{self.nonce}{self.salt};".encode() * self.request_units
         if self.route in JSON_ROUTES:
-            return self.json_around(body.decode()).encode()
+            # Only the choice `too-large` may exceed the limit, however long the key is.
+            return self.json_around(body.decode()[:SEARCHED_BYTES - 1024]).encode()
         return grpc_message(body) if self.is_grpc else body
 
     def answer_body(self):

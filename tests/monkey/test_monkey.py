@@ -24,4 +24,6 @@ class Monkey(unittest.TestCase):
             arguments += ["--without", "dapr"]
         done = subprocess.run([sys.executable, MONKEY, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               preexec_fn=die_with_parent, check=False)
-        self.assertEqual(done.returncode, 0, "\n" + done.stdout)
+        # The violation is named first too, because a long report may be cut.
+        violation = [line[:300] for line in done.stdout.splitlines() if line.startswith("VIOLATION")]
+        self.assertEqual(done.returncode, 0, "\n".join([*violation, done.stdout]))

@@ -28,6 +28,7 @@ void IncomingRequest::clear() {
   from_member = here_only = goes_to_host = begins = spills = is_own_ = false;
   offered_to.clear();
   load.clear();
+  holder.clear();
   node.clear();
   node_address.clear();
   other_app.clear();
@@ -84,9 +85,8 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   if (wanted.of_state) take_state_call();
   metadata.held = is_held();
   if (metadata.held) metadata.response_timeout = Millis::zero();
-  if (wanted.kind == Route::Kind::any || begins ||
-      is_redirected) {  // a random key selects any member of the ring
-    make_request_id(context.rng, key);
+  if (wanted.kind == Route::Kind::any || begins || is_redirected) {
+    make_request_id(context.rng, key);  // a random key selects any member of the ring
     metadata.keyless = true;
   }
   if (wanted.kind == Route::Kind::node) find_node(*context.view, wanted.node);
@@ -101,10 +101,11 @@ void IncomingRequest::keep_keys(bool names_key) {
   metadata.stays = names_key;
   metadata.stay_time = route->rule.stay_time();
   metadata.learns = !route->learn.empty();
-  if (std::ranges::any_of(route->learn,
-                          &routes::Key::reads_body))  // a compressed response cannot be searched
+  // A compressed response cannot be searched. `identity` remains: clients of S3 sign it (rclone 1.73).
+  if (std::ranges::any_of(route->learn, &routes::Key::reads_body))
     std::erase_if(head.get().fields, [](const http::Field& field) {
-      return http::equals_ignore_case(field.name, "accept-encoding");
+      return http::equals_ignore_case(field.name, "accept-encoding") &&
+             !http::equals_ignore_case(field.value, "identity");
     });
 }
 

@@ -89,9 +89,10 @@ struct IncomingRequest {
   bool goes_to_host = false;
   // At the entry: the request may begin a session or a key, or its route has `spill` (stages/room.hpp).
   bool begins = false, spills = false;
-  std::string offered_to,
-      offer;         // the address to which the request is offered, and its Ringside-Offer; empty: none
-  std::string load;  // Ringside-Load for the member whose offer this node answers; empty: none
+  std::string offered_to;  // the address to which the request is offered; empty: none
+  std::string offer;       // Ringside-Offer for that member
+  std::string load;        // Ringside-Load for the member whose offer this node answers; empty: none
+  std::string holder;      // the member that the holder's answer to Ringside-Direct names; empty: none
   std::string node, node_address;        // the remote member that the request names; empty: none
   std::string other_app;                 // id of another app that the adapter calls; empty: none
   const routes::Entry* route = nullptr;  // the matched route; null: none matched, or from_member

@@ -59,13 +59,19 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   problem.attempts = routing.attempts();
   problem.request_id = request.metadata.request_id;
   auto& metrics = context.metrics;
-  (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
+  // The refusal of an offer and the name of a holder are usual steps of placement.
+  const bool is_step = problem.code == Code::not_owner && (request.metadata.offer || !request.holder.empty());
+  if (!is_step)
+    (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no)
+        .add();
 
   std::string hops = std::to_string(request.metadata.hops), attempts;
   std::vector<http::Field> fields{{"Ringside-Served-By", view.name, http::Name::ringside_served_by}};
   if (!request.from_member) fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
   add_routing_fields(fields, view, request, routing, attempts);
   if (!request.load.empty()) fields.push_back({"Ringside-Load", request.load, http::Name::ringside});
+  if (request.from_member && !request.holder.empty())
+    fields.push_back({"Ringside-Holder", request.holder, http::Name::ringside});
   if (problem.executed_maybe()) forbid_retry(fields, request);
   fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),

@@ -85,6 +85,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     add("Ringside-Stay-Time", stay_time_);
   }
   if (metadata.learns) add("Ringside-Learn", "1");
+  if (metadata.is_direct && !detour && !state.routing().executed_maybe()) add("Ringside-Direct", "1");
   if (!request.offered_to.empty() && !detour && request.offered_to == state.routing().owner_address())
     add("Ringside-Offer", request.offer);
   // This request is a visit: it goes to the holder without prolonging the stay. Ringside-Visit is a separate
@@ -102,10 +103,10 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     add("Ringside-Node", request.node);
   } else {
     if (request.goes_to_host) add("Ringside-Node", state.routing().owner());
-    // `none` is raised to `key` here, or else a relaying member or a former holder would serve the request.
-    const bool unchecked = metadata.check == config::ForwardCheck::none;
-    const auto check =
-        (detour || state.routing().to_holder()) && unchecked ? config::ForwardCheck::key : metadata.check;
+    // A holder checks its stay: a refusal for its ring would count as the end of that. `none` is raised for a
+    // relaying member, which would otherwise serve the request.
+    const bool checks_key = to_holder || (detour && metadata.check == config::ForwardCheck::none);
+    const auto check = checks_key ? config::ForwardCheck::key : metadata.check;
     if (check != config::ForwardCheck::key) {
       write_check(check, context.view->ring->digest(), check_);
       add("Ringside-Check", check_);

@@ -136,6 +136,8 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
       metadata.stay_time = std::min(*time, Millis(limits::stay_max));
   } else if (http::equals_ignore_case(name, "ringside-learn")) {
     metadata.learns = true;
+  } else if (http::equals_ignore_case(name, "ringside-direct")) {
+    metadata.is_direct = true;
   } else if (http::equals_ignore_case(name, "ringside-offer")) {
     take_offer(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-visit")) {
@@ -270,7 +272,7 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  held = stays = to_holder = visits = learns = of_state = false;
+  held = stays = to_holder = visits = learns = is_direct = of_state = false;
   stay_time = limits::stay_idle;
   offer.reset();
   state_ttl.clear();
@@ -410,6 +412,7 @@ ReplyNotes take_reply(http::ResponseHead& head) {
       case http::Name::ringside:
         if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
         if (http::equals_ignore_case(name, "ringside-load")) notes.load = value;
+        if (http::equals_ignore_case(name, "ringside-holder")) notes.holder = value;
         if (http::equals_ignore_case(name, "ringside-state-unchecked")) notes.is_unchecked = true;
         return true;
       default: return http::is_of_one_connection(known) || http::is_ringside(known);

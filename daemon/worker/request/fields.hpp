@@ -67,6 +67,7 @@ struct Metadata {
   bool to_holder = false;  // the sender believes that this member is the key's holder (keys/stay.hpp)
   bool visits = false;     // goes to the holder without prolonging the stay (keys/stay.hpp)
   bool learns = false;     // the route has `learn`: only a response begins a stay
+  bool is_direct = false;  // the entry wants to reach the holder without a member in between
   Millis stay_time = limits::stay_idle;  // how long the key stays while it is unused
   std::optional<Offer> offer;            // of the sender, to this member
   bool of_state = false;                 // a call for the key's state (/v1/state), not for the app
@@ -128,6 +129,7 @@ struct ReplyNotes {
   bool has_request_id = false;
   std::string_view repeat{};  // the Ringside-Repeat value that another ringside has set
   std::string_view load{};    // Ringside-Load, the answer to an offer
+  std::string_view holder{};  // Ringside-Holder, the answer to Ringside-Direct
   bool is_unchecked = false;  // the response has Ringside-State-Unchecked
 };
 

@@ -118,7 +118,9 @@ class LearnStage final : public Stage {
                                                may_enter))
       return on_result(is_taken ? keys::Announced::taken : keys::Announced::full, context_.view->name);
     const keys::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
-    if (!is_new || (owner.address == context_.self_address && context_.view->holder_rings.size() <= 1))
+    // The client knows its own key. Any other may still be unconfirmed, even if this node holds it already.
+    if ((!is_new && key == request_.key) ||
+        (owner.address == context_.self_address && context_.view->holder_rings.size() <= 1))
       return Next::go;
 
     ++search_->unconfirmed;
@@ -167,8 +169,7 @@ class LearnStage final : public Stage {
     exchange_.divert(nullptr);
     if (const auto held = std::exchange(search->held_head, std::nullopt)) {
       forwarding_.response_settled();
-      http::ResponseHead head =
-          search->head.get();  // the other stages change it, and the learner still reads it
+      http::ResponseHead head = search->head.get();  // a copy, because the other stages change it
       Response response{.head = head, .end = held->end, .repeat = held->repeat};
       exchange_.resume(*this, response);
     }

@@ -89,32 +89,27 @@ class RequestStay {
     request_.offered_to = to.address;
     request_.offer = to_text(offer);
   }
-  // Whether the attempt is the first that could have told the chosen member of the key.
-  [[nodiscard]] bool is_first_grant() const { return !granted_.empty() && has_chosen_; }
+  [[nodiscard]] bool is_granting() const { return !granted_.empty(); }
   void end_attempt(keys::Stay::GrantEnd end) {
     if (granted_.empty()) return;
     service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.end_grant(granted_, end, Clock::now()); });
+    if (end == keys::Stay::GrantEnd::refused || end == keys::Stay::GrantEnd::not_sent) {
+      context_.metrics.offers_refused.add();
+      refused_.push_back(request_.offered_to);
+    }
     granted_.clear();
-    has_chosen_ = false;
     request_.offered_to.clear();
   }
-  // The member of the last attempt does not hold the key. Returns whether that attempt was a grant.
-  bool holder_refuses() {
-    const bool was_grant = !granted_.empty();
-    if (was_grant) {
-      context_.metrics.offers_refused.add();
-      refused_.push_back(routing_.owner_address());
-    }
+  // The member of the last attempt does not hold the key.
+  void holder_refuses() {
     end_attempt(keys::Stay::GrantEnd::refused);
     service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.forget(routing_.owner(), asked_); });
-    return was_grant;
   }
 
   void end() {
     leave();
     end_attempt(keys::Stay::GrantEnd::unknown);
     refused_.clear();
-    has_chosen_ = false;
   }
 
  private:
@@ -126,7 +121,7 @@ class RequestStay {
       return false;
     const bool lasts =
         request_.keeps_state(context_) || request_.metadata.held || !request_.http().upgrade.empty();
-    return (lasts && may_name_stay()) || (routing_.to_holder() && !routing_.substitutes());
+    return (lasts && may_name_stay()) || routing_.to_holder();
   }
 
   // Whether this node is the key's owner, and knows all holders of its keys.
@@ -136,19 +131,15 @@ class RequestStay {
     return place.member.address == context_.self_address && !place.awaits_handover;
   }
 
-  // Returns false if the key begins here. Other entries need two hops to reach a holder.
+  // Returns false if the key begins here.
   [[nodiscard]] bool grant(keys::Stay& stay) {
     const api::View& view = *context_.view;
-    const int max_hops = context_.config.forward.max_hops;
-    if (max_hops < 2 || request_.metadata.hops >= max_hops || !decides() ||
-        api::ringpop_member(view) != nullptr)
-      return false;
+    if (!decides() || api::ringpop_member(view) != nullptr) return false;
     const auto choice = service_.loads.with([&](keys::Loads& all, keys::Load own) {
       return all.begin({*view.ring, view.address, own, refused_}, true, limits::room_margin, context_.rng);
     });
     if (!choice) return false;
     stay.grant(view.ring->server(choice->member).name, choice->bound, Clock::now());
-    has_chosen_ = true;
     return true;
   }
 
@@ -160,7 +151,6 @@ class RequestStay {
   bool matters_ = false, may_name_stay_ = false, has_held_ = false;
   Instant asked_{};                   // when the last attempt was sent to a holder
   std::string granted_;               // the member to which the attempt in flight is a grant; empty: none
-  bool has_chosen_ = false;           // this request has chosen the holder
   std::vector<std::string> refused_;  // addresses of the members that have refused a grant
 };
 

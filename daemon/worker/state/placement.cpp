@@ -51,6 +51,8 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
                         .has_joined = view.has_joined,
                         .offered = wish.offered};
   if (wish.by_holder) known.holder = serving(view, context.key_service->holder(key, *wish.by_holder, now));
+  if (!wish.holder.empty() && known.holder.address.empty())
+    known.holder = serving(view, {.member = std::string(wish.holder)});
   if (wish.is_exclusive) known.handover_rings = view.holder_rings;
   return keys::place(key, hash, known);
 }

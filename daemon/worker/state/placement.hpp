@@ -16,6 +16,7 @@ struct PlaceWish {
   bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
   bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits
   std::string_view offered{};  // as in keys::Knowledge
+  std::string_view holder{};   // the name of the key's holder, if only the request knows it
 };
 
 // Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).

@@ -52,9 +52,11 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
+  const bool is_offer = request.offered_to == owner_address;  // another member can take it instead
   // No detour if an actor's host is not the key's owner: a member of an older version would pick the owner.
   const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
-                            !request.goes_to_host && request.metadata.hops + 2 <= config.max_hops;
+                            !request.goes_to_host && !is_offer &&
+                            request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);
   Attempt& attempt = exchange.attempt();
   attempt.is_detour = way.verdict == Breakers::Verdict::detour;
@@ -64,7 +66,7 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   if (way.verdict != Breakers::Verdict::send && !attempt.is_detour) {
     const std::string why = receiver_of(request, exchange.forwarding().routing()) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
-    if (way.verdict == Breakers::Verdict::hold) return exchange.failed(Outcome::not_sent, why);
+    if (way.verdict == Breakers::Verdict::hold || is_offer) return exchange.failed(Outcome::not_sent, why);
     return exchange.answer(
         {.code = Code::circuit_open, .detail = why, .retry_after_s = breakers.retry_after_s(owner_address)});
   }

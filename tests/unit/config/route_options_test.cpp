@@ -59,7 +59,6 @@ TEST_CASE("an invalid template, or a combination that cannot place a key, is ref
       {"learn: '{id}'", "", "a response has no {id}"},
       {"learn: '{header:Id}', node: b", "", "excludes session and node"},
       {"learn: '{header:Id}', key: k, turn: body", "", "excludes turn: body"},
-      {"learn: '{header:Id}'", "forward: {max_hops: 1}", "set forward.max_hops to 2 or more"},
       {"missing: begin, spill: true", "", "spill is for keys, and the route has none"},
       {"key: k, spill: true, stay: true", "", "excludes stay, learn and turn"},
       {"key: k, spill: true, learn: '{header:Id}'", "", "excludes stay, learn and turn"},

@@ -514,6 +514,12 @@ TEST_CASE("a recent owner serves a key at the hop limit, or when the new owner r
         Routing({}, late, "a:1", nullptr, nullptr, &past).start(start_of_time + 10s, cluster_of(*now, key)) ==
         Step(GiveUp{Failure::not_owner, false}));
   }
+  SECTION("never while another member holds the key; the hop to that member may exceed the limit by one") {
+    Cluster held = cluster_of(*now, key);
+    held.is_holder = true;
+    CHECK(routing(2).start(start_of_time, held) == Step(SendToPeer{{"b", "b:1"}, 1}));
+    CHECK(routing(3).start(start_of_time, held) == Step(GiveUp{Failure::not_owner, false}));
+  }
   SECTION("at an intermediate node, only after the owner has refused the request") {
     auto middle = routing(1);
     CHECK(middle.start(start_of_time, cluster_of(*now, key)) == Step(SendToPeer{{"b", "b:1"}, 1}));

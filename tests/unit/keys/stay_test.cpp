@@ -290,8 +290,9 @@ TEST_CASE("a request for a learned key prolongs its stay, and begins none") {
   CHECK(node.size() == 1);
 }
 
-// Each letter is one event at the key's owner, a second after the one before. `b` is the other member.
+// Each letter is one event at the key's owner, 0.3 s after the one before. `b` is the other member.
 //   g  grant     s  a grant is sent     a, r, u  a grant is accepted, refused, or ends without an answer
+//   x  a grant cannot be sent
 //   l  b announces the key     h  a response of c gives a hint     c  c claims the key in a round
 //   q  a question is sent, or a round begins     n  b answers the question with no     e  the round ends
 TEST_CASE("an entry of the directory ends only by an answer to a question that is newer than the entry") {
@@ -299,21 +300,25 @@ TEST_CASE("an entry of the directory ends only by an answer to a question that i
       {"g", "b", true},       {"gsa", "b", false},     {"gsu", "b", true},      {"gqsrn", "", false},
       {"gqssrn", "b", false}, {"gqssrnrn", "", false}, {"gqssrna", "b", false}, {"gqssarn", "b", false},
       {"gqssurn", "b", true}, {"lqn", "", false},      {"qln", "b", false},     {"lqln", "b", false},
-      {"lqe", "", false},     {"qle", "b", false},     {"gsqe", "b", true},     {"gsuqe", "", false},
-      {"lh", "b", false},     {"hl", "b", false},      {"hqn", "c", false},     {"lqce", "c", false},
-      {"qlce", "b", false},   {"gsqce", "b", true},
+      {"lqe", "", false},     {"qle", "b", false},     {"gsqe", "b", true},     {"gsuqe", "b", true},
+      {"gsuqqe", "", false},  {"gsuqn", "b", true},    {"gsuqqn", "", false},   {"gssua", "b", true},
+      {"gsusa", "b", false},  {"gsx", "", false},      {"gssxx", "", false},    {"gssxa", "b", false},
+      {"gssax", "b", false},  {"gsusx", "b", true},    {"gssxu", "b", true},    {"lh", "b", false},
+      {"hl", "b", false},     {"hqn", "c", false},     {"lqce", "c", false},    {"qlce", "b", false},
+      {"gsqce", "b", true},
   }));
   CAPTURE(events);
   Node node;
   Instant now = start, asked{};
   for (const char event : events)
-    node.table.use_stay("room", now += 1s, [&](Stay& stay) {
+    node.table.use_stay("room", now += 300ms, [&](Stay& stay) {
       using enum Stay::GrantEnd;
       switch (event) {
         case 'g': return stay.grant("b", 1, now);
         case 's': REQUIRE(stay.begin_grant("b")); return;
         case 'a': return stay.end_grant("b", accepted, now);
         case 'r': return stay.end_grant("b", refused, now);
+        case 'x': return stay.end_grant("b", not_sent, now);
         case 'u': return stay.end_grant("b", unknown, now);
         case 'l': return stay.record("b", now);
         case 'h': return stay.hint("c", now);

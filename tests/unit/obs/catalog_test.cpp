@@ -108,7 +108,8 @@ const std::vector<Counter WorkerMetrics::*> worker_counters = {&WorkerMetrics::r
                                                                &WorkerMetrics::clients_refused,
                                                                &WorkerMetrics::member_calls_refused,
                                                                &WorkerMetrics::owner_wait_refused,
-                                                               &WorkerMetrics::detours};
+                                                               &WorkerMetrics::detours,
+                                                               &WorkerMetrics::offers_refused};
 const std::vector<Gauge WorkerMetrics::*> worker_gauges = {
     &WorkerMetrics::connections_open, &WorkerMetrics::in_flight,       &WorkerMetrics::peer_links,
     &WorkerMetrics::app_connections,  &WorkerMetrics::calls_in_flight, &WorkerMetrics::tchannel_links,
@@ -187,9 +188,9 @@ const std::vector<Counter StateMetrics::*> state_counters = {
     &StateMetrics::writes_locked, &StateMetrics::writes_rejected, &StateMetrics::store_failures,
     &StateMetrics::lost};
 const std::vector<Gauge StateMetrics::*> state_gauges = {
-    &StateMetrics::store_up,    &StateMetrics::keys,    &StateMetrics::bytes,
-    &StateMetrics::unstored,    &StateMetrics::servers, &StateMetrics::servers_failing,
-    &StateMetrics::clock_offset};
+    &StateMetrics::store_up,     &StateMetrics::keys,    &StateMetrics::bytes,
+    &StateMetrics::unstored,     &StateMetrics::servers, &StateMetrics::servers_failing,
+    &StateMetrics::clock_offset, &StateMetrics::held,    &StateMetrics::placed};
 
 }  // namespace
 
@@ -254,7 +255,7 @@ TEST_CASE("every field appears once in the scrape with the sum over all workers"
   metrics.sessions.enable();
   for (std::uint32_t session = 1; session <= 77; ++session)
     metrics.sessions.touch(session, ringside::Clock::now());
-  expected.insert("77");
+  expected.insert(std::to_string(77 + metrics.state.held.value()));  // held keys count as sessions
   const auto families = parse(render_prometheus(metrics, "1.2.3"));
   std::multiset<std::string> found;
   for (const auto& [name, family] : families)

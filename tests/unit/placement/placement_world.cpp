@@ -797,6 +797,7 @@ class World {
 
   void on_response(Exchange& x, Reply reply) {
     using enum keys::Stay::GrantEnd;
+    if (reply.code == Reply::refused && !x.routing.executed_maybe()) end_attempt(x, not_sent);
     if (reply.code == Reply::refused) return retry(x, Outcome::not_executed);
     if (reply.code == Reply::broken) return retry(x, Outcome::maybe_executed);
     const std::string& key = x.request.key->name;
@@ -848,9 +849,7 @@ class World {
   }
 
   bool grant(Exchange& x, keys::Stay& stay) {
-    if (!options_.has_offers || x.hop.count >= forward::Policy().max_hops || !decides(x) ||
-        x.refused.size() >= limits::room_offers)
-      return false;
+    if (!options_.has_offers || !decides(x) || x.refused.size() >= limits::room_offers) return false;
     const auto servers = x.node.ring->servers();
     const std::string& member = servers[rng_.below(servers.size())].name;
     if (member == x.node.name || std::ranges::count(x.refused, member) > 0) return false;

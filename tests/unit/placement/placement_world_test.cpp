@@ -46,6 +46,11 @@ TEST_CASE("a holder keeps its key after it has forwarded a request that came bac
   CHECK(play(10014).violation == "");
 }
 
+// The member refuses a visit before the grant arrives.
+TEST_CASE("a key begins at one host if the connection of its grant breaks", "[placement]") {
+  CHECK(play(1727, {.has_offers = true}).violation == "");
+}
+
 TEST_CASE("a seed gives the same placements each time", "[placement]") {
   const auto trace = play(7, {.has_offers = true, .is_traced = true}).trace;
   CHECK_FALSE(trace.empty());

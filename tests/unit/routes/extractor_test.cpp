@@ -97,6 +97,9 @@ TEST_CASE("the path, its parameters and patterns give keys") {
       {"{path}", "/a%20b/c?d=e", "/a%20b/c"},
       {"{path ~ ^/files/([0-9a-f]+)}", "/files/7f3a/x", "7f3a"},
       {"{path ~ ^/files/([0-9a-f]+)}", "/x/files/7f3a", "MISSING"},
+      {"{query ~ k=([^&]+)}", "/k=no?a=1&k=x%3D&b", "x%3D"},
+      {"{query}", "/a?", "MISSING"},
+      {"{query}", "/a", "MISSING"},
       {"{path ~ [0-9]+}", "/a/12/34", "12"},
       {"{path ~ (a)(b)}", "/ab", "a"},
       {"{path ~ /x(y)?}", "/x", "MISSING"},
@@ -219,8 +222,17 @@ TEST_CASE("a pattern sees the first 16 KiB of a body, and takes no match that th
   CHECK(decided(by({"{body ~ a(.+)}"}), "/", {"ab\nc"}) == "b");
 }
 
-TEST_CASE("a pattern that backtracks without end is given up") {
-  CHECK(decided(by({"{body ~ ^(a+)+$}"}), "/", {std::string(60, 'a') + "b"}) == "BAD");
+// The search reads the rest of the text again from each tag.
+TEST_CASE("a pattern that needs more than a million steps is given up") {
+  const auto [tags, result] = GENERATE(table<int, std::string>({{100, "MISSING"}, {1000, "BAD"}}));
+  std::string body;
+  for (int i = 0; i < tags; ++i) body += "<id>";
+  CHECK(decided(by({"{body ~ <id>(.*?)</id>}"}), "/", {body}) == result);
+}
+
+TEST_CASE("the type of an event stream may have capitals and parameters") {
+  CHECK(learned("{json:/id}", {{{"Content-Type", "Text/Event-Stream ; charset=utf-8"}}},
+                "data: {\"id\": 7}\n\n") == "7");
 }
 
 TEST_CASE("the first alternative that is there gives the key, and the body is read only if it is needed") {
@@ -244,6 +256,11 @@ TEST_CASE("the head of a response names keys in headers and cookies") {
   CHECK(learned("{header:Id}", {{{"Id", "1"}, {"Content-Encoding", "gzip"}}, 399}) == "1");
   CHECK(learned("{header:Id}", {{{"Id", "1"}}, 400}) == "");
   CHECK(learned("{cookie:sid}", {{{"Set-Cookie", "a=b"}, {"Set-Cookie", "sid=1; Path=/"}}}) == "1");
+  CHECK(learned("{cookie:sid}", {{{"Set-Cookie", "sid=1; Max-Age=60"}}}) == "1");
+  CHECK(learned("{cookie:sid}", {{{"Set-Cookie", "sid=deleted; path=/; max-age=0"}}}) == "MISSING");
+  CHECK(learned("{cookie:sid}",
+                {{{"Set-Cookie", "sid=1"}, {"Set-Cookie", "sid=x; Path=/old; Max-Age=-1"}}}) == "1");
+  CHECK(learned("{cookie:sid}", {{{"Set-Cookie", "sid=1"}, {"Set-Cookie", "sid=; Path=/old"}}}) == "1");
   CHECK(learned("{cookie:Path}", {{{"Set-Cookie", "sid=1; Path=/"}}}) == "MISSING");
   CHECK(learned("{cookie:sid}", {{{"Cookie", "sid=1"}}}) == "MISSING");
   CHECK(Search("{header:Id}", events).result == "MISSING");  // without waiting for the body
@@ -273,6 +290,10 @@ TEST_CASE("each event of a stream is searched by itself, with any kind of line e
   const auto [text, stream, result] = GENERATE(table<std::string, std::string, std::string>({
       {"{body ~ sid=(\\w+)}", "event: endpoint\ndata: /m?sid=7f\n\n", "7f"},
       {"{body ~ sid=(\\w+)}", ": sid=no\nid: sid=no\n\ndata:sid=7f\n\ndata: sid=later\n\n", "7f"},
+      {"{body ~ ^(.+)$}",
+       "\xEF\xBB\xBF"
+       "data: x\n\n",
+       "x"},
       {"{body ~ ^(.+)$}", "data:  x\n\n", " x"},
       {"{body ~ sid=(\\w+)}", "data: sid=7f\n", "MISSING"},
       {"{json:/id}", "\n\ndata: ping\n\ndata: {}\n\ndata: {\"id\": 7}\n\n", "7"},

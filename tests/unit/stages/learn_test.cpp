@@ -52,6 +52,17 @@ TEST_CASE_METHOD(Learning, "a response that names a key waits until the key's ow
   CHECK(held() == "");
 }
 
+TEST_CASE_METHOD(Learning, "a second response that names an unconfirmed key waits too") {
+  create("/head");
+  const Caller& second = create("/head");
+  at(0).respond(201, {{"Id", key}});
+  at(1).respond(201, {{"Id", key}});
+  CHECK(second.status == 0);
+  answer();
+  answer();
+  CHECK(second.status == 201);
+}
+
 TEST_CASE_METHOD(Learning, "a response that names two keys waits for both") {
   set_ring("a");
   const Caller& caller = create("/head");

@@ -386,6 +386,7 @@ class Rig : worker::Dispatcher, worker::Control {
     start(exchange, worker::UpstreamHead::Towards::app, "app");
   }
   void to_member(worker::HttpExchange& exchange, std::string_view address) override {
+    exchange.attempt().address = address;
     start(exchange, worker::UpstreamHead::Towards::ringside, context.name_of(address));
   }
   void after_delay(worker::HttpExchange&, bool) override {}

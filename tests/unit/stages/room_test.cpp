@@ -9,12 +9,14 @@ void with_routes(Config& config) {
   config.routes = {{.match = "/room/{id}", .key = {"{id}"}, .stay = limits::stay_idle},
                    {.match = "/brief/{id}", .key = {"{id}"}, .stay = 0s},
                    {.match = "/new", .missing = routes::Missing::begin},
-                   {.match = "/spill/{id}", .key = {"{id}"}, .spill = true}};
+                   {.match = "/spill/{id}", .key = {"{id}"}, .spill = true},
+                   {.match = "/plain/{id}", .key = {"{id}"}, .upgrade = true}};
 }
 
 // The ring has all three members, and `a` knows the loads of the others.
 struct Loaded : Rig {
-  Loaded(int own, std::uint32_t of_b, std::uint32_t of_c) : Rig(with_routes) {
+  Loaded(int own, std::uint32_t of_b, std::uint32_t of_c, void (*configure)(Config&) = with_routes)
+      : Rig(configure) {
     set_ring("abc");
     all_metrics.state.held.add(own);
     service.loads.with([&](keys::Loads& loads, keys::Load) {
@@ -122,6 +124,58 @@ TEST_CASE("the next request is a grant too if the client of a grant has left") {
   CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
 }
 
+TEST_CASE("a key is not granted while a route without stay has a WebSocket for it at the owner") {
+  Loaded rig(30, 10, 20);
+  const std::string key = rig.own_key();
+  rig.send({.key = "", .method = "GET", .path = "/plain/" + key, .upgrade = "websocket"});
+  rig.at(0).begin(101, {}, "websocket");
+  rig.join();
+  CHECK(rig.receivers() == "app app");
+}
+
+TEST_CASE("a holder whose app is down for a moment keeps its key") {
+  Loaded rig(30, 10, 20);
+  const std::string key = rig.own_key();
+  rig.join();
+  rig.at(0).respond(200, {{"Ringside-Served-By", "b"}});
+  rig.join();
+  rig.at(1).respond(503, {{"Ringside-Error", "app_down"}});
+  CHECK(rig.holder(key) == "b");
+}
+
+TEST_CASE("a key or a session begins elsewhere if the chosen member cannot be reached") {
+  Loaded rig(30, 10, 20);
+  rig.own_key();
+  const std::string path = GENERATE(false, true) ? rig.room : "/new";
+  rig.send({.key = "", .path = path});
+  rig.at(0).detach().failed(forward::Outcome::not_executed, "connection refused");
+  CHECK(rig.receivers() == "b c");
+}
+
+TEST_CASE("a key begins elsewhere if none of its concurrent grants could be sent") {
+  Loaded rig(30, 10, 20);
+  const std::string key = rig.own_key();
+  rig.join();
+  rig.join();
+  for (const std::size_t attempt : {0U, 1U})
+    rig.at(attempt).detach().failed(forward::Outcome::not_executed, "connection refused");
+  rig.poll();
+  CHECK(rig.holder(key) == "c");
+}
+
+TEST_CASE("a holder is not asked to compare rings, because its refusal would end the key's entry") {
+  Loaded rig(30, 10, 20, [](Config& config) {
+    with_routes(config);
+    config.forward.check = config::ForwardCheck::view;
+  });
+  rig.own_key();
+  rig.join();
+  rig.send({.key = "", .path = "/room/" + rig.key_of("c")});
+  CHECK(rig.receivers() == "b c");
+  CHECK(rig.at(0)["Ringside-Check"] == "none");  // there is no such field
+  CHECK_THAT(rig.at(1)["Ringside-Check"], Catch::StartsWith("view "));
+}
+
 TEST_CASE("with stay: 0s a key is held only while a request is open") {
   Loaded rig(0, 0, 0);
   const std::string key = rig.own_key();
@@ -161,6 +215,37 @@ TEST_CASE("a member takes a grant only below the bound, in the same ring, and be
   CHECK(caller["Ringside-Error"] == (takes ? "none" : "not_owner"));
   CHECK(caller["Ringside-Load"] == (takes ? "6 0" : "5 0"));
   CHECK(rig.holder(key) == (takes ? "here" : ""));
+}
+
+// --- the direct way for streams
+
+const Fields wants_events{{"Accept", "text/event-stream"}};
+
+TEST_CASE("the entry sends a stream again to the holder that has named itself, and asks only once") {
+  Loaded rig(0, 0, 0);
+  const std::string path = GENERATE("/room/", "/plain/") + rig.key_of("b");
+  const Caller& caller = rig.send({.key = "", .method = "GET", .path = path, .fields = wants_events});
+  CHECK(rig.at(0)["Ringside-Direct"] == "1");
+  rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Holder", "c"}});
+  CHECK(rig.at(1)["Ringside-Stay"] == "held");
+  rig.at(1).respond(421, {{"Ringside-Error", "not_owner"}});
+  CHECK(rig.at(2)["Ringside-Direct"] == "none");
+  rig.at(2).respond();
+  CHECK(rig.receivers() == "b c b");
+  CHECK(caller.status == 200);
+}
+
+TEST_CASE("the owner passes the name of the holder back, and counts its grant as accepted") {
+  Loaded rig(30, 10, 20);
+  const std::string key = rig.own_key();
+  const Caller& caller =
+      rig.send({.key = key, .fields = {{"Ringside-Stay", "1"}, {"Ringside-Direct", "1"}}, .from_peer = true});
+  CHECK(rig.at(0)["Ringside-Direct"] == "1");
+  rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Holder", "b"}});
+  CHECK(caller["Ringside-Holder"] == "b");
+  rig.join();
+  CHECK(rig.at(1)["Ringside-Offer"] == "none");
+  CHECK(rig.receivers() == "b b");
 }
 
 // --- requests that may begin something
