@@ -23,6 +23,7 @@ IS_FULL_SIZE = KEYS >= 100_000  # with fewer keys the daemon's buffers outweigh 
 MOST_BYTES, MOST_KEYS = 200, 250_000
 EVENTS = {"Content-Type": "text/event-stream"}
 ROUTES = r"""
+dev: true
 forward: {timeout: 60s}
 drain: {notice: 100ms, timeout: 10m}
 routes:
@@ -229,6 +230,16 @@ class Streams(ThreeHosts):
             apps[app] += 1
         self.assertEqual(len(apps), 3, apps)
         self.assertEqual([metric(host, 'ringside_errors_total{executed="no"}') for host in self.hosts], [0, 0, 0])
+
+
+class BrokenLink(ThreeHosts):
+    def test_a_key_is_reached_although_its_owner_cannot_reach_its_holder(self):
+        key, holder = self.make_file()
+        owner = self.named(self.hosts[0].owner(key))
+        self.assertLess(owner.get(f"/v1/faults/{self.named(holder).peer}", method="PUT", body=b'{"drop": true}').status, 300)
+        # The owner comes first, so that its relay does not know the holder yet. This route leaves no hint.
+        for entry in (owner, *self.hosts):
+            self.assertEqual(ask(entry, f"/plain/{key}", body=b"text")["X-App"], holder, entry.name)
 
 
 class Durations(ThreeHosts):

@@ -28,7 +28,7 @@ void IncomingRequest::clear() {
   from_member = here_only = goes_to_host = begins = spills = is_own_ = false;
   offered_to.clear();
   load.clear();
-  holder.clear();
+  named_holder.clear();
   node.clear();
   node_address.clear();
   other_app.clear();

@@ -89,10 +89,11 @@ struct IncomingRequest {
   bool goes_to_host = false;
   // At the entry: the request may begin a session or a key, or its route has `spill` (stages/room.hpp).
   bool begins = false, spills = false;
-  std::string offered_to;  // the address to which the request is offered; empty: none
-  std::string offer;       // Ringside-Offer for that member
-  std::string load;        // Ringside-Load for the member whose offer this node answers; empty: none
-  std::string holder;      // the member that the holder's answer to Ringside-Direct names; empty: none
+  std::string offered_to;       // the address to which the request is offered; empty: none
+  std::string offer;            // Ringside-Offer for that member
+  bool offer_is_final = false;  // the member may already hold the key, so no other one can take the request
+  std::string load;             // Ringside-Load for the member whose offer this node answers; empty: none
+  std::string named_holder;     // Ringside-Holder of the answer that sends the request back; empty: none
   std::string node, node_address;        // the remote member that the request names; empty: none
   std::string other_app;                 // id of another app that the adapter calls; empty: none
   const routes::Entry* route = nullptr;  // the matched route; null: none matched, or from_member

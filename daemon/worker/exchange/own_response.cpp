@@ -60,7 +60,8 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   problem.request_id = request.metadata.request_id;
   auto& metrics = context.metrics;
   // The refusal of an offer and the name of a holder are usual steps of placement.
-  const bool is_step = problem.code == Code::not_owner && (request.metadata.offer || !request.holder.empty());
+  const bool is_step =
+      problem.code == Code::not_owner && (request.metadata.offer || !request.named_holder.empty());
   if (!is_step)
     (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no)
         .add();
@@ -70,8 +71,8 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   if (!request.from_member) fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
   add_routing_fields(fields, view, request, routing, attempts);
   if (!request.load.empty()) fields.push_back({"Ringside-Load", request.load, http::Name::ringside});
-  if (request.from_member && !request.holder.empty())
-    fields.push_back({"Ringside-Holder", request.holder, http::Name::ringside});
+  if (!request.named_holder.empty())
+    fields.push_back({"Ringside-Holder", request.named_holder, http::Name::ringside});
   if (problem.executed_maybe()) forbid_retry(fields, request);
   fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),

@@ -85,7 +85,9 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     add("Ringside-Stay-Time", stay_time_);
   }
   if (metadata.learns) add("Ringside-Learn", "1");
-  if (metadata.is_direct && !detour && !state.routing().executed_maybe()) add("Ringside-Direct", "1");
+  if (metadata.direct != Direct::no && !detour && !state.routing().executed_maybe())
+    add("Ringside-Direct", metadata.direct == Direct::wanted ? "wanted" : "possible");
+  if (detour && state.routing().to_holder()) add("Ringside-Holder", state.routing().owner());
   if (!request.offered_to.empty() && !detour && request.offered_to == state.routing().owner_address())
     add("Ringside-Offer", request.offer);
   // This request is a visit: it goes to the holder without prolonging the stay. Ringside-Visit is a separate

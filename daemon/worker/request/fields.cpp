@@ -137,7 +137,9 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-learn")) {
     metadata.learns = true;
   } else if (http::equals_ignore_case(name, "ringside-direct")) {
-    metadata.is_direct = true;
+    metadata.direct = value == "wanted" ? Direct::wanted : Direct::possible;
+  } else if (http::equals_ignore_case(name, "ringside-holder")) {
+    metadata.holder = value;
   } else if (http::equals_ignore_case(name, "ringside-offer")) {
     take_offer(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-visit")) {
@@ -272,9 +274,11 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  held = stays = to_holder = visits = learns = is_direct = of_state = false;
+  held = stays = to_holder = visits = learns = of_state = false;
   stay_time = limits::stay_idle;
   offer.reset();
+  direct = Direct::no;
+  holder.clear();
   state_ttl.clear();
   alarm.clear();
   callers.clear();

@@ -40,6 +40,13 @@ struct Offer {
 // Writes Ringside-Offer: `requests` or `keys`, the bound and the digest, both in hex.
 [[nodiscard]] std::string to_text(const Offer&);
 
+// Whether the entry would send the request again, if a member names the key's holder (Ringside-Direct).
+enum class Direct : std::uint8_t {
+  no,
+  possible,  // a member names the holder if it cannot reach it
+  wanted,    // besides, the holder names itself if the request has passed another member
+};
+
 // The forwarding metadata that ringsides exchange about a request.
 struct Metadata {
   std::string from;          // name of the entry node
@@ -67,7 +74,8 @@ struct Metadata {
   bool to_holder = false;  // the sender believes that this member is the key's holder (keys/stay.hpp)
   bool visits = false;     // goes to the holder without prolonging the stay (keys/stay.hpp)
   bool learns = false;     // the route has `learn`: only a response begins a stay
-  bool is_direct = false;  // the entry wants to reach the holder without a member in between
+  Direct direct = Direct::no;
+  std::string holder;  // the key's holder, as another member has named it for this request; empty: none
   Millis stay_time = limits::stay_idle;  // how long the key stays while it is unused
   std::optional<Offer> offer;            // of the sender, to this member
   bool of_state = false;                 // a call for the key's state (/v1/state), not for the app

@@ -26,12 +26,13 @@ class AffinityStage final : public Stage {
   Next on_start() override {
     if (request_.from_member && request_.here_only) ignore_name_of_host();
     stay_.begin();
-    if (stay_.matters() && !request_.from_member) request_.metadata.is_direct = needs_direct_way();
+    if (stay_.matters() && !request_.from_member) request_.metadata.direct = direct_way();
     if (!request_.metadata.to_holder) return Next::go;
     if (request_.metadata.offer && stay_.use() == keys::StayUse::request)
       stay_.accept(*request_.metadata.offer);
     if (forwarding_.routing().is_ours(exchange_.facts().cluster))
-      return request_.metadata.is_direct && request_.metadata.hops > 1 ? send_back() : Next::go;
+      return request_.metadata.direct == Direct::wanted && request_.metadata.hops > 1 ? send_back()
+                                                                                      : Next::go;
     if (stay_.is_held_here())  // this node stops regarding itself as the holder
       context_.key_service->use_stay(request_.key, [](keys::Stay& stay) {
         if (!stay.is_open()) stay.give_up();
@@ -49,7 +50,7 @@ class AffinityStage final : public Stage {
         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
         .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up),
         .offered = metadata.stays ? std::string_view() : request_.offered_to,
-        .holder = request_.holder};
+        .holder = metadata.holder};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     request_.goes_to_host = place.rule == keys::Place::Rule::host;
@@ -70,12 +71,17 @@ class AffinityStage final : public Stage {
   Next on_response(Response& response) override {
     if (forwarding_.at_app()) return Next::go;
     const ReplyNotes& notes = response.notes;
-    if (!notes.holder.empty() && request_.metadata.is_direct) return on_sent_back(notes);
+    if (!notes.holder.empty() && request_.metadata.direct != Direct::no) return on_sent_back(notes);
     if (const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error))
       if (on_refusal(*refusal, notes.served_by) == Next::stop) return Next::stop;
     stay_.end_attempt(notes.error.empty() ? keys::Stay::GrantEnd::accepted : keys::Stay::GrantEnd::unknown);
     was_passed_on_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
-    if (was_passed_on_) remember(notes.served_by);
+    // Remembers the holder, so that the next request goes there directly.
+    const bool is_news =
+        was_passed_on_ || (!notes.served_by.empty() && notes.served_by == request_.metadata.holder);
+    if (request_.stays() && is_news && notes.served_by != context_.view->name)
+      context_.key_service->use_stay(request_.key,
+                                     [&](keys::Stay& stay) { stay.hint(notes.served_by, Clock::now()); });
     return Next::go;
   }
 
@@ -85,52 +91,63 @@ class AffinityStage final : public Stage {
   }
 
  private:
-  // The next request goes to the holder directly.
-  void remember(std::string_view holder) {
-    if (request_.stays() && holder != context_.view->name)
-      context_.key_service->use_stay(request_.key,
-                                     [&](keys::Stay& stay) { stay.hint(holder, Clock::now()); });
-  }
-
   // A WebSocket, stream or long poll would end with each member that it passes. So the holder does not serve one that
   // comes through the key's owner. It names itself, and the entry sends the request again.
-  [[nodiscard]] bool needs_direct_way() const {
-    if (!request_.stays() && !stay_.may_name_stay()) return false;
-    const auto accept = http::find(request_.http().fields, http::Name::accept).value_or("");
-    const bool lasts = request_.metadata.held || accept.find("text/event-stream") != accept.npos;
-    return !request_.http().upgrade.empty() || (lasts && exchange_.can_resend_body());
+  [[nodiscard]] Direct direct_way() const {
+    if (!request_.stays() && !stay_.may_name_stay()) return Direct::no;
+    if (!request_.http().upgrade.empty()) return Direct::wanted;
+    if (!exchange_.can_resend_body()) return Direct::no;
+    const auto accepts_events = [](const http::Field& field) {
+      return field.known == http::Name::accept &&
+             !std::ranges::search(field.value, std::string_view("text/event-stream"), {}, http::lower)
+                  .empty();
+    };
+    const bool lasts = request_.metadata.held || std::ranges::any_of(request_.http().fields, accepts_events);
+    return lasts ? Direct::wanted : Direct::possible;
   }
 
   Next send_back() {
-    context_.key_service->use_stay(
-        request_.key, [](keys::Stay& stay) { stay.await(Clock::now() + limits::redirect_time); });
+    if (request_.stays())
+      context_.key_service->use_stay(
+          request_.key, [](keys::Stay& stay) { stay.await(Clock::now() + limits::redirect_time); });
     return name_holder(context_.view->name);
   }
 
   Next name_holder(std::string_view name) {
-    request_.holder = name;
-    return answer({api::Code::not_owner, "send the request directly to " + request_.holder});
+    request_.named_holder = name;
+    return answer({api::Code::not_owner, "send the request directly to " + request_.named_holder});
   }
 
-  // The entry asks only once. If the holder then refuses the request, any way will do.
+  // The entry follows only once. If the holder then refuses the request or cannot be reached, any way will do.
   Next on_sent_back(const ReplyNotes& notes) {
     stay_.end_attempt(keys::Stay::GrantEnd::accepted);
+    context_.dispatcher->answered(exchange_);
     if (request_.from_member) return name_holder(notes.holder);
-    request_.metadata.is_direct = false;
-    if (notes.holder != context_.view->name)
-      request_.holder = notes.holder;  // there may be no space for a hint
-    remember(notes.holder);
+    request_.metadata.direct = Direct::no;
+    if (notes.holder != context_.view->name) request_.metadata.holder = notes.holder;
     exchange_.failed(forward::Outcome::declined, "the key is at another member");
     return Next::stop;
+  }
+
+  // The attempt has not run. Looks for another way than a wait for the same member.
+  Next avoid_wait() {
+    const forward::Routing& routing = forwarding_.routing();
+    if (stay_.is_granting()) {
+      stay_.end_attempt(keys::Stay::GrantEnd::not_sent);  // the key may begin elsewhere
+    } else if (!request_.metadata.holder.empty()) {
+      request_.metadata.holder.clear();
+    } else {
+      const bool entry_may_try = request_.from_member && request_.metadata.direct != Direct::no;
+      return entry_may_try && routing.to_holder() && !routing.local() ? name_holder(routing.owner())
+                                                                      : Next::go;
+    }
+    return act(forwarding_.ring_changed(exchange_.facts()));
   }
 
   // Enters or leaves the stay, and ends the grant of an attempt that is over.
   Next follow(const forward::Action& action) {
     const bool waits = std::holds_alternative<forward::Wait>(action);
-    if (waits && stay_.is_granting() && !forwarding_.routing().executed_maybe()) {
-      stay_.end_attempt(keys::Stay::GrantEnd::not_sent);  // the key may begin elsewhere at once
-      return act(forwarding_.ring_changed(exchange_.facts()));
-    }
+    if (waits && !forwarding_.routing().executed_maybe() && avoid_wait() == Next::stop) return Next::stop;
     const auto* const to_peer = std::get_if<forward::SendToPeer>(&action);
     if (to_peer != nullptr || forwarding_.at_app() || !forwarding_.active() || waits)
       stay_.end_attempt(keys::Stay::GrantEnd::unknown);
@@ -181,10 +198,14 @@ class AffinityStage final : public Stage {
       return retry(forward::Outcome::not_executed);
     // A holder that answers app_down still has its keys.
     if (of_session ? has_stopped : denies_key(code) && request_.node.empty()) {
-      const bool was_grant = stay_.is_granting();  // its refusal says nothing about the rings
+      // A refused grant says nothing about the rings. A final one is sent to the same member again, after a pause.
+      using enum forward::Outcome;
+      const auto outcome = !stay_.is_granting()      ? ring_differs
+                           : request_.offer_is_final ? not_sent
+                                                     : declined;
       if (routing.to_holder() && !is_detour) stay_.holder_refuses();
-      request_.holder.clear();
-      return retry(was_grant ? forward::Outcome::not_sent : forward::Outcome::ring_differs);
+      request_.metadata.holder.clear();
+      return retry(outcome);
     }
     const bool too_many = code == Code::key_queue_full || code == Code::overloaded;
     if (too_many && routing.has_waited() && exchange_.request_body().replayable())

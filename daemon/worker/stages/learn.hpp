@@ -130,11 +130,14 @@ class LearnStage final : public Stage {
       --search_->unconfirmed;
       if (on_result(result, name) == Next::go && !is_waiting()) pass_on();
     };
-    context_.control->announce(key, [key, resume, &service, &io = context_.io](keys::Announced result) {
-      if (result == keys::Announced::taken || result == keys::Announced::full)
-        service.use_stay(key, &keys::Stay::give_up);
-      boost::asio::post(io, [resume, result] { resume(result); });
-    });
+    context_.control->announce(key,
+                               [key, is_new, resume, &service, &io = context_.io](keys::Announced result) {
+                                 if (result == keys::Announced::full && !is_new)
+                                   result = keys::Announced::unknown;  // clients use the key
+                                 if (result == keys::Announced::taken || result == keys::Announced::full)
+                                   service.use_stay(key, &keys::Stay::give_up);
+                                 boost::asio::post(io, [resume, result] { resume(result); });
+                               });
     return Next::go;
   }
 

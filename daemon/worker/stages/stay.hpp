@@ -88,6 +88,7 @@ class RequestStay {
     if (granted_.empty()) return;
     request_.offered_to = to.address;
     request_.offer = to_text(offer);
+    request_.offer_is_final = offer.bound == keys::no_bound;
   }
   [[nodiscard]] bool is_granting() const { return !granted_.empty(); }
   void end_attempt(keys::Stay::GrantEnd end) {
@@ -99,6 +100,7 @@ class RequestStay {
     }
     granted_.clear();
     request_.offered_to.clear();
+    request_.offer_is_final = false;
   }
   // The member of the last attempt does not hold the key.
   void holder_refuses() {

@@ -52,7 +52,7 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
-  const bool is_offer = request.offered_to == owner_address;  // another member can take it instead
+  const bool is_offer = request.offered_to == owner_address && !request.offer_is_final;  // any member will do
   // No detour if an actor's host is not the key's owner: a member of an older version would pick the owner.
   const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
                             !request.goes_to_host && !is_offer &&
@@ -66,7 +66,11 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   if (way.verdict != Breakers::Verdict::send && !attempt.is_detour) {
     const std::string why = receiver_of(request, exchange.forwarding().routing()) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
-    if (way.verdict == Breakers::Verdict::hold || is_offer) return exchange.failed(Outcome::not_sent, why);
+    // The entry may reach a holder that this node cannot (stages/affinity.hpp).
+    const bool entry_may_try = request.from_member && request.metadata.direct != Direct::no &&
+                               exchange.forwarding().routing().to_holder();
+    if (way.verdict == Breakers::Verdict::hold || is_offer || entry_may_try)
+      return exchange.failed(Outcome::not_sent, why);
     return exchange.answer(
         {.code = Code::circuit_open, .detail = why, .retry_after_s = breakers.retry_after_s(owner_address)});
   }

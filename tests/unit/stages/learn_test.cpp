@@ -59,7 +59,8 @@ TEST_CASE_METHOD(Learning, "a second response that names an unconfirmed key wait
   at(1).respond(201, {{"Id", key}});
   CHECK(second.status == 0);
   answer();
-  answer();
+  answer(GENERATE(Announced::known, Announced::full));  // a key that is in use is not given up
+  CHECK(holds(key));
   CHECK(second.status == 201);
 }
 

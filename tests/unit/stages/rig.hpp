@@ -32,7 +32,8 @@ struct Ask {
   std::string_view body{};
   std::size_t missing = 0;  // bytes of the body that the test sends later
   std::string_view upgrade{};
-  bool from_peer = false;  // `b` has forwarded it
+  bool from_peer = false;                      // `b` has forwarded it
+  std::string_view passport = "1 1.1 b - id";  // with `from_peer`; it begins with the hops
 };
 
 // What one side has received of a request or of a response.
@@ -184,7 +185,7 @@ class Rig : worker::Dispatcher, worker::Control {
 
     Caller& caller = callers_.emplace_back(context);
     if (ask.from_peer) {
-      head.fields.push_back({"Ringside-Passport", "1 1.1 b - id"});
+      head.fields.push_back({"Ringside-Passport", ask.passport});
       caller.exchange->start_from_peer(head, length == 0);
     } else {
       worker::Client client;

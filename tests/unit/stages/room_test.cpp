@@ -122,13 +122,14 @@ TEST_CASE("the next request is a grant too if the client of a grant has left") {
   rig.join();
   CHECK(rig.receivers() == "b b");
   CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
+  CHECK(rig.at(1).exchange()->request().offer_is_final);
 }
 
-TEST_CASE("a key is not granted while a route without stay has a WebSocket for it at the owner") {
+TEST_CASE("a key is not granted while a route without stay has a tunnel for it at the owner") {
   Loaded rig(30, 10, 20);
   const std::string key = rig.own_key();
-  rig.send({.key = "", .method = "GET", .path = "/plain/" + key, .upgrade = "websocket"});
-  rig.at(0).begin(101, {}, "websocket");
+  rig.send({.key = "", .method = "GET", .path = "/plain/" + key, .upgrade = "irc"});
+  rig.at(0).begin(101, {}, "irc");
   rig.join();
   CHECK(rig.receivers() == "app app");
 }
@@ -219,16 +220,19 @@ TEST_CASE("a member takes a grant only below the bound, in the same ring, and be
 
 // --- the direct way for streams
 
-const Fields wants_events{{"Accept", "text/event-stream"}};
+const Fields wants_events{{"Accept", "*/*"}, {"Accept", "Text/Event-Stream"}};
 
 TEST_CASE("the entry sends a stream again to the holder that has named itself, and asks only once") {
   Loaded rig(0, 0, 0);
   const std::string path = GENERATE("/room/", "/plain/") + rig.key_of("b");
   const Caller& caller = rig.send({.key = "", .method = "GET", .path = path, .fields = wants_events});
-  CHECK(rig.at(0)["Ringside-Direct"] == "1");
+  CHECK(rig.at(0)["Ringside-Direct"] == "wanted");
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Holder", "c"}});
   CHECK(rig.at(1)["Ringside-Stay"] == "held");
-  rig.at(1).respond(421, {{"Ringside-Error", "not_owner"}});
+  if (GENERATE(false, true))
+    rig.at(1).respond(421, {{"Ringside-Error", "not_owner"}});
+  else
+    rig.at(1).detach().failed(forward::Outcome::not_executed, "connection refused");
   CHECK(rig.at(2)["Ringside-Direct"] == "none");
   rig.at(2).respond();
   CHECK(rig.receivers() == "b c b");
@@ -238,14 +242,32 @@ TEST_CASE("the entry sends a stream again to the holder that has named itself, a
 TEST_CASE("the owner passes the name of the holder back, and counts its grant as accepted") {
   Loaded rig(30, 10, 20);
   const std::string key = rig.own_key();
-  const Caller& caller =
-      rig.send({.key = key, .fields = {{"Ringside-Stay", "1"}, {"Ringside-Direct", "1"}}, .from_peer = true});
-  CHECK(rig.at(0)["Ringside-Direct"] == "1");
+  const Caller& caller = rig.send(
+      {.key = key, .fields = {{"Ringside-Stay", "1"}, {"Ringside-Direct", "wanted"}}, .from_peer = true});
+  CHECK(rig.at(0)["Ringside-Direct"] == "wanted");
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Holder", "b"}});
   CHECK(caller["Ringside-Holder"] == "b");
   rig.join();
   CHECK(rig.at(1)["Ringside-Offer"] == "none");
   CHECK(rig.receivers() == "b b");
+}
+
+TEST_CASE("a holder keeps its key for a request that it sends back, unless that is a visit") {
+  Loaded rig(0, 0, 0);
+  const std::string key = rig.key_of("b");
+  rig.service.use_stay(key, [](keys::Stay& stay) { stay.enter(keys::StayUse::request, 0s, Clock::now()); });
+  const bool visits = GENERATE(false, true);
+  Fields fields{{"Ringside-Stay", "held"}, {"Ringside-Direct", "wanted"}};
+  if (visits) fields.push_back({"Ringside-Visit", "1"});
+  const Instant before = Clock::now();
+  CHECK(
+      rig.send(
+          {.key = key, .fields = fields, .from_peer = true, .passport = "2 1.1 c - id"})["Ringside-Holder"] ==
+      "a");
+  rig.service.use_stay(key, [&](keys::Stay& stay) {
+    stay.leave(keys::StayUse::visit, before);
+    CHECK(stay.holder(before + limits::redirect_time - 1ms).here == !visits);
+  });
 }
 
 // --- requests that may begin something
