@@ -234,12 +234,14 @@ class Streams(ThreeHosts):
 
 class BrokenLink(ThreeHosts):
     def test_a_key_is_reached_although_its_owner_cannot_reach_its_holder(self):
-        key, holder = self.make_file()
-        owner = self.named(self.hosts[0].owner(key))
-        self.assertLess(owner.get(f"/v1/faults/{self.named(holder).peer}", method="PUT", body=b'{"drop": true}').status, 300)
-        # The owner comes first, so that its relay does not know the holder yet. This route leaves no hint.
-        for entry in (owner, *self.hosts):
-            self.assertEqual(ask(entry, f"/plain/{key}", body=b"text")["X-App"], holder, entry.name)
+        for enters_at_owner in (False, True):  # each has its own key, because an entry remembers the holder
+            key, holder = self.make_file()
+            owner = self.named(self.hosts[0].owner(key))
+            entry = owner if enters_at_owner else next(host for host in self.hosts if host.name not in (holder, owner.name))
+            fault = f"/v1/faults/{self.named(holder).peer}"
+            self.assertLess(owner.get(fault, method="PUT", body=b'{"drop": true}').status, 300)
+            self.assertEqual(ask(entry, f"/files/{key}", body=b"text")["X-App"], holder, entry.name)
+            self.assertLess(owner.get(fault, method="DELETE").status, 300)
 
 
 class Durations(ThreeHosts):

@@ -92,15 +92,7 @@ class RequestStay {
   }
   [[nodiscard]] bool is_granting() const { return !granted_.empty(); }
   void end_attempt(keys::Stay::GrantEnd end) {
-    if (granted_.empty()) return;
-    service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.end_grant(granted_, end, Clock::now()); });
-    if (end == keys::Stay::GrantEnd::refused || end == keys::Stay::GrantEnd::not_sent) {
-      context_.metrics.offers_refused.add();
-      refused_.push_back(request_.offered_to);
-    }
-    granted_.clear();
-    request_.offered_to.clear();
-    request_.offer_is_final = false;
+    if (is_granting()) end_grant(end);
   }
   // The member of the last attempt does not hold the key.
   void holder_refuses() {
@@ -115,6 +107,18 @@ class RequestStay {
   }
 
  private:
+  [[gnu::noinline]] void end_grant(
+      keys::Stay::GrantEnd end) {  // rare, and end_attempt() is on each request's path
+    service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.end_grant(granted_, end, Clock::now()); });
+    if (end == keys::Stay::GrantEnd::refused || end == keys::Stay::GrantEnd::not_sent) {
+      context_.metrics.offers_refused.add();
+      refused_.push_back(request_.offered_to);
+    }
+    granted_.clear();
+    request_.offered_to.clear();
+    request_.offer_is_final = false;
+  }
+
   // A read of /v1/state changes nothing. At the owner a visit keeps the key only for its state or its stream. A caller
   // may also ask for this node's app, wherever the key is.
   [[nodiscard]] bool counts_visit() const {
