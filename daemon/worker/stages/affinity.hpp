@@ -138,9 +138,12 @@ class AffinityStage final : public Stage {
     } else if (!request_.metadata.holder.empty()) {
       request_.metadata.holder.clear();
     } else {
+      // A suspect holder may be dead. The request is safer here, because it has not been sent.
+      const api::MemberView* const holder = api::find_member(*context_.view, routing.owner());
+      const bool is_sound = routing.to_holder() && !routing.local() && holder != nullptr &&
+                            holder->status != ringpop::Status::suspect;
       const bool entry_may_try = request_.from_member && request_.metadata.direct != Direct::no;
-      return entry_may_try && routing.to_holder() && !routing.local() ? name_holder(routing.owner())
-                                                                      : Next::go;
+      return is_sound && entry_may_try ? name_holder(routing.owner()) : Next::go;
     }
     return act(forwarding_.ring_changed(exchange_.facts()));
   }

@@ -132,7 +132,8 @@ class LearnStage final : public Stage {
     };
     context_.control->announce(key,
                                [key, is_new, resume, &service, &io = context_.io](keys::Announced result) {
-                                 if (result == keys::Announced::full && !is_new)
+                                 if (result == keys::Announced::full && !is_new &&
+                                     service.holder(key, keys::StayUse::visit, Clock::now()).here)
                                    result = keys::Announced::unknown;  // clients use the key
                                  if (result == keys::Announced::taken || result == keys::Announced::full)
                                    service.use_stay(key, &keys::Stay::give_up);

@@ -50,9 +50,12 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
                         .may_stand_in = stands_in(view, wish),
                         .has_joined = view.has_joined,
                         .offered = wish.offered};
-  if (wish.by_holder) known.holder = serving(view, context.key_service->holder(key, *wish.by_holder, now));
-  if (!wish.holder.empty() && known.holder.address.empty())
-    known.holder = serving(view, {.member = std::string(wish.holder)});
+  if (wish.by_holder) {
+    keys::Holder holder = context.key_service->holder(key, *wish.by_holder, now);
+    if (!wish.holder.empty() && !holder.here && (holder.is_hint || holder.member.empty()))
+      holder.member = wish.holder;
+    known.holder = serving(view, holder);
+  }
   if (wish.is_exclusive) known.handover_rings = view.holder_rings;
   return keys::place(key, hash, known);
 }

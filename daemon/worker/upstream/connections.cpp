@@ -66,10 +66,11 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   if (way.verdict != Breakers::Verdict::send && !attempt.is_detour) {
     const std::string why = receiver_of(request, exchange.forwarding().routing()) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
-    // The entry may reach a holder that this node cannot (stages/affinity.hpp).
-    const bool entry_may_try = request.from_member && request.metadata.direct != Direct::no &&
-                               exchange.forwarding().routing().to_holder();
-    if (way.verdict == Breakers::Verdict::hold || is_offer || entry_may_try)
+    // The entry, or the key's owner, may reach a holder that this node cannot (stages/affinity.hpp).
+    const bool has_other_way =
+        exchange.forwarding().routing().to_holder() &&
+        ((request.from_member && request.metadata.direct != Direct::no) || !request.metadata.holder.empty());
+    if (way.verdict == Breakers::Verdict::hold || is_offer || has_other_way)
       return exchange.failed(Outcome::not_sent, why);
     return exchange.answer(
         {.code = Code::circuit_open, .detail = why, .retry_after_s = breakers.retry_after_s(owner_address)});

@@ -58,10 +58,13 @@ TEST_CASE_METHOD(Learning, "a second response that names an unconfirmed key wait
   at(0).respond(201, {{"Id", key}});
   at(1).respond(201, {{"Id", key}});
   CHECK(second.status == 0);
-  answer();
-  answer(GENERATE(Announced::known, Announced::full));  // a key that is in use is not given up
-  CHECK(holds(key));
-  CHECK(second.status == 201);
+  using enum Announced;
+  const auto [to_first, to_second, status] = GENERATE(
+      table<Announced, Announced, int>({{known, known, 201}, {known, full, 201}, {full, full, 502}}));
+  answer(to_first);
+  answer(to_second);
+  CHECK(holds(key) == (status == 201));
+  CHECK(second.status == status);
 }
 
 TEST_CASE_METHOD(Learning, "a response that names two keys waits for both") {

@@ -225,6 +225,8 @@ const Fields wants_events{{"Accept", "*/*"}, {"Accept", "Text/Event-Stream"}};
 TEST_CASE("the entry sends a stream again to the holder that has named itself, and asks only once") {
   Loaded rig(0, 0, 0);
   const std::string path = GENERATE("/room/", "/plain/") + rig.key_of("b");
+  if (GENERATE(false, true))  // an outdated hint
+    rig.service.use_stay(rig.key_of("b"), [](keys::Stay& stay) { stay.hint("b", Clock::now()); });
   const Caller& caller = rig.send({.key = "", .method = "GET", .path = path, .fields = wants_events});
   CHECK(rig.at(0)["Ringside-Direct"] == "wanted");
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Holder", "c"}});
