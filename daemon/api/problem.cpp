@@ -66,6 +66,14 @@ constexpr CodeRow table[] = {
      "The Idempotency-Key has been used for a request with another body",
      "Send a new request with a new Idempotency-Key, and a repeat with the body of the first request.", no,
      0},
+    {Code::turn_aborted, "turn_aborted", 409, "The request that makes this call has been aborted",
+     "End the handler, because nothing of its request is stored; calls with Ringside-Call-Chain must go to "
+     "the "
+     "ringside that has delivered the request.",
+     no, 0},
+    {Code::outbox_full, "outbox_full", 429, "The key has too many messages",
+     "Send it again when some are delivered; `ringside messages KEY` lists them, and cancels dead ones.", no,
+     1},
     {Code::store_unreachable, "store_unreachable", 503, "The store of the keys' state does not answer",
      "Send it again in a moment; if it lasts, check the database that state.store names and the log "
      "of this node.",

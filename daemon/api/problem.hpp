@@ -30,6 +30,8 @@ enum class Code : std::uint8_t {
   state_too_large,
   answer_not_kept,
   idempotency_mismatch,
+  turn_aborted,
+  outbox_full,
   store_unreachable,
   state_unconfirmed,
   state_not_stored,

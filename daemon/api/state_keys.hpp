@@ -1,4 +1,4 @@
-// The pages GET /v1/state and GET /v1/alarms: keys that have state, and those that have an alarm.
+// The pages GET /v1/state, /v1/alarms and /v1/messages.
 #pragma once
 
 #include <optional>
@@ -15,6 +15,8 @@ namespace ringside::api {
 // The page has only those of the keys that begin with `prefix`, so it may be empty and still have a next one.
 [[nodiscard]] std::string answered_keys(const std::vector<std::string>&, std::string_view prefix, int limit);
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
+[[nodiscard]] std::string state_messages(const std::vector<store::KeyedMessage>&, bool only_failing,
+                                         int limit);
 // Parses the `after` parameter in the URL of the next page of alarms; nullopt: invalid.
 [[nodiscard]] std::optional<keys::Alarm> parse_after(std::string_view);
 

@@ -395,10 +395,29 @@ inline constexpr int state_list = 1000;               // most keys on one page o
 // Upper bounds of the options state.answer_max and state.value_max, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;
-inline constexpr std::size_t alarms_at_once = 64;  // most alarm calls in flight to the app
-// An alarm call that is unanswered this long is slow: it no longer counts against alarms_at_once.
+
+// Messages, among them alarms and Dapr's reminders
+inline constexpr std::size_t message_bytes = 256 * 1024;  // of a body
+inline constexpr std::size_t message_target_bytes = 2048;
+inline constexpr std::size_t message_field_bytes =
+    256;                                            // of a name, a Content-Type, or the cause of a failure
+inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends or cancels
+// Most messages of one key, dead ones included, and their memory. Each change of an outbox copies its list.
+inline constexpr std::size_t outbox_messages = 2000;
+inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
+inline constexpr std::size_t outbox_in_flight = 16;    // most deliveries of one key; one for each receiver
+inline constexpr std::size_t receiver_in_flight = 8;   // most deliveries of one member to one key
+inline constexpr std::size_t receiver_waiting = 1000;  // most that wait for these; others count as failed
+inline constexpr auto message_every_min = 100ms;
+inline constexpr auto message_pause_max = 5min;  // between two attempts
+inline constexpr auto message_retry_time = 24h;  // a message that has failed this long is dead
+inline constexpr auto receipt_time = 2min;  // a receipt is kept this long, and while its message is stored
+inline constexpr std::size_t aborted_turns = 50'000;  // remembered by each worker, for late calls
+inline constexpr auto commit_check_pause = 2ms;       // a late call checks its turn's commit this often
+inline constexpr std::size_t alarms_at_once = 64;     // most deliveries in flight at a member
+// A delivery that is unanswered this long is slow: it no longer counts against alarms_at_once.
 inline constexpr auto alarm_slow_time = 5s;
-// Most alarm calls older than alarm_slow_time. Adding alarms_at_once gives half of forward.in_flight.
+// Most deliveries older than alarm_slow_time. Adding alarms_at_once gives half of forward.in_flight.
 inline constexpr std::size_t alarms_slow = 448;
 inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms
 inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within this time

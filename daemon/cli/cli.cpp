@@ -16,9 +16,9 @@
 
 namespace ringside::cli {
 
-Run run_with_app, members, lookup, ring, plan, partitions, call, ask_apps, route, state, alarms, status, wait,
-    drain, leave, events, logs, labels, weight, reload, log_level, join, evict, keygen, keys, token, cert,
-    validate, config, version;
+Run run_with_app, members, lookup, ring, plan, partitions, call, send_message, ask_apps, route, state, alarms,
+    messages, status, wait, drain, leave, events, logs, labels, weight, reload, log_level, join, evict,
+    keygen, keys, token, cert, validate, config, version;
 
 namespace {
 
@@ -121,6 +121,20 @@ is 500 or higher, or if the response comes from ringside and not from the app.
       --timeout DURATION      limit until the response begins, and between parts of its body (30s)
 )",
             .topic = "Requests"},
+    Command{.run = send_message, .text = R"(send KEY /path
+send a message to a key: it is stored now, and its app gets it as a POST with one effect
+
+Prints the id of the message.
+
+  ringside send account:7 /deposit -d 100
+  ringside send report:sales /build --every 24h --name nightly
+
+  -d, --data DATA             body: text, @FILE, or @- for standard input; form data unless -H sets Content-Type
+  -H, --header 'NAME: VALUE'  Content-Type or Idempotency-Key; can be repeated
+      --delay TIME            not before this duration has passed, or before a time such as 2026-12-24T18:00:00Z
+      --every DURATION        again and again
+      --name NAME             replace the key's message of this name
+)"},
     Command{.run = ask_apps, .text = R"(ask [METHOD] /path
 send an HTTP request to all apps of the cluster, and print the answers as they arrive
 
@@ -184,7 +198,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
 
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
-      --all                   with rm: also erase the answers that are stored for repeated requests
+      --all                   with rm: also erase its messages, and the answers that are stored for repeated requests
       --prefix PREFIX         with rm: every key that has this prefix, one after the other
       --replace               with copy: make a target that has keys already the same as the source; with import:
                               replace actors that it has already
@@ -200,6 +214,18 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
 list the alarms of keys, the next one first
 
 An app sets an alarm with the header Ringside-Alarm. Those in the past were sent to the app, which has not taken them yet.
+)"},
+    Command{.run = messages, .text = R"(messages [KEY]
+list the messages that are not delivered yet, or cancel or retry one
+
+A message is stored under the key whose turn has sent it, and otherwise under its receiver.
+
+  ringside messages --failing
+  ringside messages account:7 --cancel rent
+
+      --failing               only those whose last attempt has failed, dead ones included
+      --cancel ID             remove the key's message with this id or name
+      --retry ID              try the key's failing or dead message with this id or name now
 )"},
 
     Command{.run = status,

@@ -36,14 +36,14 @@ HttpRequest with_content(const Context& cli, HttpRequest request) {
   return request;
 }
 
-HttpRequest build_request(const Context& cli) {
+HttpRequest build_request(const Context& cli, const std::string& prefix = "/v1/route/") {
   const std::string& key = cli.words[0];
   const std::string& path = cli.words[1];
   if (key.empty()) throw Stop(usage, "the key is empty");
   if (!path.starts_with('/')) throw Stop(usage, "the path must begin with a slash: /" + path);
   if (std::ranges::any_of(path, [](char c) { return static_cast<unsigned char>(c) <= ' ' || c == 0x7F; }))
     throw Stop(usage, "the path contains a blank or control character; percent-encode it (a blank is %20)");
-  return with_content(cli, {"/v1/route/" + http::percent_encode(key) + path});
+  return with_content(cli, {prefix + http::percent_encode(key) + path});
 }
 
 void print_head(std::ostream& out, const HttpResponse& head) {
@@ -164,6 +164,21 @@ void call(const Context& cli) {
   cli.out << (response ? response->body : "") << std::flush;
   if (!response || !response->field("Ringside-Error").empty()) throw failure_of(response);
   if (response->status >= 500) throw Stop(failed);
+}
+
+void send_message(const Context& cli) {
+  HttpRequest request = build_request(cli, "/v1/send/");
+  request.method = "POST";
+  if (!request.body) request.body.emplace();
+  for (const auto& [flag, field] :
+       {std::pair("--delay", "Ringside-Delay"), {"--every", "Ringside-Every"}, {"--name", "Ringside-Name"}})
+    if (const auto value = cli.get(flag)) {
+      if (std::ranges::any_of(*value,
+                              [](char c) { return static_cast<unsigned char>(c) < ' ' || c == 0x7F; }))
+        throw Stop(usage, std::string(flag) + " contains a control character");
+      request.fields.emplace_back(field, *value);
+    }
+  show(cli, request, "", [](const Json& sent) { return text_at(sent, "id") + "\n"; });
 }
 
 void ask_apps(const Context& cli) {

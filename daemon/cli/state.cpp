@@ -114,7 +114,9 @@ void remove_key(const Context& cli, const std::string& key) {
   const bool erases = cli.has("--all");
   request.method = erases ? "POST" : "DELETE";
   if (erases) request.target += "?erase=true";
-  ask_owner(cli, request);
+  if (const std::string report = ask_owner(cli, request); !report.empty())
+    cli.err << "erased " << plural(Json::parse(report).value("messages", 0U), "message") << " that "
+            << quote(key) << " had not delivered\n";
 }
 
 // The key is removed even if no list has it, because it may have a change that is not stored yet.
@@ -186,29 +188,33 @@ struct Copy {
          rows = must(listed.list("", rows.back().key, page, now))) {
       std::vector<std::string_view> names;
       for (const auto& row : rows) names.push_back(row.key);
-      const auto others = must(other.read(names));
+      const auto whole = must(listed.read(names)), others = must(other.read(names));
       std::vector<keys::Write> writes;
-      for (std::size_t i = 0; i < rows.size(); ++i) (this->*changes)(rows[i], others[i], writes);
+      for (std::size_t i = 0; i < rows.size(); ++i) (this->*changes)(names[i], whole[i], others[i], writes);
       std::ranges::sort(writes, {}, &keys::Write::key);
       if (!writes.empty()) write_all(to, writes, now);
     }
   }
 
   // Copies a row. Overwriting raises the version, so that a node that has cached the old row cannot write.
-  void add(const store::Listed& source, const keys::Row& there, std::vector<keys::Write>& writes) {
+  void add(std::string_view key, keys::Row row, const keys::Row& there, std::vector<keys::Write>& writes) {
+    if (!has_state(row, now)) return;  // it has changed since it was listed
     if (has_state(there, now) && !replaces)
       throw Stop(failed,
-                 "the target has state for the key '" + source.key +
+                 "the target has state for the key '" + std::string(key) +
                      "' already, and nothing more was copied; --replace makes it the same as the source");
-    keys::Row row = source.row;
     if (there.version.number != 0) row.version = std::max(there.version, row.version).next(rng);
-    writes.push_back({source.key, row, there.version});
+    writes.push_back({.key = key, .row = row, .was = there.version, .had = there.outbox});
     ++copied;
   }
 
-  void remove_others(const store::Listed& there, const keys::Row& source, std::vector<keys::Write>& writes) {
+  void remove_others(std::string_view key, keys::Row there, const keys::Row& source,
+                     std::vector<keys::Write>& writes) {
     if (!has_state(source, now))
-      writes.push_back({there.key, {there.row.version.next(rng), nullptr, now}, there.row.version});
+      writes.push_back({.key = key,
+                        .row = {there.version.next(rng), nullptr, now},
+                        .was = there.version,
+                        .had = there.outbox});
   }
 };
 
@@ -288,7 +294,7 @@ WallTime time_of(store::Store& store) {
 }
 
 bool has_state(const keys::Row& row, WallTime now) {
-  return row.value_at(now) != nullptr || row.alarm != WallTime{};
+  return row.value_at(now) != nullptr || row.alarm != WallTime{} || row.outbox;
 }
 
 void write_all(store::Store& to, std::span<const keys::Write> writes, WallTime now) {
@@ -318,6 +324,32 @@ std::unique_ptr<store::Store> open_store(const Context& cli, const std::string& 
 
 void alarms(const Context& cli) {
   list_all(cli, "/v1/alarms", "alarms", {{"DUE", "due"}, {"KEY", "key"}});
+}
+
+void messages(const Context& cli) {
+  cli.allow_one_of({"--failing", "--cancel", "--retry"});
+  if (!cli.words.empty() && cli.words.front().empty()) throw Stop(usage, "the key is empty");
+  const std::string key = cli.words.empty() ? "" : http::percent_encode(cli.words.front());
+  if (const auto id = cli.has("--cancel") ? cli.get("--cancel") : cli.get("--retry")) {
+    if (key.empty())
+      throw Stop(usage, "name the key that has the message: ringside messages KEY --cancel|--retry ID");
+    const std::string path = "/v1/messages/" + key + "/" + http::percent_encode(*id);
+    body_of(fetch(api_address(cli),
+                  cli.has("--cancel") ? HttpRequest(path, "DELETE") : HttpRequest(path + "/retry", "POST")));
+    return;
+  }
+  list_all(cli,
+           std::string("/v1/messages?failing=") + (cli.has("--failing") ? "true" : "false") +
+               (key.empty() ? "" : "&key=" + key),
+           "messages",
+           {{"KEY", "key"},
+            {"ID", "id"},
+            {"NAME", "name"},
+            {"RECEIVER", "receiver"},
+            {"PATH", "path"},
+            {"STATE", "state"},
+            {"DUE", "due"},
+            {"CAUSE", "cause"}});
 }
 
 void state(const Context& cli) {

@@ -15,7 +15,9 @@
 //     int64 retry_interval = 11; int64 attempts = 12;        // FailurePolicy
 //   }
 //
-// Times are milliseconds since 1970; 0: never. The alarm of the row is the time of the next reminder.
+// Times are milliseconds since 1970; 0: never. A member keeps each reminder as a message of the actor to itself,
+// and only its name here (service/service.hpp). Earlier versions and `ringside state import` write whole reminders,
+// and set the alarm of the row to the time of the next one.
 #pragma once
 
 #include <cstdint>

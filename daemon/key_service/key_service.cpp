@@ -38,6 +38,7 @@ KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::
   each.failing_alarms /= count;
   Rng seeds(seed);
   while (shards_.size() < count) shards_.push_back(std::make_unique<Shard>(each, store, seeds.next()));
+  while (ledgers_.size() < workers) ledgers_.emplace_back(Ledger(seeds.next()));
 }
 
 // --- locks
@@ -156,6 +157,13 @@ bool KeyService::was_paused(Instant now) const {
 void KeyService::note_awake(Instant now) {
   if (now - awake_.load() > limits::state_pause) doubts_until_ = now + limits::state_doubt;
   awake_ = now;
+}
+
+Transaction::State KeyService::with_turn(std::uint64_t ticket, const std::function<void(Transaction&)>& use) {
+  auto state = Transaction::State::unknown;
+  for (std::size_t worker = 0; worker < ledgers_.size() && state == Transaction::State::unknown; ++worker)
+    state = with_ledger(worker, [&](const Ledger& ledger) { return ledger.find(ticket, use); });
+  return state;
 }
 
 WaitPaths KeyService::waits_for(const std::string& key) {

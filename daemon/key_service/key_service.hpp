@@ -13,6 +13,7 @@
 #include "daemon/key_service/shared_loads.hpp"
 #include "daemon/keys/deadlock.hpp"
 #include "daemon/keys/table.hpp"
+#include "daemon/keys/transaction.hpp"
 #include "daemon/obs/catalog.hpp"
 #include "daemon/ring/hash.hpp"
 
@@ -99,6 +100,14 @@ class KeyService {
   [[nodiscard]] bool was_paused(Instant now) const;
   void note_awake(Instant now);  // heartbeat for was_paused(); call three times per limits::state_pause
 
+  // Calls `use` with the worker's locked ledger, and returns the result. `use` may lock a shard.
+  auto with_ledger(std::size_t worker, const auto& use) {
+    const std::lock_guard lock(ledgers_[worker].mutex);
+    return use(ledgers_[worker].ledger);
+  }
+  // Calls Ledger::find() for the worker that has issued the ticket.
+  Transaction::State with_turn(std::uint64_t ticket, const std::function<void(Transaction&)>& use);
+
   // Returns the chains of requests that a call queued for `key` waits for (keys/deadlock.hpp).
   [[nodiscard]] WaitPaths waits_for(const std::string& key);
   [[nodiscard]] WaitPaths waits_of(std::uint64_t ticket) const;
@@ -157,6 +166,10 @@ class KeyService {
     Table::Counts counts;
     PerLane<std::atomic<Instant>> due{{never, never}};
   };
+  struct alignas(64) SharedLedger {
+    Ledger ledger;
+    std::mutex mutex{};
+  };
   struct ScopedWakeups : Wakeups {  // sent on destruction
     KeyService& service;
     ~ScopedWakeups();
@@ -176,6 +189,7 @@ class KeyService {
   obs::StateMetrics& metrics_;
   std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<std::function<void(std::vector<Event>)>> workers_;
+  std::deque<SharedLedger> ledgers_;  // by worker
   std::atomic<bool> has_stays_ = false;
   std::atomic<Instant> awake_ = never;  // time of the last note_awake(); never: no store thread has started
   std::atomic<Duration> clock_lead_ =

@@ -86,6 +86,11 @@ void Lease::inherit(const Lease& running) {
   all_.in_shard(shard_, [&](Table& table) { table.add_heir(key_, running.access_, access_); });
 }
 
+void Lease::set_ticket(std::uint64_t ticket) {
+  assert(is_active());
+  all_.in_shard(shard_, [&](Table& table) { table.set_ticket(key_, access_, ticket); });
+}
+
 Committed Lease::commit(const Change* change) {
   assert(is_active());
   const Now now = all_.service_.now();
@@ -113,6 +118,42 @@ bool Lease::was_shown() const {
 
 bool Lease::has_waiting() const {
   return all_.service_.in_shard(shard_, [this](const Table& table) { return table.has_waiting(key_); });
+}
+
+std::uint64_t TurnLease::new_ticket() {
+  return with_ledger([](Ledger& ledger) { return ledger.issue(); });
+}
+
+void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& seen) {
+  release();
+  ticket_ = ticket;
+  transaction_.state = Transaction::State::open;
+  transaction_.key = key;
+  transaction_.seen = seen;
+  transaction_.shown = seen.version;
+  with_ledger([this](Ledger& ledger) { ledger.open(ticket_, transaction_); });
+}
+
+// The row is released at once, because a response may stream for hours.
+std::optional<Change> TurnLease::seal() {
+  if (!is_active()) return std::nullopt;
+  return with_ledger([this](Ledger&) {
+    transaction_.state = Transaction::State::committing;
+    transaction_.seen = {};
+    return std::exchange(transaction_.change, std::nullopt);
+  });
+}
+
+void TurnLease::confirm() {
+  if (is_active()) with_ledger([this](Ledger&) { transaction_.state = Transaction::State::committed; });
+}
+
+void TurnLease::release() {
+  if (!is_active()) return;
+  with_ledger([this](Ledger& ledger) { ledger.close(std::exchange(ticket_, 0)); });
+  transaction_.seen = {};
+  transaction_.change.reset();
+  transaction_.responses.clear();
 }
 
 bool StayLease::acquire(std::string_view key, StayUse use, Millis idle,

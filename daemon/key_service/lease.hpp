@@ -26,6 +26,7 @@ class Leases final : net::Flushable {
 
  private:
   friend class Lease;
+  friend class TurnLease;
 
   void in_shard(std::size_t shard, const auto& use);  // locks the shard; defers wakeups to flush()
   void flush() override;
@@ -67,6 +68,7 @@ class Lease {
   [[nodiscard]] Begun acquire(std::string_view key, Access access, bool reread, Seen& seen);
   // Begins an access that keeps the turn of `running` after that lease's commit, until release().
   void inherit(const Lease& running);
+  void set_ticket(std::uint64_t);  // replaces Access::ticket while the request runs
   // Ends the turn. `change` is null if the value stays as it is.
   [[nodiscard]] Committed commit(const Change* change);
   void release();  // ends the access, if there is one. A committed change is still stored
@@ -85,6 +87,31 @@ class Lease {
   std::string key_;
   std::size_t shard_ = 0;
   std::int64_t owned_since_ = 0;  // since when this node had owned the key at acquire(); 0: not the owner
+};
+
+// Lets the calls of the app find a request's transaction, from any worker (keys/transaction.hpp).
+class TurnLease {
+ public:
+  explicit TurnLease(Leases& all) : all_(all) {}
+  ~TurnLease() { release(); }
+  TurnLease(const TurnLease&) = delete;
+  TurnLease& operator=(const TurnLease&) = delete;
+
+  [[nodiscard]] std::uint64_t new_ticket();
+  void open(std::uint64_t ticket, std::string_view key, const Seen&);  // aborts any earlier transaction
+  [[nodiscard]] bool is_active() const { return ticket_ != 0; }
+  // The next three have no effect unless is_active().
+  [[nodiscard]] std::optional<Change>
+  seal();          // returns the change of the calls; later ones wait for the commit
+  void confirm();  // the commit is stored
+  void release();  // aborts the transaction unless it is confirmed
+
+ private:
+  auto with_ledger(const auto& use) { return all_.service_.with_ledger(all_.worker_, use); }
+
+  Leases& all_;
+  std::uint64_t ticket_ = 0;
+  Transaction transaction_;  // guarded by the ledger's lock while is_active()
 };
 
 // Keeps a key at this node while a request is at its app (keys/stay.hpp).

@@ -323,13 +323,6 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   const Duration took = Clock::now() - begun;
   shared_.health.count_writes(batch.writes, *results, took);
 
-  std::vector<Alarm> alarms;
-  const WallTime soon = service_.now().wall + limits::alarm_ahead;
-  for (std::size_t i = 0; i < results->size(); ++i)
-    if (const WallTime alarm = batch.writes[i].row.alarm;
-        alarm != WallTime{} && alarm < soon && (*results)[i].obstacle == Obstacle::none)
-      alarms.push_back({std::string(batch.writes[i].key), alarm});
-
   const bool had_more = service_.to_write[id_].any();  // before any client can react to this batch
   shares.give(*results,
               [&](Table& table, auto part, Now now) { table.written(part, now, id_, batch.writer); });
@@ -338,7 +331,6 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   // Another writer may be waiting, and has to learn when locked rows are due.
   if (is_crowded() && service_.store.servers[id_].retry_at.load() != never) service_.to_write[id_].add(1);
   if (had_more) note_crowd(took);
-  if (!alarms.empty()) shared_.on_alarms(std::move(alarms));
   const Instant next = begun + limits::commit_period;
   if (Clock::now() < next && expects_changes(batch, had_more)) std::this_thread::sleep_until(next);
   return {};

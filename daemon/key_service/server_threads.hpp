@@ -22,8 +22,6 @@ class ServerThreads {
     StoreHealth& health;
     store::Connector connector;
     std::function<void(const store::Status&)> on_status;  // of server 0, once per limits::store_check
-    // Gets the alarms that this node has stored and that are due too soon to wait for the next poll.
-    std::function<void(std::vector<Alarm>)> on_alarms{};
   };
 
   ServerThreads(const Shared& shared, ServerId id) : shared_(shared), service_(shared.service), id_(id) {}

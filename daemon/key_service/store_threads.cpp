@@ -74,23 +74,6 @@ void StoreThreads::watch_time() {
   }
 }
 
-void StoreThreads::list(std::string prefix, std::string after, int most, OnList answer) {
-  servers_[0]->query(
-      [=, this](store::Store& store) { return store.list(prefix, after, most, service_.now().wall); },
-      std::move(answer), false);
-}
-
-void StoreThreads::list_answered(std::string first, std::string after, int most,
-                                 std::function<void(store::Answer<std::vector<std::string>>)> answer) {
-  servers_[0]->query([=](store::Store& store) { return store.list_answered(first, after, most); },
-                     std::move(answer), false);
-}
-
-void StoreThreads::alarms(Alarm after, WallTime until, int most, OnAlarms answer) {
-  servers_[0]->query([=](store::Store& store) { return store.alarms(after, until, most); }, std::move(answer),
-                     false);
-}
-
 void StoreThreads::read(std::string key, std::function<void(store::Answer<std::vector<Row>>)> answer) {
   servers_[0]->query([key](store::Store& store) { return store.read(std::array{std::string_view(key)}); },
                      std::move(answer), false);

@@ -25,19 +25,12 @@ class StoreThreads {
 
   // --- from workers, after start(). The callbacks run on any thread.
 
-  // These three queue the Store method of the same name. They fail if limits::state_lists are queued.
-  using OnList = std::function<void(store::Answer<std::vector<store::Listed>>)>;
-  using OnAlarms = std::function<void(store::Answer<std::vector<Alarm>>)>;
-  void list(std::string prefix, std::string after, int most, OnList);
-  void list_answered(std::string first, std::string after, int most,
-                     std::function<void(store::Answer<std::vector<std::string>>)>);
-  void alarms(Alarm after, WallTime until, int most, OnAlarms);
+  // Queues `run` for server 0, as ServerThreads::query() does. It fails if limits::state_lists are queued.
+  void query(auto run, auto on_result) { servers_[0]->query(std::move(run), std::move(on_result), false); }
   // Queues a read of the key's row in the same way, which bypasses the key's record.
   void read(std::string key, std::function<void(store::Answer<std::vector<Row>>)>);
   // Jumps the queue, so listings do not delay alarms. The server must have occurred in StoreStatus::map.
   void scan_alarms(ServerId, AlarmScan, std::function<void(store::Answer<AlarmPage>)>);
-  // Sets ServerThreads::Shared::on_alarms. Call before the first request.
-  void on_alarms(std::function<void(std::vector<Alarm>)> take) { shared_.on_alarms = std::move(take); }
 
   // For use after a failure: why the key's row is locked, or else why its server is unavailable.
   [[nodiscard]] std::string trouble(std::string_view key) const;

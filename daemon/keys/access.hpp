@@ -10,7 +10,7 @@
 
 #include "daemon/base/ids.hpp"
 #include "daemon/base/time.hpp"
-#include "daemon/keys/row.hpp"
+#include "daemon/keys/outbox.hpp"
 
 namespace ringside::keys {
 
@@ -31,8 +31,9 @@ struct Access {
   // a request that holds the key does not wait for that request.
   std::uint64_t ticket = 0;
   std::string_view callers{};
-  RepeatId repeat{};       // derived from the Idempotency-Key, to find a stored response; needs a store
-  std::uint64_t turn = 0;  // set by begin(): ticket of the access (this or a caller) with the turn; 0: none
+  RepeatId repeat{};        // derived from the Idempotency-Key, to find a stored response; needs a store
+  std::uint64_t turn = 0;   // set by begin(): ticket of the access (this or a caller) with the turn; 0: none
+  bool is_message = false;  // `repeat` is the id of a message, and its stored response is the receipt
 };
 
 // The state that a request sees.
@@ -45,12 +46,17 @@ struct Seen {
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
   bool joins_turn = false;       // the request shares a turn that another one has already
   ValuePtr alarm_trace{};        // Row::alarm_trace
+  OutboxPtr outbox{};            // Row::outbox
+
+  [[nodiscard]] bool has_message(RepeatId id) const {
+    return id == alarm_id(alarm) || find_message(outbox, id);
+  }
 };
 
 // A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
 // - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change.
 // - The lifetime, but no value: an unrelated request has changed the value while this request ran.
-// - Only the alarm or the stored response: another member has changed the key while this request ran.
+// - Only messages, the alarm or the stored response: another member has changed the key while this request ran.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
@@ -59,13 +65,14 @@ struct Change {
   std::optional<Version> over{};    // the change applies only if the key still has this version
   std::optional<WallTime> alarm{};  // new alarm time; WallTime{} removes the alarm; nullopt: unchanged
   StoredResponsePtr response{};     // the response to store for repeats; null: repeats run again
-  // The time of an alarm that has been delivered. The key's alarm is removed if it still has this time.
-  std::optional<WallTime> ends_alarm{};
+  RepeatId
+      delivered{};  // a message of the key, or its alarm, that ends or is repeated if the key still has it
   std::string_view callers{};  // Access::callers of the request that makes the change; read by commit()
-  // If true and `value` is null, the key's stored responses are erased too, including those that running
-  // requests have yet to store (decisions/0080).
+  // If true and `value` is null, the key's messages and stored responses are erased too, including the
+  // responses that running requests have yet to store (decisions/0080).
   bool erases = false;
   std::string_view span{};  // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
+  std::vector<MessageChange> messages{};
 };
 
 enum class Begun : std::uint8_t {

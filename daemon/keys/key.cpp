@@ -31,7 +31,7 @@ bool Traffic::Running::is_among(std::string_view callers) const {
 
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
-  if (is_erased && change.alarm) return true;  // an alarm would recreate the erased key
+  if (is_erased && (change.alarm || !change.messages.empty())) return true;  // it would recreate the key
   if (may_share && is_outdated()) return true;
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
   if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
@@ -53,6 +53,7 @@ void Traffic::clear() {
   recorded.clear();
   reads_taken = reads_done = 0;
   tried.clear();
+  stored_outbox = writing_outbox = nullptr;
   in_doubt = false;
   replaced_by.reset();
   tenure_wanted = tenure_reading = 0;
@@ -140,7 +141,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool is_valid = is_valid_for(access, context.settings);
   const bool cannot_read = store.cannot_read(now.steady, server);
   wish.unchecked = !is_valid && cannot_read;
-  const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access.repeat, now.wall)) &&
+  const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access, now.wall)) &&
                             !traffic->response_to(access.repeat);
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
   // Even a read-only request depends on a write, if the change that it would see is not stored yet.
@@ -181,6 +182,7 @@ bool Key::is_valid_for(const Access& access, const Settings& settings) const {
 void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
   seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
   seen.alarm_trace = row.alarm_trace;
+  seen.outbox = row.outbox;
   seen.has_expired = seen.value != row.value;
   seen.joins_turn = shares(access) && std::ranges::any_of(traffic->running, &Traffic::Running::shares);
   traffic->running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
@@ -198,7 +200,7 @@ void Key::give_turns(Now now, KeyContext& context) {
     if (ready && next.repeat) {
       if (!next.response) next.response = traffic->response_to(next.repeat);
       if (next.response) next.takes_turn = false;
-      const bool is_new = next.is_looked_up || !may_have_response(next.repeat, now.wall);
+      const bool is_new = next.is_looked_up || !may_have_response(next, now.wall);
       if (!next.response && !is_new && next.lookup == 0) want_lookup(next, context);
       ready = next.response || (is_new && !traffic->is_running(next.repeat));
     }
@@ -248,8 +250,16 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
 
 void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyContext& context) {
   assert(!change.erases || (change.value && *change.value == nullptr));
+  if (!has_unstored()) traffic->stored_outbox = row.outbox;
   row.version = row.version.next(context.rng);
-  if (change.erases) traffic->erase_responses(row.version);
+  if (change.erases) {
+    traffic->erase_responses(row.version);
+    row.outbox = nullptr;
+  }
+  if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now.wall);
+  if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr)
+    row.outbox = Outbox::with(row.outbox,
+                              std::array{MessageChange{message->id, message->delivered(now.wall)}}, now.wall);
   if (change.value) {
     row.value = *change.value;
     row.expires = {};
@@ -259,7 +269,7 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
   if (change.lifetime && row.value_at(run.began) != nullptr)
     row.expires = *change.lifetime == Millis::zero() ? WallTime{} : now.wall + *change.lifetime;
   if (row.value == nullptr) row.expires = now.wall;
-  if (change.ends_alarm == row.alarm) row.alarm = {};
+  if (change.delivered == alarm_id(row.alarm)) row.alarm = {};
   if (change.alarm) row.alarm = *change.alarm;
   if (change.alarm || row.alarm == WallTime{})
     row.alarm_trace = row.alarm == WallTime{} || change.span.empty() ? nullptr : Value::make(change.span);
@@ -454,7 +464,7 @@ void Key::start_lookups(std::vector<Lookup>& into) {
       continue;
     next.lookup = traffic->lookups_taken;
     ++traffic->looking_up;
-    into.push_back({this, next.id, next.repeat, traffic->others_changes});
+    into.push_back({this, next.id, next.repeat, next.is_message, traffic->others_changes});
   }
 }
 
@@ -495,6 +505,8 @@ Write Key::start_write() {
   traffic->writing = true;
   if (!traffic->has_tried(row.version)) traffic->tried.push_back(row.version);
   Write write{.key = name, .row = row, .was = stored, .erases = traffic->erasure.has_value()};
+  write.had = traffic->stored_outbox;
+  traffic->writing_outbox = row.outbox;
   for (const auto& each : traffic->recorded)
     if (each.first_lookup == 0) write.answers.push_back(each.response);
   return write;
@@ -515,6 +527,7 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
 
   traffic->forget_lock();
   const Version has = result.stored ? traffic->tried.back() : result.now.version;
+  traffic->stored_outbox = result.stored ? traffic->writing_outbox : result.now.outbox;
   if (result.was_missing && traffic->has_tried(has)) check_for_loss({}, now.wall, context);
   if (traffic->has_tried(has))
     confirm(has, now.wall, context);

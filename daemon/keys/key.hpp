@@ -46,6 +46,7 @@ struct Lookup {
   Key* key;
   AccessId id;
   RepeatId repeat;
+  bool is_message;
   std::uint64_t others_changes;  // Traffic::others_changes when the lookup began
 };
 
@@ -145,8 +146,9 @@ struct Traffic {
   bool write_wanted = false, writing = false;
   // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
   std::vector<Version> tried;
-  bool in_doubt = false;         // a write got no reply, so the store may or may not have its row
-  Instant locked_since = never;  // when writes began to find the row locked; never: not locked
+  OutboxPtr stored_outbox, writing_outbox;  // while a change is unstored: in the store, and in the last write
+  bool in_doubt = false;                    // a write got no reply, so the store may or may not have its row
+  Instant locked_since = never;             // when writes began to find the row locked; never: not locked
   std::string lock_cause;
 
   [[nodiscard]] bool idle() const;
@@ -202,14 +204,17 @@ struct Key {
 
   // --- fields that keep the record alive after its row is evicted
   Handover handover = Handover::done;
-  std::unique_ptr<AlarmTimer> alarm{};
+  std::unique_ptr<OutboxTimer> timer{};
   std::unique_ptr<Attachment> attachment{};
 
   std::unique_ptr<Traffic> traffic{};                             // null: not in use
   boost::intrusive::list_member_hook<> by_use{}, by_residence{};  // hooks for the table's lists
 
   [[nodiscard]] bool has_unstored() const { return row.version != stored; }
-  [[nodiscard]] bool is_resident() const { return handover != Handover::done || alarm || attachment; }
+  [[nodiscard]] bool is_resident() const { return handover != Handover::done || timer || attachment; }
+  [[nodiscard]] const OutboxPtr& stored_outbox() const {
+    return has_unstored() ? traffic->stored_outbox : row.outbox;
+  }
   // Whether a new owner has to wait: a request may still change the key here, or a change is not stored yet.
   [[nodiscard]] bool is_in_use() const;
 
@@ -245,8 +250,9 @@ struct Key {
  private:
   [[nodiscard]] bool is_valid_for(const Access&, const Settings&) const;
   [[nodiscard]] bool shares(const Access& access) const { return access.may_share && !reads_change; }
-  [[nodiscard]] bool may_have_response(RepeatId id, WallTime now) const {
-    return responses && responses->may_have(id, now);
+  [[nodiscard]] bool may_have_response(const Access& access, WallTime now) const {
+    return (responses && responses->may_have(access.repeat, now)) ||
+           (access.is_message && is_late(access.repeat, now));
   }
   void run(Traffic::Waiting&, Now, Seen&);
   void apply(const Change&, const Traffic::Running&, Now, KeyContext&);

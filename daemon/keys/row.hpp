@@ -62,7 +62,12 @@ class Value {
 // Value::type() of the daemon's own rows. Key listings omit these rows, so exports do too.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";
 
-// The store deletes a row without an alarm this long after its value has expired or was deleted.
+class Outbox;  // outbox.hpp
+void intrusive_ptr_add_ref(const Outbox*);
+void intrusive_ptr_release(const Outbox*);
+using OutboxPtr = boost::intrusive_ptr<const Outbox>;
+
+// The store deletes a row without messages or an alarm this long after its value has expired or was deleted.
 inline constexpr auto tombstone_time = std::chrono::hours(24);
 
 struct Row {
@@ -71,6 +76,7 @@ struct Row {
   WallTime expires{};      // when the value expires or was deleted; the epoch: never
   WallTime alarm{};        // when the app gets an alarm request for the key; the epoch: never
   ValuePtr alarm_trace{};  // the span that has set the alarm, as a W3C traceparent; null: none was sampled
+  OutboxPtr outbox{};      // the other messages of the key
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;
@@ -90,6 +96,8 @@ struct RepeatId {
 struct WantedResponse {  // where the store looks for the response to a request
   RepeatId id;
   Slice slice;  // of the request's key
+  // The response is a receipt. It counts after its expiry, and is made up if the message is late and gone.
+  bool is_receipt = false;
 };
 
 struct ResponseId {  // identifies a stored response
@@ -126,6 +134,7 @@ struct Write {
   Version was;
   std::vector<StoredResponsePtr> answers{};
   bool erases = false;  // also replaces the key's previously stored responses by erased_response
+  OutboxPtr had{};      // the outbox that belongs to `was`; only the difference is written
 };
 
 // Why an available store has not written a row.
@@ -153,7 +162,7 @@ struct Loss {
   friend bool operator==(const Loss&, const Loss&) = default;
 };
 
-// An alarm as the store lists it.
+// A key and the time of its alarm, or of its next message, as the store lists them.
 struct Alarm {
   std::string key;
   WallTime due;
@@ -171,6 +180,8 @@ struct AlarmScan {
   Slices slices{};
   WallTime from{}, until{};         // from <= due < until
   std::optional<Position> after{};  // nullopt: the first page
+  // The scan is for the next message of each key instead. A page may then be in any order, and may be short.
+  bool of_messages = false;
 };
 struct AlarmPage {
   std::vector<Alarm> alarms{};

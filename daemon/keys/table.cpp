@@ -8,7 +8,7 @@
 namespace ringside::keys {
 namespace {
 
-constexpr std::size_t record_overhead = 240;  // bytes in addition to key and value: Key, Value and Entry
+constexpr std::size_t record_overhead = 248;  // bytes in addition to key and value: Key, Value and Entry
 constexpr std::size_t spare_traffic = 64;
 constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
@@ -51,7 +51,8 @@ void Table::rest(Key& key) {
   const ValuePtr& value = key.row.value;
   const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
                            (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
-                           (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0);
+                           (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
+                           (key.row.outbox ? key.row.outbox->bytes : 0);
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.traffic->idle()) return;
@@ -115,6 +116,10 @@ void Table::add_heir(std::string_view name, AccessId id, AccessId heir) {
   Key& key = open(name);
   key.add_heir(id, heir);
   rest(key);
+}
+
+void Table::set_ticket(std::string_view name, AccessId id, std::uint64_t ticket) {
+  std::ranges::find(find(name)->traffic->running, id, &Traffic::Running::id)->ticket = ticket;
 }
 
 void Table::note_shown(std::string_view name, std::string_view callers) {
@@ -217,7 +222,8 @@ std::size_t Table::take_lookups(std::vector<WantedResponse>& wanted, Instant now
     key->start_lookups(queue.looking_up);
     rest(*key);  // the key may be idle now, if all its waiting requests have ended
   }
-  for (const Lookup& lookup : queue.looking_up) wanted.push_back({lookup.repeat, slice_of(lookup.key->hash)});
+  for (const Lookup& lookup : queue.looking_up)
+    wanted.push_back({lookup.repeat, slice_of(lookup.key->hash), lookup.is_message});
   if (!queue.looking_up.empty()) context_.store.servers[server].reading_since = now;
   return queue.looking_up.size();
 }
@@ -296,7 +302,12 @@ void Table::written(std::span<const Written> results, Now now, ServerId server, 
   assert(results.size() == keys.size());
   auto result = results.begin();
   for (Key* key : keys) {
-    key->written(*result++, now, context_);
+    key->written(*result, now, context_);
+    const WallTime alarm = key->row.alarm;
+    const bool may_be_due =
+        key->row.outbox || (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);
+    if (result++->stored && (may_be_due || key->timer))
+      use_timer(*key, [now](OutboxTimer& timer) { timer.stored(now); });
     rest(*key);
   }
 }
@@ -345,30 +356,37 @@ std::optional<Due> Table::fire(Lane lane, Now now) {
   return due;
 }
 
-void Table::add_alarm(const Alarm& alarm, Now now) {
-  Key& key = record(alarm.key);
-  if (!key.alarm) {
-    key.alarm = std::make_unique<AlarmTimer>(timers_, key);
+// Creates the timer for the call, and keeps it if it is needed afterwards.
+void Table::use_timer(Key& key, const std::function<void(OutboxTimer&)>& use) {
+  if (!key.timer) {
+    key.timer = std::make_unique<OutboxTimer>(timers_, key);
     ++alarms_;
   }
-  failing_alarms_ -= key.alarm->has_failed();
-  key.alarm->schedule(alarm.due, now);
-  failing_alarms_ += key.alarm->has_failed();
+  OutboxTimer& timer = *key.timer;
+  failing_alarms_ -= timer.has_failed();
+  use(timer);
+  const bool has_room = !timer.has_failed() || failing_alarms_ < context_.settings.failing_alarms;
+  if (timer.is_busy() || (timer.queued() && has_room)) {
+    failing_alarms_ += timer.has_failed();
+  } else {
+    key.timer.reset();
+    --alarms_;
+  }
   tidy(key);
 }
 
-void Table::end_alarm(std::string_view name, AlarmEnd end, Now now) {
-  Key& key = record(name);
-  assert(key.alarm);
-  failing_alarms_ -= key.alarm->has_failed();
-  const bool remains = key.alarm->ended(end, now), has_failed = key.alarm->has_failed();
-  if (remains && (!has_failed || failing_alarms_ < context_.settings.failing_alarms)) {
-    failing_alarms_ += has_failed;
-    return;
-  }
-  key.alarm.reset();
-  --alarms_;
-  tidy(key);
+void Table::add_alarm(const Alarm& alarm, Now now) {
+  use_timer(record(alarm.key), [&](OutboxTimer& timer) { timer.listed(alarm.due, now); });
+}
+
+MessagePtr Table::claim(std::string_view key, Now now) {
+  MessagePtr message;
+  use_timer(record(key), [&](OutboxTimer& timer) { message = timer.claim(now); });
+  return message;
+}
+
+void Table::end_due(const Due& due, DueEnd end, Now now) {
+  use_timer(record(due.key), [&](OutboxTimer& timer) { timer.ended(due.message, end, now); });
 }
 
 // --- adapters

@@ -34,6 +34,7 @@ class Table {
   void end(std::string_view key, AccessId, Now);
   // Begins the access `heir`, which gets the turn of a running access when that one ends. It can only be ended.
   void add_heir(std::string_view key, AccessId, AccessId heir);
+  void set_ticket(std::string_view key, AccessId, std::uint64_t ticket);  // of a running access
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
 
@@ -96,8 +97,10 @@ class Table {
   }
   // Fires the lane's earliest timer if it is due. Returns the request to send to the app, if there is one.
   [[nodiscard]] std::optional<Due> fire(Lane, Now);
-  void add_alarm(const Alarm&, Now);                    // sets the key's alarm; see AlarmTimer::schedule()
-  void end_alarm(std::string_view key, AlarmEnd, Now);  // call once per Due from fire(Lane::stored)
+  // These three call OutboxTimer::listed(), claim() and ended().
+  void add_alarm(const Alarm&, Now);
+  [[nodiscard]] MessagePtr claim(std::string_view key, Now);
+  void end_due(const Due&, DueEnd, Now);
 
   // --- adapters
 
@@ -124,7 +127,7 @@ class Table {
   struct Counts {
     std::size_t keys = 0, bytes = 0;   // totals of the records that are in use or cached
     std::size_t unstored = 0;          // keys with changes that the store does not have yet
-    std::size_t untried_alarms = 0;    // alarms that are scheduled or in flight, and have not failed yet
+    std::size_t untried_alarms = 0;    // keys whose messages are scheduled or in flight, and do not pause
     std::size_t held = 0, placed = 0;  // as in Stays::Counts
 
     friend bool operator==(const Counts&, const Counts&) = default;
@@ -155,6 +158,7 @@ class Table {
   void rest(Key&);
   void evict(Key&);
   void tidy(Key&);
+  void use_timer(Key&, const std::function<void(OutboxTimer&)>& use);
   void end_lookups(ServerQueue&, Now);
 
   KeyContext context_;

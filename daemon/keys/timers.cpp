@@ -8,35 +8,96 @@
 
 namespace ringside::keys {
 
-// An overdue alarm is queued with the current time, so that it cannot overtake alarms that already wait.
-void AlarmTimer::schedule(WallTime due, Now now) {
-  if (due == due_) return;
-  if (in_flight_) {
-    next_ = due;
-    return;
+// --- OutboxTimer
+
+// A timer that is queued keeps its place, and so an overdue one cannot overtake those that already wait.
+void OutboxTimer::set_by(Instant latest) {
+  if (!pause_.alarm) latest = std::max(latest, pause_.until);
+  if (!is_looking_ && (!queued() || latest < at())) set(latest);
+}
+
+// A cached row that lacks the time is stale, unless its write is about to show that. A sweep lists a failing alarm
+// again and again, which must not cause a read each time.
+void OutboxTimer::listed(WallTime due, Now now) {
+  Key& record = key();
+  const bool is_repeat = std::exchange(listed_, due) == due;
+  if (record.known &&
+      (record.has_unstored() || due == record.row.alarm || due == next_due(record.row.outbox)))
+    return plan(now);
+  record.doubt();
+  if (record.known || !is_repeat) set_by(now.steady + std::max(due - now.wall, Millis::zero()));
+}
+
+void OutboxTimer::stored(Now now) {
+  if (!pause_.alarm) pause_ = {};
+  plan(now);
+}
+
+// A message that is not stored yet may still be dropped with the change that has sent it.
+OutboxTimer::Next OutboxTimer::next(Now now) const {
+  const Key& record = key();
+  const auto is_free = [this](const std::string& receiver) {
+    return in_flight_.size() < limits::outbox_in_flight &&
+           std::ranges::find(in_flight_, receiver, &Message::receiver) == in_flight_.end();
+  };
+  const auto time_of = [now](WallTime due) {
+    return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
+  };
+  Next first;
+  if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && is_free(record.name))
+    first.at = std::max(time_of(alarm), pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
+  for_each_ready(record.row.outbox, [&](const MessagePtr& message) {
+    if (time_of(message->due) < first.at && is_free(message->receiver) &&
+        find_message(record.stored_outbox(), message->id))
+      first = {time_of(message->due), message};
+  });
+  return first;
+}
+
+// A later message is left to the polls. They see only a key's first message, so not while that is in flight.
+void OutboxTimer::plan(Now now) {
+  if (pause_.alarm && pause_.alarm != alarm_id(key().row.alarm)) pause_ = {};
+  const Instant due = std::max(next(now).at, now.steady);
+  if (queued() && due > std::max(at(), now.steady)) cancel();
+  if (due != never && (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed())) set_by(due);
+}
+
+std::optional<Due> OutboxTimer::fire(Now) {
+  is_looking_ = true;
+  return Due{key().name};
+}
+
+MessagePtr OutboxTimer::claim(Now now) {
+  assert(is_looking_ && key().known);
+  is_looking_ = false;
+  const auto [due, found] = next(now);
+  const Row& row = key().row;
+  MessagePtr message = due > now.steady ? nullptr
+                       : found          ? found
+                                        : alarm_of(key().name, row.alarm, row.alarm_trace);
+  if (message) in_flight_.push_back(message);
+  plan(now);
+  return message;
+}
+
+void OutboxTimer::ended(const MessagePtr& message, DueEnd end, Now now) {
+  assert(message ? std::ranges::count(in_flight_, message) == 1 : is_looking_);
+  if (message)
+    std::erase(in_flight_, message);
+  else
+    is_looking_ = false;
+  if (end == DueEnd::elsewhere) return;
+  if (end == DueEnd::failed) {
+    const RepeatId alarm = message && message->is_alarm() ? message->id : RepeatId();
+    const std::int64_t failures = pause_.alarm == alarm ? pause_.failures + 1 : 1;
+    pause_ = {alarm, failures, now.steady + pause_after(failures)};
+    cancel();
   }
-  due_ = due;
-  failures_ = 0;
-  set(now.steady + std::max(due - now.wall, Millis::zero()));
+  if (message && key().known) return plan(now);
+  set_by(now.steady);
 }
 
-std::optional<Due> AlarmTimer::fire(Now) {
-  in_flight_ = true;
-  return Due{key().name, due_};
-}
-
-bool AlarmTimer::ended(AlarmEnd end, Now now) {
-  constexpr std::chrono::seconds longest_pause = std::chrono::minutes(5);
-  assert(in_flight_);
-  in_flight_ = false;
-  if (next_)
-    schedule(*std::exchange(next_, std::nullopt), now);
-  else if (end == AlarmEnd::failed)
-    set(now.steady + std::min(std::chrono::seconds(1 << std::min(failures_++, 10)), longest_pause));
-  else if (end == AlarmEnd::again)
-    set(now.steady);
-  return queued();
-}
+// --- SendWindow and AlarmPolls
 
 Instant SendWindow::opens_at() const {
   if (recent_.size() < slots_) return Instant::min();

@@ -1,6 +1,6 @@
 // The timer queue of keys. A pure value: it has no clock or thread.
 //
-// A timer belongs to the record of a key (key.hpp): its alarm, or an adapter's deadline.
+// A timer belongs to the record of a key (key.hpp): that of its messages, or an adapter's deadline.
 // A timer that needs the app becomes a Due, which worker/state/scheduler.hpp sends like any other request.
 #pragma once
 
@@ -14,15 +14,15 @@
 #include <utility>
 
 #include "daemon/base/deadline_queue.hpp"
-#include "daemon/keys/row.hpp"
+#include "daemon/keys/outbox.hpp"
 
 namespace ringside::keys {
 
 struct Key;
 
-// A class of timers. Each has its own SendWindow, so a backlog of alarms does not delay the other timers.
+// A class of timers. Each has its own SendWindow, so a backlog of messages does not delay the other timers.
 enum class Lane : std::uint8_t {
-  stored,  // the alarm in a key's row; it is in the store, so it outlives this node
+  stored,  // the messages of a key, with its alarm; they are in the store, so they outlive this node
   memory,  // all other timers
 };
 inline constexpr std::array lanes{Lane::stored, Lane::memory};
@@ -35,11 +35,11 @@ struct PerLane : std::array<T, lanes.size()> {
 
 using TimerQueue = PerLane<DeadlineQueue>;
 
-// A request that this node has to send to its app.
+// A timer that needs a request.
 struct Due {
   std::string key;
-  WallTime alarm{};  // with Lane::stored: the time of the row's alarm
-  std::any what{};   // with Lane::memory: opaque data for the adapter that has set the timer
+  MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
+  std::any what{};       // with Lane::memory: opaque data for the adapter that has set the timer
 };
 
 // A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
@@ -60,32 +60,51 @@ class Timer : public DeadlineQueue::Entry {
   Key& key_;
 };
 
-// How the request for an alarm has ended.
-enum class AlarmEnd : std::uint8_t {
-  over,    // the alarm was delivered, cancelled or set to another time, or the key has another owner
-  failed,  // the app did not accept the alarm, which is retried after a pause
-  again,   // the alarm is due again at once, e.g. because its key's stay at another member has ended
+// How the handling of a Due of Lane::stored has ended.
+enum class DueEnd : std::uint8_t {
+  goes_on,    // the row has the result of the delivery, if there was one. The key's next message follows
+  failed,     // the row cannot tell of the failure: it is the store's, or an alarm's. A pause follows
+  elsewhere,  // another member serves the key
 };
 
-// The alarm of a key that this node serves. Exists from shortly before it is due until the app accepts it.
-// A failed alarm is retried indefinitely, after 1, 2, 4 ... 300 seconds.
-class AlarmTimer final : public Timer {
+// Chooses the next message of a key that this node serves. Exists from shortly before one is due until none is.
+//
+// The cached row may be stale or evicted, so a Due only begins a *look*: the scheduler reads the row as a request
+// would, and calls claim(). Each look yields one message, and the timer then queues behind those of other keys.
+class OutboxTimer final : public Timer {
  public:
-  AlarmTimer(TimerQueue& queue, Key& key) : Timer(queue, Lane::stored, key) {}
+  OutboxTimer(TimerQueue& queue, Key& key) : Timer(queue, Lane::stored, key) {}
 
-  // Sets the alarm's time; an unchanged time is ignored. During a delivery, a new time applies in ended().
-  void schedule(WallTime due, Now);
-  // Reports the end of the request for the last Due. Returns false if the alarm is over.
-  [[nodiscard]] bool ended(AlarmEnd, Now);
-  [[nodiscard]] bool has_failed() const { return failures_ > 0; }
+  void listed(WallTime due, Now);  // the store has a message or an alarm of the key with this time
+  void stored(Now);                // this node has written the key's row
+  // Ends the look, and returns the message that is now in flight; null: none is due. The row must be in memory.
+  [[nodiscard]] MessagePtr claim(Now);
+  void ended(const MessagePtr&, DueEnd, Now);  // ends a delivery; null: ends the look in place of claim()
+
+  [[nodiscard]] bool is_busy() const { return is_looking_ || !in_flight_.empty(); }
+  [[nodiscard]] bool has_failed() const { return pause_.failures > 0; }
 
   std::optional<Due> fire(Now) override;
 
  private:
-  WallTime due_{};
-  int failures_ = 0;
-  bool in_flight_ = false;
-  std::optional<WallTime> next_;  // a new time that was set while the request is in flight
+  struct Next {
+    Instant at = never;
+    MessagePtr message{};  // null: the alarm
+  };
+  struct Pause {
+    RepeatId alarm{};  // zero: all messages wait
+    std::int64_t failures = 0;
+    Instant until{};
+  };
+
+  [[nodiscard]] Next next(Now) const;
+  void plan(Now);
+  void set_by(Instant);
+
+  bool is_looking_ = false;
+  std::vector<MessagePtr> in_flight_;
+  WallTime listed_{};
+  Pause pause_;
 };
 
 // Limits the requests in flight of one lane. A request without a response after limits::alarm_slow_time is
@@ -110,7 +129,8 @@ class SendWindow {
   std::set<Slot> recent_;  // the requests that are in flight and not slow yet
 };
 
-// Decides which page of alarms is read from one server of the store next; one query is in flight at a time.
+// Decides which page of alarms is read from one server of the store next; one query is in flight at a time. The
+// times of the keys' next messages are read in the same way, by a second instance.
 //
 // The current scan reads each alarm once, limits::alarm_ahead before it is due. A sweep reads the overdue
 // alarms: those that have failed, or that another member has stored too late for the current scan. A sweep

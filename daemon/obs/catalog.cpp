@@ -122,6 +122,13 @@ constexpr Row metric_catalog[] = {
     {"ringside_alarms_total", "Alarms of keys that were sent to the app. Those that failed are sent again.",
      &W::alarms_sent, "result", "over"},
     also(&W::alarms_failed, "failed"),
+    {"ringside_messages_total",
+     "Attempts to deliver a message. A failed one is tried again, and a dead one is kept until it is retried "
+     "or "
+     "cancelled.",
+     &W::messages_delivered, "result", "delivered"},
+    also(&W::messages_failed, "failed"),
+    also(&W::messages_dead, "dead"),
     {"ringside_app_reads_total", "Pieces of answers and frames that were read from the app.", &W::app_reads},
     {"ringside_app_timeouts_total", "Requests that the app did not answer in time.", &W::app_timeouts},
     {"ringside_ready",

@@ -57,6 +57,7 @@ struct WorkerMetrics {
   Counter app_timeouts;  // requests that timed out at the app
   Counter drain_cut;     // requests aborted because drain.timeout was over
   Counter alarms_sent, alarms_failed;  // alarms that the app accepted, and deliveries that failed
+  Counter messages_delivered, messages_failed, messages_dead;  // attempts, by their result
   // Requests refused because of overload, by the limit that was reached.
   Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait;
   Histogram refusal_seconds;  // time from request head to refusal; omits full_queue_wait refusals

@@ -3,9 +3,11 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <initializer_list>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -46,7 +48,7 @@ class ResultRow {
 using OnRow = std::function<void(const ResultRow&)>;
 
 keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
-keys::Row whole_row_of(const ResultRow&);     // the same, and then alarm_trace
+keys::Row whole_row_of(const ResultRow&);     // the same, alarm_trace, and next_message; see add_outboxes()
 KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
@@ -55,9 +57,29 @@ void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size
 void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
 
 // A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm, slice,
-// alarm_trace.
-inline constexpr std::size_t columns = 10;
+// alarm_trace, next_message.
+inline constexpr std::size_t columns = 11;
 std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
+
+// The statements of both engines name these columns of ringside_messages, in this order.
+inline const std::string message_column_names =
+    "key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, request";
+inline constexpr std::size_t message_columns = 12;
+KeyedMessage message_of(const ResultRow&);
+
+// The changes of outboxes, as rows to delete and then to insert. The column `request` has four lines, and then the
+// body: the flags `s` (has_sender) and `o` (keeps_order), the target, the Content-Type, and the trace.
+class MessageRows {
+ public:
+  void add(const keys::Write&);
+
+  std::vector<keys::RepeatId> removed;
+  std::vector<Parameter> cells;
+  std::vector<std::int64_t> slices;  // of each row of `cells`
+
+ private:
+  std::deque<std::string> texts_;
+};
 
 // The operations that are the same in both engines.
 class SqlStore : public Store {
@@ -70,9 +92,25 @@ class SqlStore : public Store {
   Answer<std::vector<std::string>> list_answered(std::string_view first, std::string_view after,
                                                  int most) final;
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
+  Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
+                                                  bool only_failing, int most) final;
   Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) final;
+  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
+                                                       WallTime now) final;
+
+ protected:
+  // Reads the outboxes of rows that whole_row_of() has marked. An outbox is never older than its row; if it is newer,
+  // the row's next write is refused.
+  Answer<std::vector<keys::Row>> add_outboxes(std::span<const std::string_view> keys, std::vector<keys::Row>);
 
  private:
+  [[nodiscard]] virtual bool has_messages() const { return true; }  // false: a store of an earlier version
+  virtual Answer<void> select_outboxes(std::span<const std::string_view> keys,
+                                       const OnRow&) = 0;  // message_of()
+  virtual Answer<void> select_answers(std::span<const keys::WantedResponse>,
+                                      const OnRow&) = 0;  // response_of()
+  virtual Answer<std::set<keys::RepeatId>> stored_messages(
+      std::span<const keys::RepeatId>) = 0;  // among these
   // Returns Written::now and Written::was_missing for each key. The latter matters only after a lost reply.
   virtual Answer<std::vector<keys::Written>> read_unwritten(std::span<const std::string_view> keys);
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
@@ -80,9 +118,8 @@ class SqlStore : public Store {
   virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch
   // Writes rows in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
-  // Runs a query. `sql` must be a string literal in which $1, $2, ... first appear in ascending order, since
-  // SQLite numbers them by first use.
-  virtual Answer<void> select(const char* sql, std::initializer_list<Parameter>, const OnRow&) = 0;
+  // Runs a query. In `sql` $1, $2, ... must first appear in ascending order, since SQLite numbers them by first use.
+  virtual Answer<void> select(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
 };
 
 // connector() and check() for each engine.

@@ -72,6 +72,21 @@ std::vector<Parameter> pick(std::span<const Parameter> cells, std::size_t width,
   return picked;
 }
 
+// The slices of these messages, and their ids.
+PgParameters by_ids(std::span<const keys::RepeatId> ids) {
+  Numbers slices;
+  std::vector<std::string> texts;
+  for (const keys::RepeatId id : ids) {
+    slices.push_back(keys::slice_of(id));
+    texts.push_back(to_string(id));
+  }
+  return PgParameters::of(slices, texts);
+}
+
+keys::RepeatId id_in(const ResultRow& row) {
+  return keys::parse_repeat_id(row.text(0)).value_or(keys::RepeatId{});
+}
+
 class PgRow final : public ResultRow {
  public:
   PgRow(const PgRows& rows, int row) : rows_(rows), row_(row) {}
@@ -98,7 +113,7 @@ class Postgres final : public SqlStore {
     const KeyArrays wanted(keys);
     const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
     if (!results) return failure();
-    return rows_in(results->front(), wanted);
+    return add_outboxes(keys, rows_in(results->front(), wanted));
   }
 
   // The ids are read after the rows, so they include those of all responses up to each row's version. A key with
@@ -122,9 +137,11 @@ class Postgres final : public SqlStore {
       if (!rest.empty()) take_ids((*results)[at], listed, most, lists);
       std::erase_if(rest, [&](std::string_view key) { return lists.contains(key_text(key)); });
     } while (!rest.empty());
+    auto whole = add_outboxes(keys, std::move(rows));
+    if (!whole) return std::move(whole).error();
     std::vector<keys::Loaded> loaded;
     for (std::size_t i = 0; i < keys.size(); ++i)
-      loaded.push_back({std::move(rows[i]), lists[wanted.texts[i]]});
+      loaded.push_back({std::move((*whole)[i]), lists[wanted.texts[i]]});
     return loaded;
   }
 
@@ -137,30 +154,6 @@ class Postgres final : public SqlStore {
     for (int i = 0; i < results->front().size(); ++i)
       add_response_id(list, PgRow(results->front(), i), 1, most);
     return list;
-  }
-
-  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse> wanted,
-                                                       WallTime now) override {
-    if (auto there = connect(); !there) return std::move(there).error();
-    std::vector<std::string> names;
-    Numbers slices;
-    for (const auto& [id, slice] : wanted) {
-      names.push_back(to_string(id));
-      slices.push_back(slice);
-    }
-    const auto results = session_.run([&](PgConnection& to) {
-      to.send_prepared(
-          "SELECT key, id, answer, expires FROM ringside_answers WHERE " + in_slices() + "id = ANY($2)",
-          PgParameters::of(slices, names));
-    });
-    if (!results) return failure();
-    std::map<keys::RepeatId, keys::StoredResponsePtr> there;
-    for (int i = 0; i < results->front().size(); ++i)
-      if (auto answer = response_of(PgRow(results->front(), i)).answer; answer->expires > now)
-        there[answer->id] = answer;
-    std::vector<keys::StoredResponsePtr> found;
-    for (const auto& each : wanted) found.push_back(there[each.id]);
-    return found;
   }
 
   Answer<void> add_answers(std::span<const KeyedResponse> all) override {
@@ -176,6 +169,10 @@ class Postgres final : public SqlStore {
     if (auto there = connect(); !there) return std::move(there).error();
     auto parts = by_shard(scan.slices);
     if (session_.shards() == nullptr) parts[0].insert(parts[0].begin(), keys::unknown_slice);
+    const std::string due = scan.of_messages ? "next_message" : "alarm";
+    const std::string sql = "SELECT slice, key, " + due + " FROM ringside_state WHERE slice = ANY($1) AND " +
+                            due + " >= $2 AND " + due + " < $3 AND " + due + " > 0 AND (slice <> $4 OR (" +
+                            due + ", key) > ($5, $6)) ORDER BY slice, " + due + ", key LIMIT $7";
     const auto [first, after] = scan.after.value_or(keys::AlarmScan::Position{keys::unknown_slice, {}});
     if (scan.after) {
       parts.erase(parts.begin(), parts.lower_bound(shard_of(first)));
@@ -185,13 +182,9 @@ class Postgres final : public SqlStore {
     const std::string last = key_text(after.key);
     keys::AlarmPage page;
     for (auto part = parts.begin(); part != parts.end() && !page.last; ++part) {
-      const auto results = session_.run([&, at = first, due = after.due](PgConnection& to) {
-        to.send_prepared(
-            R"(SELECT slice, key, alarm FROM ringside_state
-               WHERE slice = ANY($1) AND alarm >= $2 AND alarm < $3 AND alarm > 0 AND (slice <> $4 OR (alarm, key) > ($5, $6))
-               ORDER BY slice, alarm, key LIMIT $7)",
-            PgParameters::of(part->second, millis(scan.from), millis(scan.until), at, millis(due), last,
-                             most - std::ssize(page.alarms)));
+      const auto results = session_.run([&, at = first, time = after.due](PgConnection& to) {
+        to.send_prepared(sql, PgParameters::of(part->second, millis(scan.from), millis(scan.until), at,
+                                               millis(time), last, most - std::ssize(page.alarms)));
       });
       if (!results) return failure();
       for (int i = 0; i < results->front().size(); ++i) add_alarm(page, PgRow(results->front(), i), most);
@@ -202,11 +195,18 @@ class Postgres final : public SqlStore {
   Answer<Millis> maintain(WallTime now, const keys::Slices& slices) override {
     if (auto there = connect(); !there) return std::move(there).error();
     const std::tuple<const char*, const char*, const char*, WallTime> sweeps[] = {
-        {"ringside_state", "key", "expires > 0 AND expires < $2 AND alarm = 0", now - keys::tombstone_time},
-        {"ringside_answers", "id", "expires < $2", now}};
+        {"ringside_state", "key", "expires > 0 AND expires < $2 AND alarm = 0 AND next_message = 0",
+         now - keys::tombstone_time},
+        {"ringside_answers", "id", "expires < $2 AND answer <> 'erased'", now}};
     std::optional<Failure> of_row;
     bool has_more = false;
-    for (const auto& [shard, part] : by_shard(slices))
+    for (const auto& [shard, part] : by_shard(slices)) {
+      // The messages may be on a worker that is down. That must not count as a failure of this server.
+      if (const auto swept = sweep_receipts(part, now); !swept)
+        of_row = Failure{swept.error().text, false, Obstacle::rejected};
+      else
+        has_more = has_more || *swept >= swept_at_once;
+      if (auto there = connect(); !there) return std::move(there).error();
       for (const auto& [table, name, is_due, before] : sweeps) {
         // The outer WHERE checks the expiry again: another transaction may renew a row that the subquery chose.
         const std::string rows = " FROM " + std::string(table) + " WHERE " + in_slices() + is_due;
@@ -219,6 +219,7 @@ class Postgres final : public SqlStore {
         of_row = failure_with_rows(part);
         if (of_row->obstacle == Obstacle::none) return *of_row;
       }
+    }
     if (of_row) return *of_row;
     return has_more ? Millis(100) : Millis(sweep_every);
   }
@@ -253,20 +254,77 @@ class Postgres final : public SqlStore {
 
   // --- reads
 
-  Answer<void> select(const char* sql, std::initializer_list<Parameter> values,
-                      const OnRow& on_row) override {
+  Answer<void> ask(const std::string& sql, const PgParameters& parameters, const OnRow& on_row = {}) {
     if (auto there = connect(); !there) return there;
-    PgParameters parameters(values.size());
-    for (const Parameter& value : values) parameters.add(value);
     const auto results = session_.run([&](PgConnection& to) { to.send_prepared(sql, parameters); });
     if (!results) return failure();
     for (int i = 0; i < results->front().size(); ++i) on_row(PgRow(results->front(), i));
     return {};
   }
 
+  Answer<void> select(const std::string& sql, std::initializer_list<Parameter> values,
+                      const OnRow& on_row) override {
+    PgParameters parameters(values.size());
+    for (const Parameter& value : values) parameters.add(value);
+    return ask(sql, parameters, on_row);
+  }
+
+  [[nodiscard]] bool has_messages() const override { return session_.has_messages(); }
+
+  Answer<void> select_outboxes(std::span<const std::string_view> keys, const OnRow& on_row) override {
+    const KeyArrays wanted(keys);
+    return ask(
+        "SELECT " + message_column_names + " FROM ringside_messages WHERE " + in_slices() + "key = ANY($2)",
+        PgParameters::of(wanted.slices, wanted.texts), on_row);
+  }
+
+  Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
+    std::vector<std::string> names;
+    Numbers slices;
+    for (const auto& each : wanted) {
+      names.push_back(to_string(each.id));
+      slices.push_back(each.slice);
+    }
+    if (auto there = connect(); !there) return there;
+    return ask("SELECT key, id, answer, expires FROM ringside_answers WHERE " + in_slices() + "id = ANY($2)",
+               PgParameters::of(slices, names), on_row);
+  }
+
+  Answer<std::set<keys::RepeatId>> stored_messages(std::span<const keys::RepeatId> ids) override {
+    std::set<keys::RepeatId> found;
+    auto done = ask("SELECT id FROM ringside_messages WHERE " + in_slices() + "id = ANY($2)", by_ids(ids),
+                    [&found](const ResultRow& row) { found.insert(id_in(row)); });
+    if (!done) return std::move(done).error();
+    return found;
+  }
+
+  // Deletes expired receipts, and prolongs those whose message is still stored. Citus cannot join the two tables,
+  // because a receipt is in its receiver's slice. Returns the number of both.
+  Answer<int> sweep_receipts(const Numbers& slices, WallTime now) {
+    const std::string expired = " WHERE " + in_slices() + "expires < $2 AND ";
+    std::vector<keys::RepeatId> ids;
+    auto done =
+        ask("SELECT id FROM ringside_answers" + expired + "answer = 'erased' LIMIT $3 FOR UPDATE SKIP LOCKED",
+            PgParameters::of(slices, millis(now), swept_at_once),
+            [&ids](const ResultRow& row) { ids.push_back(id_in(row)); });
+    if (!done) return std::move(done).error();
+    if (ids.empty()) return 0;
+    const auto stored = stored_messages(ids);
+    if (!stored) return stored.error();
+    std::vector<std::string> kept, removed;
+    for (const keys::RepeatId id : ids) (stored->contains(id) ? kept : removed).push_back(to_string(id));
+    done = ask("UPDATE ringside_answers SET expires = $4" + expired + "id = ANY($3)",
+               PgParameters::of(slices, millis(now), kept, millis(now + sweep_every)));
+    if (done)
+      done = ask("DELETE FROM ringside_answers" + expired + "id = ANY($3)",
+                 PgParameters::of(slices, millis(now), removed));
+    if (!done) return std::move(done).error();
+    return static_cast<int>(ids.size());
+  }
+
   void send_read(const KeyArrays& wanted) {
-    const std::string trace = session_.has_alarm_trace() ? "alarm_trace" : "NULL";
-    connection().send_prepared("SELECT key, version, value, type, expires, alarm, " + trace +
+    const std::string newer = has_messages() ? "alarm_trace, next_message" : "NULL, CAST(0 AS bigint)";
+    connection().send_prepared("SELECT key, version, value, type, expires, alarm, " + newer +
                                    ", was FROM ringside_state WHERE " + in_slices() + "key = ANY($2)",
                                PgParameters::of(wanted.slices, wanted.texts));
   }
@@ -311,9 +369,11 @@ class Postgres final : public SqlStore {
     const PgRows& rows = results->front();
     std::set<std::string_view> inserted;  // see insert_text()
     for (int i = 0; i < rows.size(); ++i)
-      if (rows.number(i, 7) != 0) inserted.insert(rows.text(i, 0));
+      if (rows.number(i, 8) != 0) inserted.insert(rows.text(i, 0));
     std::vector<Written> found;
-    for (Row& row : rows_in(rows, wanted))
+    auto whole = add_outboxes(keys, rows_in(rows, wanted));
+    if (!whole) return std::move(whole).error();
+    for (Row& row : *whole)
       found.push_back({.now = std::move(row), .was_missing = inserted.contains(wanted.texts[found.size()])});
     return found;
   }
@@ -412,13 +472,14 @@ class Postgres final : public SqlStore {
   bool write_all(std::span<const keys::Write> writes, const KeyArrays& keys, WallTime now,
                  std::vector<Written>& results) {
     const auto statements = statements_for(keys.slices);
-    const bool erases = std::ranges::any_of(writes, &keys::Write::erases);
+    const bool has_more = std::ranges::any_of(
+        writes, [](const keys::Write& write) { return write.erases || write.had != write.row.outbox; });
     // Citus passes the limit for lock waits on to a worker only within a transaction block.
-    const bool is_block = statements.size() > 1 || erases || session_.is_distributed();
+    const bool is_block = statements.size() > 1 || has_more || session_.is_distributed();
     AnswerRows all;
     for (const keys::Write& write : writes)
       for (const auto& answer : write.answers) all.add(write.key, *answer);
-    const bool continues = is_block && (erases || !all.cells.empty());
+    const bool continues = is_block && (has_more || !all.cells.empty());
 
     std::vector<Parameter> cells;
     for (std::size_t i = 0; i < writes.size(); ++i)
@@ -452,11 +513,11 @@ class Postgres final : public SqlStore {
   // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
   [[nodiscard]] std::string insert_text(const std::string& rows) const {
     return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, "
-           "alarm_trace) " +
+           "alarm_trace, next_message) " +
            rows + on_conflict("key") +
            R"(version = excluded.version, was = 0, value = excluded.value, type = excluded.type,
               expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
-              alarm_trace = excluded.alarm_trace
+              alarm_trace = excluded.alarm_trace, next_message = excluded.next_message
               WHERE ringside_state.version = excluded.was RETURNING key, was)";
   }
   [[nodiscard]] std::string replace_answer() const {
@@ -491,16 +552,40 @@ class Postgres final : public SqlStore {
     }
   }
 
-  // Erases and adds the responses of the stored rows, and commits.
+  // The table is often nearly empty, and a plan that reads all of it would still be used when it has grown.
+  void send_messages(const MessageRows& all) {
+    Numbers slices;
+    for (const keys::RepeatId id : all.removed) slices.push_back(keys::slice_of(id));
+    if (!slices.empty() && !connection().is_cockroach())
+      connection().send_prepared("SET LOCAL enable_seqscan = off");
+    for (const auto& rows : statements_for(slices)) {
+      std::vector<keys::RepeatId> ids;
+      for (const std::size_t row : rows) ids.push_back(all.removed[row]);
+      connection().send_prepared("DELETE FROM ringside_messages WHERE " + in_slices() + "id = ANY($2)",
+                                 by_ids(ids));
+    }
+    for (const auto& rows : statements_for(all.slices)) {
+      PgParameters parameters(rows.size() * message_columns);
+      const std::string source =
+          add_rows(pick(all.cells, message_columns, rows), message_columns, parameters);
+      send_insert("INSERT INTO ringside_messages (" + message_column_names + ") " + source, parameters,
+                  rows.size());
+    }
+  }
+
+  // Writes the responses and the messages of the stored rows, and commits.
   bool finish_write(std::span<const keys::Write> writes, const KeyArrays& keys,
                     std::span<const Written> results) {
     AnswerRows added;
+    MessageRows messages;
     for (std::size_t i = 0; i < writes.size(); ++i) {
       if (!results[i].stored) continue;
       if (writes[i].erases && !erase_answers(keys.texts[i], keys.slices[i])) return false;
       for (const auto& answer : writes[i].answers) added.add(writes[i].key, *answer);
+      messages.add(writes[i]);
     }
     send_answers(added);
+    send_messages(messages);
     connection().send_prepared("COMMIT");
     return connection().results().has_value();
   }

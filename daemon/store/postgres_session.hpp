@@ -19,11 +19,11 @@ namespace ringside::store {
 class PgDatabase {
  public:
   struct Known {
-    Identity identity{};           // an empty id: no session has reached the store yet
-    CitusShardsPtr shards{};       // null: the tables are not distributed by slices
-    bool has_key_index = false;    // ringside_answers has a valid index by key
-    bool has_alarm_trace = false;  // false only for a store of an earlier version that is opened for reading
-    bool is_distributed = false;   // by slices, or in another way, as in a distributed schema
+    Identity identity{};          // an empty id: no session has reached the store yet
+    CitusShardsPtr shards{};      // null: the tables are not distributed by slices
+    bool has_key_index = false;   // ringside_answers has a valid index by key
+    bool has_messages = false;    // false only for a store of an earlier version that is opened for reading
+    bool is_distributed = false;  // by slices, or in another way, as in a distributed schema
   };
 
   PgDatabase(Options given, PgSettings settings)
@@ -73,7 +73,7 @@ class PgSession {
   [[nodiscard]] bool is_distributed() const { return known_.is_distributed; }
   // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
   [[nodiscard]] bool is_indirect() const { return is_distributed() && (!worker_ || detour_); }
-  [[nodiscard]] bool has_alarm_trace() const { return known_.has_alarm_trace; }
+  [[nodiscard]] bool has_messages() const { return known_.has_messages; }
   [[nodiscard]] bool has_key_index() const { return known_.has_key_index; }
 
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with
@@ -97,7 +97,7 @@ class PgSession {
   [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
   [[nodiscard]] Answer<void> check_worker(PgConnection& to) { return has_shards_of(to, identity().id); }
   [[nodiscard]] Answer<void> check_detour(PgConnection&);
-  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index, bool has_alarm_trace);
+  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index, bool has_messages);
 
   const std::shared_ptr<PgDatabase> database_;
   const keys::ServerId server_;

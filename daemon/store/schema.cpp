@@ -44,7 +44,10 @@ std::vector<Part> all_parts(const ColumnTypes& types) {
                 " NOT NULL, request " + types.bytes +
                 " NOT NULL, due bigint NOT NULL, every bigint NOT NULL, failures bigint NOT NULL, "
                 "failing_since bigint NOT NULL, cause text, PRIMARY KEY (key, slice, number)"),
-      index("ringside_messages_due", "ringside_messages (slice, due, key) WHERE due > 0"),
+      index("ringside_messages_id", "ringside_messages (id)"),
+      index("ringside_messages_failing", "ringside_messages (key, slice, number) WHERE failures > 0"),
+      column("ringside_state", "next_message", 0),
+      index("ringside_state_next", "ringside_state (" + types.scan_order + ") WHERE next_message > 0"),
       table("ringside_streams",
             of_key + "name " + types.key +
                 " NOT NULL, version bigint NOT NULL, type text NOT NULL, length bigint NOT NULL, "
@@ -76,6 +79,8 @@ std::string objection(const Contents& has, const std::string& app, const std::st
     return "has lost its values: ringside_state was dropped" + restore;
   if (!has.parts.contains("ringside_answers") && has.parts.contains("ringside_state.slice"))
     return "has lost its stored answers: ringside_answers was dropped" + restore;
+  if (!has.parts.contains("ringside_messages") && has.parts.contains("ringside_state.next_message"))
+    return "has lost its messages: ringside_messages was dropped" + restore;
   return {};
 }
 

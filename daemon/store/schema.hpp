@@ -11,8 +11,10 @@
 //     alarm    bigint  when the app gets a request for the key; 0: never
 //     slice    bigint  keys::Slice of the key, as in all tables that have a key
 //     alarm_trace  bytes  the span that has set the alarm; null: none. An earlier version leaves it unchanged
-//   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key
-//   ringside_messages, ringside_streams, ringside_chunks   empty so far
+//     next_message  bigint  keys::next_due() of the key's outbox. An earlier version leaves it unchanged
+//   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
+//   ringside_messages  one keys::Message for each row; `request` is described at MessageRows in engines.hpp
+//   ringside_streams, ringside_chunks   empty so far
 //   ringside_store     one row: the store's random id, its format, and the app that owns it
 #pragma once
 
@@ -43,6 +45,8 @@ struct Contents {
 
 struct ColumnTypes {
   std::string key, bytes;  // `key` must sort bytewise
+  // The index for AlarmScan::of_messages. Few members share a file, so there each may read the entries of all.
+  std::string scan_order = "slice, next_message, key";
 };
 
 // Returns the statements that create what the store lacks, except the row of ringside_store. Fails if this

@@ -33,6 +33,7 @@ using keys::Written;
 // How long a write waits for a lock held by another ringside, or by another program such as a backup.
 constexpr Millis lock_timeout{3000};
 constexpr Millis file_check_pause{100};
+constexpr int swept_batches = 20;
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
 
@@ -195,14 +196,15 @@ class File final : public SqlStore {
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
     const Statement& query = cached(
-        "SELECT key, version, value, type, expires, alarm, alarm_trace FROM ringside_state WHERE key = ?1");
+        "SELECT key, version, value, type, expires, alarm, alarm_trace, next_message FROM ringside_state "
+        "WHERE key = ?1");
     std::vector<Row> rows;
     for (const auto key : keys) {
       Row& found = rows.emplace_back();
       if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = whole_row_of(row); }))
         return failure();
     }
-    return rows;
+    return add_outboxes(keys, std::move(rows));
   }
 
   // The transaction takes the file's read lock once, instead of once for each statement.
@@ -232,6 +234,7 @@ class File final : public SqlStore {
 
   // A search in each slice takes milliseconds in all, so the index by time is asked first whether any is needed.
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
+    if (scan.of_messages) return scan_messages(scan, most);
     keys::AlarmPage page;
     bool has_any = false;
     if (!execute(cached("BEGIN"))) return failure();
@@ -255,20 +258,6 @@ class File final : public SqlStore {
     }
     if (!is_good || !commit()) return roll_back(failure());
     return page;
-  }
-
-  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse> wanted,
-                                                       WallTime now) override {
-    const Statement& query =
-        cached("SELECT key, id, answer, expires FROM ringside_answers WHERE id = ?1 AND expires > ?2");
-    if (!query) return failure();
-    std::vector<keys::StoredResponsePtr> found;
-    const auto take = [&](const ResultRow& row) { found.back() = response_of(row).answer; };
-    for (const auto& [id, slice] : wanted) {
-      found.emplace_back();
-      if (!execute(query, {to_string(id), millis(now)}, take)) return failure();
-    }
-    return found;
   }
 
   Answer<void> add_answers(std::span<const KeyedResponse> all) override {
@@ -297,6 +286,7 @@ class File final : public SqlStore {
     if (now >= sweep_at_) {
       sweep_at_ = now + sweep_every;
       if (auto swept = sweep(now); !swept) return std::move(swept).error();
+      if (sweep_at_ == WallTime{}) return Millis(100);
     }
     return often ? options_.fsync : Millis(1000);
   }
@@ -304,10 +294,48 @@ class File final : public SqlStore {
   [[nodiscard]] const std::string& id() const override { return id_; }
 
  private:
-  Answer<void> select(const char* sql, std::initializer_list<Parameter> parameters,
+  Answer<void> select(const std::string& sql, std::initializer_list<Parameter> parameters,
                       const OnRow& on_row) override {
     if (!execute(cached(sql), parameters, on_row)) return failure();
     return {};
+  }
+
+  Answer<void> select_outboxes(std::span<const std::string_view> keys, const OnRow& on_row) override {
+    const Statement& query =
+        cached("SELECT " + message_column_names + " FROM ringside_messages WHERE key = ?1");
+    for (const auto key : keys)
+      if (!execute(query, {key_text(key)}, on_row)) return failure();
+    return {};
+  }
+
+  Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
+    const Statement& query = cached("SELECT key, id, answer, expires FROM ringside_answers WHERE id = ?1");
+    for (const auto& each : wanted)
+      if (!execute(query, {to_string(each.id)}, on_row)) return failure();
+    return {};
+  }
+
+  Answer<std::set<keys::RepeatId>> stored_messages(std::span<const keys::RepeatId> ids) override {
+    const Statement& query = cached("SELECT 1 FROM ringside_messages WHERE id = ?1");
+    std::set<keys::RepeatId> found;
+    for (const keys::RepeatId id : ids)
+      if (!execute(query, {to_string(id)}, [&](const ResultRow&) { found.insert(id); })) return failure();
+    return found;
+  }
+
+  Answer<keys::AlarmPage> scan_messages(const keys::AlarmScan& scan, int most) {
+    const keys::Alarm after = scan.after ? scan.after->alarm : keys::Alarm{{}, scan.from};
+    keys::AlarmPage page;
+    auto done = select(R"(SELECT slice, key, next_message FROM ringside_state
+                          WHERE (next_message, key) > (?1, ?2) AND next_message > 0 AND next_message < ?3
+                          ORDER BY next_message, key LIMIT ?4)",
+                       {millis(after.due), key_text(after.key), millis(scan.until), most},
+                       [&](const ResultRow& row) { add_alarm(page, row, most); });
+    if (!done) return std::move(done).error();
+    std::erase_if(page.alarms, [&scan](const keys::Alarm& each) {
+      return !scan.slices[static_cast<std::size_t>(keys::slice_of(each.key))];
+    });
+    return page;
   }
 
   // To keep reads and writes fast, a successful check is not repeated within file_check_pause.
@@ -399,11 +427,12 @@ class File final : public SqlStore {
     return Statement(made);
   }
 
-  // Compiles the statement on first use. `sql` must be a literal, because its address is the cache key.
-  const Statement& cached(const char* sql) {
-    Statement& statement = statements_[sql];
-    if (!statement) statement = compile(sql);
-    return statement;
+  // Compiles the statement on first use.
+  const Statement& cached(std::string_view sql) {
+    auto found = statements_.find(sql);
+    if (found == statements_.end()) found = statements_.emplace(sql, nullptr).first;
+    if (!found->second) found->second = compile(found->first.c_str());
+    return found->second;
   }
 
   Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
@@ -422,11 +451,13 @@ class File final : public SqlStore {
 
   Answer<Written> write_one(const keys::Write& write, WallTime now) {
     constexpr const char* sql =
-        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, alarm_trace)
-           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)
+        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, alarm_trace,
+                                       next_message)
+           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)
            ON CONFLICT (key) DO UPDATE
            SET version = excluded.version, value = excluded.value, slice = excluded.slice, alarm_trace = excluded.alarm_trace,
-               type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm
+               type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
+               next_message = excluded.next_message
            WHERE ringside_state.version = excluded.was)";
     const Statement& change = cached(sql);
     if (!change) return failure();
@@ -440,7 +471,20 @@ class File final : public SqlStore {
       return std::move(erased).error();
     for (const auto& answer : write.answers)
       if (!add_answer(write.key, *answer)) return failure_with_rows();
+    if (write.had != write.row.outbox && !write_messages(write)) return failure_with_rows();
     return Written{.stored = true, .was_missing = is_inserted && write.was != keys::Version{}};
+  }
+
+  bool write_messages(const keys::Write& write) {
+    static const std::string insert = "INSERT INTO ringside_messages (" + message_column_names +
+                                      ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
+    MessageRows rows;
+    rows.add(write);
+    for (const keys::RepeatId id : rows.removed)
+      if (!execute(cached("DELETE FROM ringside_messages WHERE id = ?1"), {to_string(id)})) return false;
+    for (std::size_t at = 0; at < rows.cells.size(); at += message_columns)
+      if (!execute(cached(insert), std::span(rows.cells).subspan(at, message_columns))) return false;
+    return true;
   }
 
   bool add_answer(std::string_view key, const keys::StoredResponse& answer) {
@@ -468,26 +512,30 @@ class File final : public SqlStore {
     auto swept = remove_all(
         R"(DELETE FROM ringside_state
            WHERE rowid IN (SELECT rowid FROM ringside_state
-             WHERE expires > 0 AND expires < ?1 AND alarm = 0 LIMIT 1000))",
+             WHERE expires > 0 AND expires < ?1 AND alarm = 0 AND next_message = 0 LIMIT 1000))",
         now - keys::tombstone_time);
     if (!swept && swept.error().obstacle == keys::Obstacle::none) return swept;
     auto answers = remove_all(
         R"(DELETE FROM ringside_answers
            WHERE rowid IN (SELECT rowid FROM ringside_answers
-             WHERE expires < ?1 LIMIT 1000))",
+             WHERE expires < ?1 AND NOT EXISTS (SELECT 1 FROM ringside_messages WHERE id = ringside_answers.id)
+             LIMIT 1000))",
         now);
     return answers ? swept : answers;
   }
 
-  // Deletes in batches, so that other writers do not wait long for the lock.
+  // Deletes in batches, so that other writers do not wait long for the lock. After some of them the rest is left
+  // for the next call, because the scans for due messages wait for this thread.
   Answer<void> remove_all(const char* sql, WallTime before) {
     const Statement remove = compile(sql);
     if (!remove) return failure();
-    do {
+    for (int batch = 0; batch < swept_batches; ++batch) {
       const auto hold = lock_->take(lock_timeout);
       if (!hold) return locked_out();
       if (!execute(remove, {millis(before)})) return failure_with_rows();
-    } while (sqlite()->sqlite3_changes(db_.get()) > 0);
+      if (sqlite()->sqlite3_changes(db_.get()) == 0) return {};
+    }
+    sweep_at_ = {};
     return {};
   }
 
@@ -505,7 +553,7 @@ class File final : public SqlStore {
     if (has.parts.contains("ringside_store") &&
         !execute(compile("SELECT id, format, app FROM ringside_store LIMIT 1"), {}, identify))
       return failure();
-    auto missing = missing_parts(has, {"text", "BLOB"}, path_, options_.app, id_);
+    auto missing = missing_parts(has, {"text", "BLOB", "next_message, key, slice"}, path_, options_.app, id_);
     if (!missing) return std::move(missing).error();
     return std::pair(std::move(has), std::move(*missing));
   }
@@ -571,7 +619,7 @@ class File final : public SqlStore {
   std::vector<std::pair<std::string, ino_t>> files_;  // path and inode of the database and its log at open()
   std::unique_ptr<sqlite3, CloseDb> db_;
   // Declared after db_, so that the statements are finalized before the database is closed.
-  std::map<const char*, Statement> statements_;
+  std::map<std::string, Statement, std::less<>> statements_;
   std::string id_;
   WallTime sweep_at_{};
   Instant checked_until_{};

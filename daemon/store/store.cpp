@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <random>
 #include <utility>
 
 #include "daemon/base/hex.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/store/engines.hpp"
 #include "proto/http/message.hpp"
 
@@ -25,7 +27,47 @@ keys::Row row_of(const ResultRow& row) {
 keys::Row whole_row_of(const ResultRow& row) {
   keys::Row found = row_of(row);
   if (!row.is_null(6)) found.alarm_trace = keys::Value::make(row.text(6));
+  if (row.number(7) > 0) found.outbox = new keys::Outbox();
   return found;
+}
+
+KeyedMessage message_of(const ResultRow& row) {
+  std::string_view rest = row.text(11);
+  const auto flags = take_until(rest, '\n'), target = take_until(rest, '\n'), type = take_until(rest, '\n'),
+             trace = take_until(rest, '\n');
+  keys::Message message{.id = keys::parse_repeat_id(row.text(3)).value_or(keys::RepeatId{0, 1}),
+                        .receiver = key_of(row.text(5)),
+                        .name = key_of(row.text(4)),
+                        .target = std::string(target),
+                        .body = keys::Value::make(rest, type),
+                        .trace = std::string(trace),
+                        .has_sender = flags.find('s') != flags.npos,
+                        .keeps_order = flags.find('o') != flags.npos,
+                        .every = Millis(row.number(7)),
+                        .due = row.time(6),
+                        .failures = row.number(8),
+                        .failing_since = row.time(9),
+                        .cause = key_of(row.text(10)),
+                        .number = row.number(2)};
+  return {key_of(row.text(0)), std::make_shared<const keys::Message>(std::move(message))};
+}
+
+void MessageRows::add(const keys::Write& write) {
+  const auto keep = [this](std::string text) {
+    return std::string_view(texts_.emplace_back(std::move(text)));
+  };
+  for (const auto& message : keys::only_in(write.had, write.row.outbox)) removed.push_back(message->id);
+  for (const auto& each : keys::only_in(write.row.outbox, write.had)) {
+    std::string request = std::string(each->has_sender ? "s" : "") + (each->keeps_order ? "o" : "");
+    for (const auto line : {std::string_view(each->target), each->body->type(), std::string_view(each->trace),
+                            each->body->bytes()})
+      request.append("\n").append(line);
+    cells.insert(cells.end(),
+                 {keep(key_text(write.key)), slices.emplace_back(keys::slice_of(write.key)), each->number,
+                  keep(to_string(each->id)), keep(key_text(each->name)), keep(key_text(each->receiver)),
+                  millis(each->due), each->every.count(), each->failures, millis(each->failing_since),
+                  keep(key_text(each->cause)), Bytes{keep(std::move(request))}});
+  }
 }
 
 KeyedResponse response_of(const ResultRow& row) {
@@ -60,16 +102,61 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
           millis(now),
           millis(row.alarm),
           keys::slice_of(write.key),
-          row.alarm_trace ? Bytes{row.alarm_trace->bytes()} : Bytes{}};
+          row.alarm_trace ? Bytes{row.alarm_trace->bytes()} : Bytes{},
+          millis(keys::next_due(row.outbox))};
+}
+
+Answer<std::vector<keys::Row>> SqlStore::add_outboxes(std::span<const std::string_view> names,
+                                                      std::vector<keys::Row> rows) {
+  std::vector<std::string_view> wanted;
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (rows[i].outbox) wanted.push_back(names[i]);
+  if (wanted.empty()) return rows;
+  std::map<std::string, std::vector<keys::MessagePtr>> found;
+  auto done = select_outboxes(wanted, [&found](const ResultRow& row) {
+    KeyedMessage each = message_of(row);
+    found[std::move(each.key)].push_back(std::move(each.message));
+  });
+  if (!done) return std::move(done).error();
+  for (auto& [key, messages] : found) std::ranges::sort(messages, {}, &keys::Message::number);
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (rows[i].outbox) rows[i].outbox = keys::Outbox::make(found[std::string(names[i])]);
+  return rows;
+}
+
+// A receipt is deleted only after its message. So if there is no receipt, and afterwards the message is still there,
+// it has not been delivered. If it is gone, a former owner of its key delivers it once more.
+Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const keys::WantedResponse> wanted,
+                                                               WallTime now) {
+  std::map<keys::RepeatId, keys::StoredResponsePtr> there;
+  auto done = select_answers(wanted, [&there](const ResultRow& row) {
+    const auto answer = response_of(row).answer;
+    there[answer->id] = answer;
+  });
+  if (!done) return std::move(done).error();
+  std::vector<keys::RepeatId> late;
+  for (const auto& each : wanted)
+    if (each.is_receipt && !there[each.id] && keys::is_late(each.id, now)) late.push_back(each.id);
+  const auto stored = late.empty() ? std::set<keys::RepeatId>() : stored_messages(late);
+  if (!stored) return stored.error();
+  for (const keys::RepeatId id : late)
+    if (!stored->contains(id)) there[id] = keys::receipt_of(id, now);
+
+  std::vector<keys::StoredResponsePtr> found;
+  for (const auto& each : wanted) {
+    const auto& answer = there[each.id];
+    found.push_back(answer && (each.is_receipt || answer->expires > now) ? answer : nullptr);
+  }
+  return found;
 }
 
 Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) {
-  constexpr const char* sql =
-      R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
+  const std::string sql = R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
          WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
-           AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))
-         ORDER BY key LIMIT $6)";
+           AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))" +
+                          std::string(has_messages() ? " OR next_message > 0" : "") +
+                          ") ORDER BY key LIMIT $6";
   const std::string begin = key_text(prefix), last = key_text(after);
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;
@@ -108,12 +195,26 @@ Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, Wall
   return found;
 }
 
+// The beginning of `request` has its four lines.
+Answer<std::vector<KeyedMessage>> SqlStore::list_messages(std::string_view key, std::int64_t number,
+                                                          bool only_failing, int most) {
+  const std::string sql =
+      "SELECT key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, "
+      "substr(request, 1, 4096) FROM ringside_messages WHERE key >= $1 AND (key > $1 OR number > $2) " +
+      std::string(only_failing ? "AND failures > 0 " : "") + "ORDER BY key, slice, number LIMIT $3";
+  std::vector<KeyedMessage> found;
+  auto done = select(sql, {key_text(key), number, most},
+                     [&](const ResultRow& row) { found.push_back(message_of(row)); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
 Answer<std::vector<KeyedResponse>> SqlStore::list_answers(keys::RepeatId after, int most, WallTime now) {
   constexpr const char* sql =
       R"(SELECT key, id, answer, expires FROM ringside_answers
-         WHERE id > $1 AND expires > $2 ORDER BY id LIMIT $3)";
+         WHERE id > $1 AND (expires > $2 OR answer = $3) ORDER BY id LIMIT $4)";
   std::vector<KeyedResponse> found;
-  auto done = select(sql, {to_string(after), millis(now), most},
+  auto done = select(sql, {to_string(after), millis(now), Bytes{keys::erased_response}, most},
                      [&](const ResultRow& row) { found.push_back(response_of(row)); });
   if (!done) return std::move(done).error();
   return found;

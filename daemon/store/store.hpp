@@ -16,7 +16,7 @@
 
 #include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
-#include "daemon/keys/row.hpp"
+#include "daemon/keys/outbox.hpp"
 
 namespace ringside::store {
 
@@ -34,9 +34,14 @@ template <class T>
 using Answer = Result<T, Failure>;
 
 struct Listed {
-  std::string key;  // the original key, without the table's percent-encoding
-  keys::Row row;
+  std::string key;     // the original key, without the table's percent-encoding
+  keys::Row row;       // without its outbox
   WallTime changed{};  // when the row was last written
+};
+
+struct KeyedMessage {
+  std::string key;  // whose outbox has the message
+  keys::MessagePtr message;
 };
 
 struct KeyedResponse {
@@ -85,7 +90,7 @@ class Store {
   // be unique and ascending. After a Failure the commit result is unknown. A locked or rejected row is no
   // Failure: its result names the obstacle, and the other rows are written in several transactions.
   virtual Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) = 0;
-  // Returns up to `most` keys after `after` that have a value or an alarm, ordered by their encoded text.
+  // Returns up to `most` keys after `after` that have a value, an alarm or messages, ordered by their encoded text.
   virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) = 0;
   // Returns up to `most` keys that have responses which are not erased, in the order of the database. They
@@ -94,14 +99,18 @@ class Store {
                                                          int most) = 0;
   // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
+  // Returns up to `most` messages after the key's message `number`, by encoded key and number. Bodies may be cut.
+  virtual Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
+                                                          bool only_failing, int most) = 0;
   // Returns the next page of a scan, with up to `most` alarms. It reads no rows of other slices.
   virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
-  // Returns up to `most` unexpired stored responses after `after`, ordered by id.
+  // Returns up to `most` receipts and unexpired stored responses after `after`, ordered by id.
   virtual Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) = 0;
   // Stores responses without checking their keys' rows. Each replaces any earlier response to its request.
   virtual Answer<void> add_answers(std::span<const KeyedResponse>) = 0;
-  // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses and rows that have had
-  // no value for a day. Returns the delay until the next call. Locked rows are left for that call. If the
+  // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses, except receipts of stored
+  // messages, and rows that have had no value or message for a day.
+  // Returns the delay until the next call. Locked rows are left for that call. If the
   // database refuses to delete a row, the result is a Failure with an obstacle. With several servers, only
   // the shards of these slices are cleaned.
   virtual Answer<Millis> maintain(WallTime now, const keys::Slices&) = 0;

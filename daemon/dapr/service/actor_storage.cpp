@@ -100,7 +100,7 @@ std::optional<keys::Change> ActorStorage::fail(std::string why) {
 // document that is already too large, for example after an import, may still shrink or keep its size.
 std::optional<keys::Change> ActorStorage::change_within_limit(const Document& document,
                                                               const keys::Seen& seen) {
-  auto change = change_to(document, seen, context_.key_service->now().wall);
+  auto change = change_to(document, key_, seen, context_.key_service->now().wall, context_.rng);
   const auto size = [](const keys::ValuePtr& value) { return value == nullptr ? 0 : value->bytes().size(); };
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
   if (size(*change.value) <= std::max(most, size(seen.value))) return change;
@@ -228,7 +228,7 @@ std::optional<keys::Change> ActorStorage::remove_reminder(const keys::Seen& seen
   auto document = document_in(seen);
   if (!document) return fail(foreign_value(key_));
   if (!document->remove_reminder(target_.name)) return std::nullopt;
-  return change_to(*document, seen, context_.key_service->now().wall);
+  return change_to(*document, key_, seen, context_.key_service->now().wall, context_.rng);
 }
 
 // --- the response

@@ -1,5 +1,8 @@
 #include "daemon/dapr/service/service.hpp"
 
+#include <map>
+
+#include "daemon/base/text.hpp"
 #include "daemon/dapr/service/sidecar.hpp"
 
 namespace ringside::dapr {
@@ -57,19 +60,63 @@ keys::Place place_of_actor(const api::View& view, std::string_view key) {
                       .has_joined = view.has_joined});
 }
 
-std::optional<Document> document_in(const keys::Seen& seen) {
-  if (seen.value == nullptr) return Document();
-  if (seen.value->type() != document_type) return std::nullopt;
-  return decode(seen.value->bytes());
+// --- reminders as messages
+
+namespace {
+
+constexpr std::string_view reminder_prefix = "reminder:";
+constexpr WallTime in_outbox{Millis(253'402'300'799'999)};  // the end of the year 9999
+
+// The messages that are reminders, by the names of these.
+std::map<std::string_view, keys::MessagePtr> reminders_in(const keys::OutboxPtr& outbox) {
+  std::map<std::string_view, keys::MessagePtr> found;
+  for (const keys::MessagePtr& message : keys::messages_of(outbox))
+    if (std::string_view name = message->name; take_prefix(name, reminder_prefix)) found[name] = message;
+  return found;
 }
 
-keys::Change change_to(const Document& document, const keys::Seen& seen, WallTime now) {
-  if (document.empty()) return {.value = keys::ValuePtr(), .over = seen.version};
-  const Reminder* const next = document.next_reminder();
-  return {.value = keys::Value::make(encode(document), document_type),
-          .lifetime = document.lifetime(now),
-          .over = seen.version,
-          .alarm = next == nullptr ? WallTime{} : next->due()};
+}  // namespace
+
+std::optional<Reminder> reminder_in(const keys::Message& message) {
+  auto holder =
+      message.body && message.body->type() == document_type ? decode(message.body->bytes()) : std::nullopt;
+  return holder && !holder->reminders.empty() ? std::optional(std::move(holder->reminders.front()))
+                                              : std::nullopt;
+}
+
+std::optional<Document> document_in(const keys::Seen& seen) {
+  if (seen.value == nullptr) return Document();
+  auto document = seen.value->type() == document_type ? decode(seen.value->bytes()) : std::nullopt;
+  if (!document) return std::nullopt;
+  const auto messages = reminders_in(seen.outbox);
+  for (Reminder& each : document->reminders)
+    if (const auto found = messages.find(each.name);
+        found != messages.end() && each.schedule.due == in_outbox)
+      each = reminder_in(*found->second).value_or(each);
+  std::erase_if(document->reminders, [](const Reminder& each) { return each.schedule.due == in_outbox; });
+  return document;
+}
+
+keys::Change change_to(Document document, const std::string& key, const keys::Seen& seen, WallTime now,
+                       Rng& rng) {
+  keys::Change change{.value = keys::ValuePtr(), .over = seen.version, .alarm = WallTime{}};
+  auto former = reminders_in(seen.outbox);
+  for (Reminder& each : document.reminders) {
+    const auto body = keys::Value::make(encode({.state = {}, .reminders = {each}}), document_type);
+    if (const auto had = former.extract(each.name); !had || *had.mapped()->body != *body)
+      change.messages.push_back({.message = keys::Message{.id = keys::message_id(each.due(), key, rng),
+                                                          .receiver = key,
+                                                          .name = std::string(reminder_prefix) + each.name,
+                                                          .body = body,
+                                                          .due = each.due(),
+                                                          .failures = each.failures}});
+    each = {.name = each.name, .schedule = {.due = in_outbox}};
+  }
+  for (const auto& [name, message] : former) change.messages.push_back({message->id});
+  if (document.empty()) return change;
+  change.value = keys::Value::make(encode(document), document_type);
+  change.lifetime = document.lifetime(now);
+  return change;
 }
 
 }  // namespace ringside::dapr

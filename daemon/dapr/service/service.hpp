@@ -57,9 +57,14 @@ class Service {
 // the ring whose app has the type. Members announce their apps' types in a label.
 [[nodiscard]] keys::Place place_of_actor(const api::View&, std::string_view key);
 
-// Decodes the value of an actor's key. nullopt: the value is not an actor's document.
+// A reminder is a message of its actor to itself. The stored document keeps its name, with a time that never comes.
+// So a member of an earlier version can still replace and unregister it, and the removal of the value ends it.
+
+// Decodes the value of an actor's key, with the reminders of its outbox. nullopt: it is not an actor's document.
 [[nodiscard]] std::optional<Document> document_in(const keys::Seen&);
 // Returns the change that stores the document in place of the state that was read (`seen`).
-[[nodiscard]] keys::Change change_to(const Document&, const keys::Seen& seen, WallTime now);
+[[nodiscard]] keys::Change change_to(Document, const std::string& key, const keys::Seen& seen, WallTime now,
+                                     Rng&);
+[[nodiscard]] std::optional<Reminder> reminder_in(const keys::Message&);  // nullopt: it is no reminder
 
 }  // namespace ringside::dapr

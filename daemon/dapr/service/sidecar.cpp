@@ -41,7 +41,12 @@ void Sidecar::on_erase(std::string_view key) {
 
 void Sidecar::deliver(Delivery& delivery) {
   if (const auto* due = std::any_cast<Actors::Due>(&delivery.due.what)) return send_timer(delivery, *due);
-  find_reminder(delivery);
+  const auto document = document_in(delivery.seen);
+  const auto reminder = reminder_in(*delivery.due.message);
+  if (document && reminder && std::ranges::count(document->reminders, *reminder) > 0)
+    return send_reminder(delivery, *reminder);
+  // The document has whole reminders, which now become messages, or it has lost this one.
+  store(delivery, [](Document&, WallTime) {});
 }
 
 // Sends one of this node's own requests to an actor. Each starts a new call chain (Dapr-Reentrancy-Id).
@@ -50,6 +55,7 @@ void Sidecar::call_actor(Delivery& delivery, OwnRequest request, const std::stri
   const std::string chain = hex(context.rng.next(), 16);
   request.target = path;
   request.body = delivery.body;
+  if (!request.body.empty()) request.type = "application/json";
   request.field = {"Dapr-Reentrancy-Id", chain};
   delivery.send(request, std::move(then), "x-daprremindercancel");
 }
@@ -83,60 +89,44 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
   });
 }
 
-// Reads the actor's document to find which reminder is due. The key's alarm has only the time.
-void Sidecar::find_reminder(Delivery& delivery) {
-  const auto reminder = std::make_shared<std::optional<Reminder>>();
-  const auto find = [&delivery, reminder](const keys::Seen& seen) {
-    const auto document = document_in(seen);
-    const Reminder* const next = document ? document->next_reminder() : nullptr;
-    *reminder = next != nullptr && next->due() == delivery.due.alarm ? std::optional(*next) : std::nullopt;
-    return std::optional<keys::Change>();
-  };
-  delivery.row.start(
-      delivery.due.key, RowEdit::Kind::read, find, [this, &delivery, reminder](const RowEdit::End& end) {
-        if (*reminder &&
-            place_of_actor(*context.view, delivery.due.key).member.address == context.self_address)
-          return send_reminder(delivery, **reminder);
-        delivery.finish(end ? keys::AlarmEnd::over : keys::AlarmEnd::failed);
-      });
-}
-
 void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
   const std::string path =
       path_of_key(delivery.due.key) + "/method/remind/" + http::percent_encode(reminder.name);
   delivery.body = reminder_call(reminder);
   const OwnRequest request{
       .method = "PUT",
-      .alarm = delivery.due.alarm,
+      .message = delivery.due.message,
       // Waits as long as an actor's turn may last. An earlier timeout would repeat a call that is only slow.
       .timeout = turn_factor * context.config.forward.timeout};
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {
     warn_of(path, result);
     // An attempt that certainly did not reach the app does not count for the reminder's failure policy.
-    if (result.was_not_run) return delivery.finish(keys::AlarmEnd::failed);
+    if (result.was_not_run) return delivery.finish(keys::DueEnd::failed);
     if (result.end == OwnResult::End::stale) return delivery.finish();
-    store_next_time(delivery, reminder, result);
+    if (result.end == OwnResult::End::moved) return delivery.finish(keys::DueEnd::elsewhere);
+    store(delivery, [reminder, result](Document& document, WallTime now) {
+      const bool succeeded = result.end == OwnResult::End::done;
+      if (document.called(reminder, succeeded, now) && succeeded && was_cancelled(result))
+        document.remove_reminder(reminder.name);
+    });
   });
 }
 
-void Sidecar::store_next_time(Delivery& delivery, const Reminder& reminder, const OwnResult& result) {
-  // If another reminder is due at the same time, the row's alarm stays unchanged and must fire again.
-  const auto is_due_again = std::make_shared<bool>(false);
-  const auto edit = [=, this](const keys::Seen& seen) -> std::optional<keys::Change> {
-    auto document = document_in(seen);
-    const WallTime now = context.key_service->now().wall;
-    const bool succeeded = result.end == OwnResult::End::done;
-    if (!document || !document->called(reminder, succeeded, now)) return std::nullopt;
-    if (succeeded && was_cancelled(result)) document->remove_reminder(reminder.name);
-    auto change = change_to(*document, seen, now);
-    *is_due_again = change.alarm == reminder.due();
-    return change;
+// Changes the actor's document, and ends the delivery with its message.
+void Sidecar::store(Delivery& delivery, std::function<void(Document&, WallTime)> edit) {
+  const auto change = [this, &due = delivery.due, edit](const keys::Seen& seen) {
+    keys::Change result;
+    if (auto document = document_in(seen)) {
+      const WallTime now = context.key_service->now().wall;
+      edit(*document, now);
+      result = change_to(std::move(*document), due.key, seen, now, context.rng);
+    }
+    result.delivered = due.message->id;
+    return result;
   };
-  delivery.row.start(
-      delivery.due.key, RowEdit::Kind::change, edit, [&delivery, is_due_again](const RowEdit::End& end) {
-        using keys::AlarmEnd;
-        delivery.finish(!end ? AlarmEnd::failed : *is_due_again ? AlarmEnd::again : AlarmEnd::over);
-      });
+  delivery.row.start(delivery.due.key, RowEdit::Kind::change, change, [&delivery](const RowEdit::End& end) {
+    delivery.finish(end ? keys::DueEnd::goes_on : keys::DueEnd::failed);
+  });
 }
 
 }  // namespace ringside::dapr

@@ -33,9 +33,8 @@ class Sidecar final : public Adapter {
  private:
   void call_actor(Delivery&, OwnRequest, const std::string& path, std::function<void(const OwnResult&)> then);
   void send_timer(Delivery&, const Actors::Due&);
-  void find_reminder(Delivery&);
   void send_reminder(Delivery&, const Reminder&);
-  void store_next_time(Delivery&, const Reminder&, const OwnResult&);
+  void store(Delivery&, std::function<void(Document&, WallTime now)> edit);
   void warn_of(const std::string& path, const OwnResult&);
 
   std::optional<AppHistory> history_;  // on the first worker only

@@ -7,6 +7,7 @@
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/worker/request/fields.hpp"
+#include "daemon/worker/request/grpc.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -25,7 +26,7 @@ api::Problem problem_of(api::Code code, std::string detail) {
 void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
-  from_member = here_only = goes_to_host = begins = spills = is_own_ = false;
+  from_member = here_only = goes_to_host = begins = spills = is_own_ = ends_message = false;
   offered_to.clear();
   load.clear();
   named_holder.clear();
@@ -33,7 +34,8 @@ void IncomingRequest::clear() {
   node_address.clear();
   other_app.clear();
   route = nullptr;
-  alarm.reset();
+  message.reset();
+  turn.ticket = 0;
   timer = 0;
   path_prefix.clear();
   session_host.clear();
@@ -118,7 +120,8 @@ void IncomingRequest::take_state_call() {
 void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& from) {
   clear();
   from_member = true;
-  const auto text = http::find(from.fields, http::Name::ringside_key);
+  auto text = http::find(from.fields, http::Name::ringside_key);
+  if (!text) text = http::find(from.fields, "ringside-message-key");
   if (!text || !http::percent_decode(*text, key)) key.clear();
   head.assign(from);
   take_metadata(head.get(), true, metadata);
@@ -144,12 +147,13 @@ void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& fr
   metadata.timeout = std::clamp(left, Millis(1), std::max(most, Millis(1)));
 }
 
-// An alarm is marked as repeatable, because only one of its runs can change the state.
+// A message is marked as repeatable, because only one of its runs can change the state.
 void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   clear();
   is_own_ = true;
-  key = request.key;
-  alarm = request.alarm;
+  message = request.message;
+  key = message ? message->receiver : request.key;
+  ends_message = message && key == request.key;
   timer = request.timer;
   here_only = request.pinned;
   http::RequestHead own;
@@ -157,18 +161,24 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   own.target = request.target;
   own.authority = context.view->app_settings.health.host;
   own.framing = {http::BodyKind::length, request.body.size()};
-  own.takes_trailers = request.is_grpc;
-  const std::string_view type = request.is_grpc ? "application/grpc" : "application/json";
-  if (!request.body.empty()) own.fields.push_back({"Content-Type", type, http::Name::content_type});
+  own.takes_trailers = is_grpc_type(request.type);
+  if (!request.type.empty()) own.fields.push_back({"Content-Type", request.type, http::Name::content_type});
   if (request.field) own.fields.push_back(*request.field);
   head.assign(own);
   metadata.clear();
   metadata.from = context.view->name;
   metadata.of_state = request.of_state;
   metadata.response_timeout = request.timeout;
-  metadata.repeatable = alarm.has_value() || request.of_state;
+  metadata.repeatable = message || request.of_state;
   make_request_id(context.rng, metadata.request_id);
-  if (!request.pinned && !request.of_state) overrides.place = forward::Place::local_only;
+  if (ends_message) overrides.place = forward::Place::local_only;
+  if (message && !message->is_alarm()) metadata.message = to_string(message->id);
+  if (message && message->has_sender) http::encode_value(request.key, metadata.sender);
+}
+
+keys::RepeatId IncomingRequest::receipt() const {
+  if (ends_message || metadata.message.empty()) return {};
+  return keys::parse_repeat_id(metadata.message).value_or(keys::RepeatId());
 }
 
 // --- how the request is to be served
@@ -267,6 +277,9 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
   using api::Code;
   if (const auto& fault = overrides.fault.empty() ? metadata.fault : overrides.fault; !fault.empty())
     return problem_of(Code::bad_request, fault);
+  if (metadata.has_send_fields && !is_send())
+    return problem_of(Code::bad_request,
+                      "Ringside-Delay, Ringside-Every and Ringside-Name are for POST /v1/send/{key}/{path}");
   if (const routes::Callback* callback = forbidden_callback(view))
     return problem_of(Code::reserved_path, callback->refusal());
   if (!overrides.app.empty() && overrides.app != api::app_id_of(view)) {

@@ -9,6 +9,7 @@
 
 #include "daemon/api/problem.hpp"
 #include "daemon/forward/request.hpp"
+#include "daemon/keys/outbox.hpp"
 #include "daemon/worker/exchange/context.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "daemon/worker/request/route.hpp"
@@ -18,14 +19,14 @@ namespace ringside::worker {
 // A request that this node itself sends for a key, because one of the key's timers is due.
 struct OwnRequest {
   std::string_view key{}, method{}, target{};
-  std::string_view body{};  // JSON or a gRPC message; from_node() reads only its size
-  bool is_grpc = false;
+  std::string_view body{};             // from_node() reads only its size
+  std::string_view type{};             // Content-Type; empty: none
   std::optional<http::Field> field{};  // an additional header field
-  std::optional<WallTime> alarm{};     // if the request is an alarm: its due time
-  std::uint64_t timer = 0;             // the adapter's id of the timer; 0: none
-  std::optional<Millis> timeout{};     // none: forward.timeout
-  bool pinned = false;                 // served on this node, regardless of the key's owner
-  bool of_state = false;               // a read of /v1/state, at whichever member serves the key
+  keys::MessagePtr message{};       // of the key's outbox. The request delivers it, and goes to its receiver
+  std::uint64_t timer = 0;          // the adapter's id of the timer; 0: none
+  std::optional<Millis> timeout{};  // none: forward.timeout
+  bool pinned = false;              // served on this node, regardless of the key's owner
+  bool of_state = false;            // a read of /v1/state, at whichever member serves the key
 };
 
 struct IncomingRequest {
@@ -67,6 +68,16 @@ struct IncomingRequest {
   [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
   [[nodiscard]] bool is_read() const { return http().method == "GET" || to_head(); }
 
+  // --- messages (keys/outbox.hpp)
+  [[nodiscard]] bool is_send() const { return metadata.of_state && http().target.starts_with(send_prefix); }
+  // Whether this is a call of /v1/send or /v1/messages/{key}.
+  [[nodiscard]] bool is_message_call() const {
+    return is_send() || (metadata.of_state && !key.empty() && http().target.starts_with(messages_prefix));
+  }
+  [[nodiscard]] bool is_delivery() const { return message || !metadata.message.empty(); }
+  // The id of the receipt that the request's turn stores; zero: it needs none.
+  [[nodiscard]] keys::RepeatId receipt() const;
+
   // --- sessions (routes/session.hpp)
   // Whether the request's session is at this node's app.
   [[nodiscard]] bool is_of_session_here() const {
@@ -98,9 +109,14 @@ struct IncomingRequest {
   std::string other_app;                 // id of another app that the adapter calls; empty: none
   const routes::Entry* route = nullptr;  // the matched route; null: none matched, or from_member
   std::string path_prefix;               // prefix of the client's path that the app does not see
-  std::optional<WallTime> alarm;         // if the request is an alarm: its due time
-  std::uint64_t timer = 0;               // the adapter's id of the timer that is due; 0: none
-  std::string span;  // the request's span at this node, as a traceparent; empty: it has none
+  keys::MessagePtr message;              // the message that this node delivers; null at any other member
+  bool ends_message = false;  // the key has sent `message` to itself, so the request's turn removes it
+  struct Turn {
+    std::uint64_t ticket = 0;  // 0: the call is stored on its own
+    std::string key;
+  } turn;                   // the turn whose transaction this call joins
+  std::uint64_t timer = 0;  // the adapter's id of the timer that is due; 0: none
+  std::string span;         // the request's span at this node, as a traceparent; empty: it has none
   std::string session_host, session_id;  // set at the entry; session_host is the member that has the session
   // Set at the entry: the session settings of all routes, and the session ids that the client has sent.
   std::span<const routes::Session> sessions;

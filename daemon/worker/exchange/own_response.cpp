@@ -47,9 +47,9 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
                   const forward::Routing& routing) {
   const api::View& view = *context.view;
   // If an earlier attempt may have run, an error that says `executed: no` is replaced by app_error. An
-  // outdated alarm keeps state_differs, because the Scheduler recognises it by that code.
-  const bool is_stale_alarm = request.alarm && problem.code == Code::state_differs;
-  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_alarm) {
+  // outdated message keeps state_differs, because the Scheduler recognises it by that code.
+  const bool is_stale_message = request.ends_message && problem.code == Code::state_differs;
+  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_message) {
     problem.code = Code::app_error;
     problem.detail = "an earlier attempt may have run; then " + problem.detail;
     problem.remedy = {};

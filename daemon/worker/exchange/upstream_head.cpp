@@ -40,8 +40,14 @@ void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequ
   if (head_.authority.empty() && (!to_app || app_protocol == AppProtocol::h2c))
     head_.authority = context.view->name;
   if (!to_ringside && !metadata.client.empty()) put_forwarded(head_, metadata.client, metadata.secured);
-  if (!request.key.empty() && (to_ringside || !metadata.keyless))
+  // An earlier version refuses a request without Ringside-Key. It would store no receipt for a message, and would
+  // take a call of /v1/messages for one of /v1/state.
+  if (to_ringside && (request.is_delivery() || request.is_message_call()))
+    add("Ringside-Message-Key", key_);
+  else if (!request.key.empty() && (to_ringside || !metadata.keyless))
     fields.push_back({"Ringside-Key", key_, http::Name::ringside_key});
+  if (!metadata.message.empty()) add("Ringside-Message-Id", metadata.message);
+  if (!metadata.sender.empty()) add("Ringside-Sender", metadata.sender);
   if (to_ringside) {
     add_metadata(request, context, state, hops, detour);
   } else {
@@ -164,10 +170,6 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
   if (request.metadata.session)
     if (const auto mark = api::session_mark_of(view, view.name); !mark.empty())
       add("Ringside-Session-Mark", mark);
-  if (request.alarm) {
-    alarm_ = rfc3339_text(*request.alarm);
-    head_.fields.push_back({"Ringside-Alarm", {alarm_.data(), alarm_.size()}, http::Name::ringside_alarm});
-  }
   app_token_ = context.app_token;
   if (app_token_) add("Ringside-App-Token", *app_token_);
 }

@@ -148,7 +148,16 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     metadata.of_state = true;
   } else if (http::equals_ignore_case(name, "ringside-node")) {
     metadata.node = value;
+  } else if (http::equals_ignore_case(name, "ringside-message-id")) {
+    metadata.message = value;
+  } else if (http::equals_ignore_case(name, "ringside-sender")) {
+    metadata.sender = value;
   }
+}
+
+bool is_send_field(std::string_view name) {
+  return http::equals_ignore_case(name, "ringside-delay") ||
+         http::equals_ignore_case(name, "ringside-every") || http::equals_ignore_case(name, "ringside-name");
 }
 
 // Reads one of the caller's optional override fields.
@@ -274,7 +283,7 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  held = stays = to_holder = visits = learns = of_state = false;
+  held = stays = to_holder = visits = learns = of_state = has_send_fields = false;
   stay_time = limits::stay_idle;
   offer.reset();
   direct = Direct::no;
@@ -282,6 +291,8 @@ void Metadata::clear() {
   state_ttl.clear();
   alarm.clear();
   callers.clear();
+  message.clear();
+  sender.clear();
 }
 
 void Overrides::clear() {
@@ -361,7 +372,9 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
           metadata.callers = value;
         if (from_peer) take_from_entry(name, value, metadata);
         if (overrides != nullptr) take_override(name, value, *overrides);
-        return true;
+        if ((!from_peer && overrides == nullptr) || !is_send_field(name)) return true;
+        metadata.has_send_fields = true;
+        return false;
       default:
         return http::is_of_one_connection(known) || http::is_ringside(known) ||
                (!keep_forwarding && !from_peer && http::is_forwarding(known));

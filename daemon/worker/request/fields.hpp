@@ -78,10 +78,13 @@ struct Metadata {
   std::string holder;  // the key's holder, as another member has named it for this request; empty: none
   Millis stay_time = limits::stay_idle;  // how long the key stays while it is unused
   std::optional<Offer> offer;            // of the sender, to this member
-  bool of_state = false;                 // a call for the key's state (/v1/state), not for the app
+  bool of_state = false;                 // a call for the key's state or messages, not for the app
   std::string state_ttl;                 // Ringside-State-TTL of a state call; empty: as configured
   std::string alarm;                     // Ringside-Alarm of a state call; empty: unchanged
   std::string callers;  // Ringside-Call-Chain: tickets of the requests that led to this one (keys::Access)
+  std::string message,
+      sender;  // of a delivery: Ringside-Message-Id, and Ringside-Sender if a key has sent it
+  bool has_send_fields = false;  // the head has kept Ringside-Delay, Ringside-Every or Ringside-Name
 
   void clear();  // resets all fields; the strings keep their capacity
 };
@@ -99,8 +102,8 @@ struct Overrides {
 // Reads the forwarding metadata, and removes hop-by-hop and Ringside-* fields from the head. A peer's fields
 // are trusted. Of a client's Ringside-* fields only Ringside-Timeout and Ringside-Retry are accepted, and its
 // X-Forwarded-* and Forwarded fields are dropped unless `keep_forwarding`. If `overrides` is not null, the
-// client's overrides, Ringside-Call-Chain, Ringside-State-TTL and Ringside-Alarm are read too; otherwise they
-// are dropped.
+// client's overrides, Ringside-Call-Chain, Ringside-State-TTL and Ringside-Alarm are read too, and the fields of
+// /v1/send are kept; otherwise they are dropped.
 void take_metadata(http::RequestHead&, bool from_peer, Metadata&, bool keep_forwarding = false,
                    Overrides* overrides = nullptr);
 

@@ -26,12 +26,14 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::body_too_large:
     case api::Code::state_too_large:
     case api::Code::key_queue_full:
+    case api::Code::outbox_full:
     case api::Code::overloaded: return GrpcStatus::resource_exhausted;
     case api::Code::timeout: return GrpcStatus::deadline_exceeded;
     case api::Code::no_state:
     case api::Code::state_differs:
     case api::Code::state_changed:
     case api::Code::answer_not_kept:
+    case api::Code::turn_aborted:
     case api::Code::store_unreachable:
     case api::Code::state_unconfirmed:
     case api::Code::state_not_stored:

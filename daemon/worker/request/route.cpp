@@ -52,10 +52,12 @@ bool names_nothing(std::string_view rest) {
   return rest.empty() || rest == "/" || rest.starts_with('?') || rest.starts_with("/?");
 }
 
-void by_path(std::string_view target, Route& out) {
-  auto rest = target.substr(route_prefix.size());
+void by_path(std::string_view target, std::string_view prefix, Route& out) {
+  auto rest = target.substr(prefix.size());
   if (names_nothing(rest))
-    return refuse(out, api::Code::missing_key, "the path names no key: /v1/route/{key}/{path}");
+    return refuse(out, api::Code::missing_key,
+                  "the path names no key: " + std::string(prefix) +
+                      (prefix == messages_prefix ? "/{key}/{id}" : "/{key}/{path}"));
   if (!rest.starts_with('/')) return;  // e.g. /v1/routes, which is left to the API
   const auto segment = take_segment(rest);
   if (!http::percent_decode(segment, out.key))
@@ -267,15 +269,22 @@ void api_route(const http::RequestHead& head, Route& out) {
     case routes::Found::bad: return refuse(out, api::Code::bad_key, out.key);
     case routes::Found::yes: out.target = head.target; return check_key(out);
   }
-  if (head.target.starts_with(route_prefix)) return by_path(head.target, out);
+  if (head.target.starts_with(route_prefix)) return by_path(head.target, route_prefix, out);
   if (head.target.starts_with(nodes_prefix)) return by_node(head.target, out);
   if (head.target.starts_with(state_prefix)) return by_state(head.target, out);
-  if (page_of(head) == alarms_page) {
+  if (page_of(head) == alarms_page || page_of(head) == messages_prefix) {
     out.of_state = true;
     out.target = head.target;
     out.kind = Route::Kind::local;
     return;
   }
+  for (const auto prefix : {send_prefix, messages_prefix})
+    if (head.target.starts_with(prefix)) {
+      by_path(head.target, prefix, out);
+      out.of_state = true;
+      out.target = head.target;
+      return out.prefix.clear();
+    }
   if (!head.target.starts_with(local_prefix)) return;
   const auto rest = head.target.substr(local_prefix.size());
   if (!rest.empty() && rest.front() != '/' && rest.front() != '?') return;

@@ -78,6 +78,9 @@ struct Route {
   routes::Decision decision;           // scratch memory that ingress_route() reuses
 };
 
+// The calls for messages. A key follows as the next segment.
+inline constexpr std::string_view send_prefix = "/v1/send", messages_prefix = "/v1/messages";
+
 // The routing functions below overwrite `out` and reuse its memory, because they run for every request.
 
 // The Ringside-Key header holds the key's literal bytes and takes precedence over the path: a request that

@@ -31,6 +31,16 @@ class CommitStage final : public Stage {
     commit_pending(std::nullopt);
   }
 
+  // A message that has a receipt does not reach the app again.
+  Next on_app() override {
+    if (!gate_.turn.seen || !gate_.turn.seen->response || gate_.turn.repeat) return Next::go;
+    http::ResponseHead head;
+    head.status = 204;
+    context_.metrics.replays.add();
+    replay({OwnedReply(head)});
+    return Next::stop;
+  }
+
   Next on_response(Response& response) override {
     if (!gate_.lease().is_active()) return Next::go;
     if (!exchange_.has_client() && !exchange_.body_finished())
@@ -138,10 +148,10 @@ class CommitStage final : public Stage {
     return time_gathering();
   }
 
-  // Sets the time at which buffering stops and the response counts as a stream. No time is set for an alarm,
-  // because only the final gRPC status tells whether the app has handled the alarm.
+  // Sets the time at which buffering stops and the response counts as a stream. No time is set for a message,
+  // because only the final gRPC status tells whether the app has handled it.
   Next time_gathering() {
-    if (request_.alarm) return Next::stop;
+    if (request_.is_delivery()) return Next::stop;
     const Instant now = Clock::now();
     Duration time = (gate_.end_of_turn(now) - now) / 2;  // leaves time for the commit
     if (!exchange_.body_finished() && !pending_->has_ended() && gate_.is_grpc_call())
@@ -197,10 +207,7 @@ class CommitStage final : public Stage {
         gate_.commit(change, [this](const keys::Settled& settled) { on_settled(settled); });
     if (committed == keys::Committed::changed) run_again();
     // The app has changed the value by a call during this request. A retry would probably conflict again.
-    if (committed == keys::Committed::changed_by_own_call)
-      answer({.code = api::Code::state_changed,
-              .detail = "the response sets the value, which a call of the same request has changed",
-              .remedy = "Let the app change the value either by its call or by Ringside-State."});
+    if (committed == keys::Committed::changed_by_own_call) answer(value_changed_twice());
     if (committed == keys::Committed::caller_is_stale) answer(stale_caller());
     return committed;
   }

@@ -31,10 +31,15 @@ class GateStage final : public Stage, keys::Lease::Listener {
         waits_(waits),
         timing_(timing),
         timer_(context_.timers, [this] { on_timer(); }),
-        lease_(*context_.leases, *this) {}
+        lease_(*context_.leases, *this),
+        transaction_(*context_.leases) {}
 
   Turn turn;
   [[nodiscard]] const keys::Lease& lease() const { return lease_; }
+
+  // Call before commit(). Returns what the app's calls have changed in this turn; later calls do not join it.
+  [[nodiscard]] std::optional<keys::Change> seal() { return transaction_.seal(); }
+  void abort() { transaction_.release(); }  // discards that change, and refuses later calls
 
   // Ends the turn. If this returns Committed::waits, `on_settled` is called later unless the request ends.
   [[nodiscard]] keys::Committed commit(const std::optional<keys::Change>& change,
@@ -43,11 +48,13 @@ class GateStage final : public Stage, keys::Lease::Listener {
     on_settled_ = std::move(on_settled);
     const keys::Committed committed = lease_.commit(change ? &*change : nullptr);
     if (committed == keys::Committed::waits) timing_.enter(obs::Step::commit);
+    if (committed == keys::Committed::stored) transaction_.confirm();
     return committed;
   }
 
   void release() {
     timer_.cancel();
+    transaction_.release();
     lease_.release();
   }
 
@@ -55,6 +62,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   [[nodiscard]] forward::Outcome after_conflict() {
     const bool has_shared = may_share();
     has_had_conflict_ = true;
+    transaction_.release();
     return has_shared ? forward::Outcome::outdated : forward::Outcome::maybe_executed;
   }
 
@@ -81,15 +89,13 @@ class GateStage final : public Stage, keys::Lease::Listener {
 
   Next on_app() override {
     if (!lease_.is_active() && acquire() == Next::stop) return Next::stop;
-    if (!request_.alarm || *request_.alarm == turn.seen->alarm) return Next::go;
-    // The key's cached state lacks this alarm but may be stale. doubt() makes a retry reread the store.
-    context_.key_service->with_key(request_.key,
-                                   [this](keys::Table& table) { table.find(request_.key)->doubt(); });
-    return answer({api::Code::state_differs, "the key's alarm has been cancelled, or set to another time"});
+    if (!request_.ends_message || turn.seen->has_message(request_.message->id)) return Next::go;
+    return answer({api::Code::state_differs, "the message has been cancelled or replaced"});
   }
 
   void on_send(UpstreamHead& head) override {
     sent_at_ = Clock::now();
+    if (turn.seen && turn.has_state_fields && takes_turn()) open_transaction();
     chain_ = request_.metadata.callers;
     if (!chain_.empty()) chain_ += ' ';
     append_hex(chain_, ticket_, 16);
@@ -148,20 +154,32 @@ class GateStage final : public Stage, keys::Lease::Listener {
            context_.config.app.key_concurrency == 0 && turn.has_state_fields && !has_had_conflict_;
   }
 
+  // Each attempt has its own ticket, or the calls of a handler that has lost its connection would count twice.
+  void open_transaction() {
+    if (transaction_.is_active()) {
+      ticket_ = transaction_.new_ticket();
+      lease_.set_ticket(ticket_);
+      waits_.watch(ticket_);
+    }
+    transaction_.open(ticket_, request_.key, *turn.seen);
+  }
+
   Next acquire() {
     const bool has_store = context_.store != nullptr;
     if (auto objection = has_store ? objection_to_key(exchange_) : std::nullopt)
       return answer(std::move(*objection));
 
-    ticket_ = turn.chain_ticket != 0 ? turn.chain_ticket : context_.rng.next();
+    ticket_ = turn.chain_ticket != 0 ? turn.chain_ticket : transaction_.new_ticket();
     if (has_store && turn.has_state_fields && context_.config.state.answer_ttl > Millis::zero())
       turn.repeat = repeat_id(request_.http(), request_.key);
+    const keys::RepeatId receipt = has_store ? request_.receipt() : keys::RepeatId();
     const keys::Access access{.takes_turn = takes_turn(),
                               .may_share = may_share(),
                               .reads_only = request_.is_read(),
                               .ticket = ticket_,
                               .callers = request_.metadata.callers,
-                              .repeat = turn.repeat};
+                              .repeat = receipt ? receipt : turn.repeat,
+                              .is_message = bool(receipt)};
     keys::Seen seen;
     switch (lease_.acquire(request_.key, access, false, seen)) {
       case keys::Begun::runs: begin_turn(std::move(seen)); return Next::go;
@@ -195,7 +213,10 @@ class GateStage final : public Stage, keys::Lease::Listener {
   }
 
   void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
-  void on_settled(const keys::Settled& end) override { std::exchange(on_settled_, nullptr)(end); }
+  void on_settled(const keys::Settled& end) override {
+    if (end.result == keys::CommitResult::stored) transaction_.confirm();
+    std::exchange(on_settled_, nullptr)(end);
+  }
 
   // A request that waits for the turn is routed again. If its key has not moved, it keeps its queue position.
   void on_ring_change(bool has_new_tenure) override {
@@ -234,6 +255,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   bool has_had_conflict_ = false;
   std::function<void(const keys::Settled&)> on_settled_;
   keys::Lease lease_;
+  keys::TurnLease transaction_;
 };
 
 }  // namespace ringside::worker

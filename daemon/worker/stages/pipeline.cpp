@@ -9,6 +9,7 @@
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/sessions.hpp"
 #include "daemon/worker/stages/small_body.hpp"
+#include "daemon/worker/stages/state_api.hpp"
 #include "daemon/worker/stages/trace.hpp"
 
 namespace ringside::worker {
@@ -107,7 +108,7 @@ class Stages {
   }
 
   TraceStage& trace() {
-    if (!trace_) trace_ = std::make_unique<TraceStage>(exchange_, timing_, turn_stages().gate);
+    if (!trace_) trace_ = std::make_unique<TraceStage>(exchange_, timing_);
     return *trace_;
   }
 

@@ -1,33 +1,40 @@
 // StateStage gives the key's value to the app in header fields, and reads the change from the app's response.
-// For calls of /v1/state, StateApiStage runs instead.
 #pragma once
 
 #include "daemon/worker/stages/gate.hpp"
 #include "daemon/worker/stages/report.hpp"
-#include "daemon/worker/state/state_call.hpp"
 
 namespace ringside::worker {
+
+[[nodiscard]] inline api::Problem value_changed_twice() {
+  return {.code = api::Code::state_changed,
+          .detail = "the response sets the value, which a call of the same request has changed",
+          .remedy = "Let the app change the value either by its call or by Ringside-State."};
+}
 
 class StateStage final : public Stage {
  public:
   using MaybeChange = Result<std::optional<keys::Change>, api::Problem>;
 
-  StateStage(HttpExchange& exchange, const GateStage& gate) : Stage(exchange), gate_(gate) {}
+  StateStage(HttpExchange& exchange, GateStage& gate) : Stage(exchange), gate_(gate) {}
 
-  // For CommitStage: removes the state fields of a response, and returns the change that they ask for. A response
-  // that has `failed` changes nothing. An alarm ends when the app has handled it successfully.
+  // For CommitStage: removes the state fields of a response, and returns the change of the turn: that of those fields,
+  // of the app's calls, and the end of a message. A response that has `failed` changes nothing.
   [[nodiscard]] MaybeChange take_change(http::ResponseHead& head, http::Trailers& trailers, bool failed) {
     if (!has_state()) return std::optional<keys::Change>();
     const std::string_view why_not = failed ? "the response is an error, so the key's state stays as it was"
-                                     : request_.alarm && head.status / 100 != 2
-                                         ? "the alarm has failed, so the key's state stays as it was"
+                                     : request_.is_delivery() && head.status / 100 != 2
+                                         ? "the delivery has failed, so the key's state stays as it was"
                                          : "";
+    auto calls = gate_.seal();
+    if (!why_not.empty()) gate_.abort();
     StateFields fields;
     fields.read(head.fields);
     fields.read(trailers);
     remove_state_fields(exchange_, head.fields, why_not);
     remove_state_fields(exchange_, trailers, why_not);
-    if (!why_not.empty() || !(fields.any() || request_.alarm)) return std::optional<keys::Change>();
+    if (!why_not.empty() || !(fields.any() || calls || request_.is_delivery()))
+      return std::optional<keys::Change>();
 
     auto change = change_of(fields, seen(), context_.config.state.ttl, context_.key_service->now().wall);
     if (const auto refused = change ? objection_to(*change) : change.error()) {
@@ -37,9 +44,15 @@ class StateStage final : public Stage {
                                     "; nothing was stored",
                           .remedy = refused->remedy};
     }
-    if (fields.ttl && !fields.value && seen().value == nullptr)
+    if (calls && calls->value && change->value) return value_changed_twice();
+    if (calls) keys::merge(*change, std::move(*calls));
+    if (fields.ttl && !change->value && seen().value == nullptr)
       warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");
-    change->ends_alarm = request_.alarm;
+    for (auto& [id, message] : change->messages)
+      if (!id && !request_.span.empty()) message->trace = request_.span;
+    if (request_.ends_message) change->delivered = request_.message->id;
+    if (const keys::RepeatId id = request_.receipt())
+      change->response = keys::receipt_of(id, context_.key_service->now().wall);
     change->callers = request_.metadata.callers;
     change->span = request_.span;
     return std::optional(std::move(*change));
@@ -135,34 +148,8 @@ class StateStage final : public Stage {
            " of them in Ringside-State, which may be more than the app's server takes";
   }
 
-  const GateStage& gate_;
+  GateStage& gate_;
   std::string version_, length_;  // memory for the values of added fields
-};
-
-class StateApiStage final : public Stage {
- public:
-  StateApiStage(HttpExchange& exchange, TimingStage& timing)
-      : Stage(exchange), timing_(timing), call_(exchange) {}
-
-  Next on_app() override {
-    enter_step();
-    call_.serve();
-    return Next::stop;
-  }
-
-  Next on_body_end() override {
-    if (call_.is_active()) enter_step();
-    return Next::go;
-  }
-
- private:
-  // A change takes no turn. It waits for its body, and then for the store.
-  void enter_step() {
-    if (!request_.is_read()) timing_.enter(exchange_.body_finished() ? obs::Step::commit : obs::Step::body);
-  }
-
-  TimingStage& timing_;
-  StateCall call_;
 };
 
 }  // namespace ringside::worker

@@ -3,14 +3,13 @@
 #pragma once
 
 #include "daemon/trace/span_queue.hpp"
-#include "daemon/worker/stages/gate.hpp"
+#include "daemon/worker/stages/timing.hpp"
 
 namespace ringside::worker {
 
 class TraceStage final : public Stage, TimingStage::Observer {
  public:
-  TraceStage(HttpExchange& exchange, TimingStage& timing, const GateStage& gate)
-      : Stage(exchange), timing_(timing), gate_(gate) {}
+  TraceStage(HttpExchange& exchange, TimingStage& timing) : Stage(exchange), timing_(timing) {}
 
   // A new trace is passed on even if it is not sampled, so that the next member and the app follow the decision.
   Next on_start() override {
@@ -25,15 +24,10 @@ class TraceStage final : public Stage, TimingStage::Observer {
 
     const auto wall = std::chrono::system_clock::now();
     whole_ = Whole{own, caller ? caller->span : 0, wall - Clock::now().time_since_epoch()};
+    if (request_.message && !caller) whole_->link = trace::parse_traceparent(request_.message->trace);
     request_.span = sent_;
     timing_.observe(*this);
     return Next::go;
-  }
-
-  void on_send(UpstreamHead&) override {
-    if (!whole_ || !request_.alarm || !gate_.turn.seen) return;
-    if (const keys::ValuePtr& setter = gate_.turn.seen->alarm_trace)
-      whole_->link = trace::parse_traceparent(setter->bytes());
   }
 
   Next on_response(Response& response) override {
@@ -134,8 +128,10 @@ class TraceStage final : public Stage, TimingStage::Observer {
         {"ringside.request_id", std::string_view(request_.metadata.request_id)}};
     context_.spans->add({.context = whole.context,
                          .parent = whole.caller,
-                         .name = request_.alarm ? "alarm" : method,
-                         .kind = request_.alarm ? Kind::consumer : Kind::server,
+                         .name = !request_.message              ? method
+                                 : request_.message->is_alarm() ? "alarm"
+                                                                : "message",
+                         .kind = request_.message ? Kind::consumer : Kind::server,
                          .start = whole.epoch + exchange_.started().time_since_epoch(),
                          .end = whole.epoch + now.time_since_epoch(),
                          .attributes = attributes,
@@ -144,7 +140,6 @@ class TraceStage final : public Stage, TimingStage::Observer {
   }
 
   TimingStage& timing_;
-  const GateStage& gate_;
   std::optional<Whole> whole_;  // nullopt: the request is not sampled
   std::optional<Part> part_;    // the step in progress
   std::string sent_;            // the traceparent for the present attempt

@@ -8,8 +8,6 @@
 // running call waits for everything that its own calls wait for.
 #pragma once
 
-#include <charconv>
-
 #include "daemon/base/text.hpp"
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/worker/stages/app_slot.hpp"
@@ -102,12 +100,8 @@ class WaitsStage final : public Stage {
     call_->reported = std::move(waits);
     if (request_.from_member) return send_waits();
 
-    const std::string_view callers = request_.metadata.callers;
-    const auto last = callers.substr(callers.size() - std::min<std::size_t>(callers.size(), 16));
-    std::uint64_t caller = 0;
-    std::from_chars(last.data(), last.data() + last.size(), caller, 16);
-    context_.key_service->set_waits(caller, reinterpret_cast<std::uintptr_t>(this),
-                                    parse_waits(call_->reported));
+    context_.key_service->set_waits(keys::last_ticket(request_.metadata.callers),
+                                    reinterpret_cast<std::uintptr_t>(this), parse_waits(call_->reported));
   }
 
   void send_waits() {

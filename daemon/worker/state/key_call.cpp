@@ -14,6 +14,10 @@ std::optional<api::Problem> objection_to_key(const HttpExchange& exchange) {
 
 void KeyCall::serve() {
   if (auto objection = objection_to_key(owner_)) return owner_.answer(std::move(*objection));
+  if (context_.store == nullptr)
+    return owner_.answer({.code = api::Code::not_found,
+                          .detail = "no state is kept (state.store is not set)",
+                          .remedy = "Set state.store, or start the app with `ringside run --state`."});
   attach(owner_.attempt());
   replying_ = false;
   start(owner_.request(), owner_.request_body().empty());
@@ -22,7 +26,8 @@ void KeyCall::serve() {
   if (is_active() && !owner_.body_finished()) owner_.accepted();
 }
 
-void KeyCall::reply(http::ResponseHead head, std::string body) {
+void KeyCall::reply(http::ResponseHead head, std::string body, http::Trailers trailers) {
+  trailers_ = std::move(trailers);
   replying_ = true;
   reply_ = std::move(body);
   sent_ = 0;
@@ -46,7 +51,7 @@ void KeyCall::more_reply() {
     exchange()->reply_body(piece);
   }
   if (!is_active() || !replying_) return;
-  detach().reply_end({});
+  detach().reply_end(trailers_);
 }
 
 void KeyCall::refuse(api::Problem problem) {

@@ -28,8 +28,9 @@ class KeyCall : public Upstream {
 
   [[nodiscard]] bool is_replying() const { return replying_; }
   // Sends the response and ends the call. `head` has all fields except the framing.
-  void reply(http::ResponseHead head, std::string body);
+  void reply(http::ResponseHead head, std::string body, http::Trailers = {});
   void refuse(api::Problem);
+  [[nodiscard]] const IncomingRequest& request() const { return owner_.request(); }
 
   Context& context_;
 
@@ -37,6 +38,7 @@ class KeyCall : public Upstream {
   HttpExchange& owner_;  // the exchange that this call serves
   bool replying_ = false;
   std::string reply_;
+  http::Trailers trailers_;  // views of literals
   std::size_t sent_ = 0;
 };
 

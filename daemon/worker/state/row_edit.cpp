@@ -4,18 +4,38 @@
 
 namespace ringside::worker {
 
-void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<void(const End&)> on_end) {
+void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<void(const End&)> on_end,
+                    Options options) {
   key_ = key;
   kind_ = kind;
   edit_ = std::move(edit);
   on_end_ = std::move(on_end);
-  run(false);
+  options_ = options;
+  options.turn != 0 ? join_turn() : run(false);
+}
+
+void RowEdit::join_turn() {
+  keys::KeyService& service = *context_.key_service;
+  bool fits = true;
+  keys::Version version;
+  const auto state = service.with_turn(options_.turn, [&](keys::Transaction& turn) {
+    if (turn.state == keys::Transaction::State::open)
+      fits = turn.add(edit_, options_.repeat, service.now().wall);
+    version = turn.seen.version;
+  });
+  if (state != keys::Transaction::State::open) return end(turn_aborted(state));
+  if (fits) return end(version);
+  end(api::Problem{.code = api::Code::outbox_full,
+                   .detail = "a turn can send " + std::to_string(limits::turn_messages) + " messages",
+                   .remedy = "Let the key send itself a message, and send the others in that turn."});
 }
 
 void RowEdit::run(bool reread) {
   is_reread_ = reread;
   keys::Seen seen;
-  switch (lease_.acquire(key_, {.takes_turn = false, .reads_only = kind_ == Kind::read}, reread, seen)) {
+  const keys::Access access{
+      .takes_turn = false, .reads_only = kind_ == Kind::read, .repeat = options_.repeat};
+  switch (lease_.acquire(key_, access, reread, seen)) {
     case keys::Begun::runs: return on_granted(std::move(seen));
     case keys::Begun::waits: return;
     case keys::Begun::queue_full:
@@ -28,13 +48,16 @@ void RowEdit::run(bool reread) {
 void RowEdit::on_granted(keys::Seen&& seen) {
   const auto change = edit_(seen);
   changes_ = change.has_value();
-  if (kind_ == Kind::change && !changes_ && !is_reread_) {
+  if (kind_ == Kind::change && !changes_ && !is_reread_ && options_.rereads) {
     lease_.release();
     return run(true);
   }
   switch (lease_.commit(change ? &*change : nullptr)) {
     case keys::Committed::stored: return end(seen.version);
-    case keys::Committed::waits: return;
+    case keys::Committed::waits:
+      if (options_.awaits_store) return;
+      lease_.release();
+      return end(seen.version);
     case keys::Committed::changed:
     case keys::Committed::changed_by_own_call: return run(true);
     case keys::Committed::caller_is_stale: return end(stale_caller());
@@ -68,6 +91,16 @@ api::Problem stale_caller() {
       .remedy =
           "End that request; ringside runs it again alone. To avoid this, set turn: exclusive on its route, "
           "or app.key_concurrency: 1."};
+}
+
+api::Problem turn_aborted(keys::Transaction::State state) {
+  using enum keys::Transaction::State;
+  return {api::Code::turn_aborted,
+          state == unknown
+              ? "this member does not know the last request of Ringside-Call-Chain; nothing was stored"
+          : state == aborted
+              ? "the last request of Ringside-Call-Chain has failed or timed out; nothing was stored"
+              : "the call came at the same moment as the response; nothing of the call was stored"};
 }
 
 api::Problem not_committed(const Context& context, std::string_view key, const keys::Settled& settled) {

@@ -10,9 +10,15 @@ namespace ringside::worker {
 class RowEdit final : keys::Lease::Listener {
  public:
   enum class Kind : std::uint8_t { read, change };
-  // Returns the change to make to the given state, or nullopt for none. RowEdit may call it several times,
-  // for example after a concurrent change of the key. Only the last result is used.
-  using Edit = std::function<std::optional<keys::Change>(const keys::Seen&)>;
+  struct Options {
+    bool awaits_store =
+        true;  // false: the edit ends when the row in memory has the change, which may still be lost
+    bool rereads = true;      // a Kind::change that changes nothing is checked against the store's row
+    keys::RepeatId repeat{};  // the edit gets Seen::response if one with this id is stored
+    std::uint64_t turn = 0;   // the ticket of an open turn. The edit sees its state, and is committed with it
+  };
+  // RowEdit may call it several times, for example after a concurrent change. Only the last result is used.
+  using Edit = keys::Edit;
   // The stored version that was read or written, or an error. After store_unreachable and state_not_stored
   // nothing has changed. After state_unconfirmed and state_changed the outcome is unknown.
   using End = Result<keys::Version, api::Problem>;
@@ -20,11 +26,15 @@ class RowEdit final : keys::Lease::Listener {
   explicit RowEdit(Context& context) : context_(context), lease_(*context.leases, *this) {}
 
   // Starts the edit. `on_end` gets the result, possibly before start() returns.
-  void start(std::string_view key, Kind, Edit, std::function<void(const End&)> on_end);
+  void start(std::string_view key, Kind, Edit, std::function<void(const End&)> on_end, Options);
+  void start(std::string_view key, Kind kind, Edit edit, std::function<void(const End&)> on_end) {
+    start(key, kind, std::move(edit), std::move(on_end), Options());
+  }
   void cancel() { lease_.release(); }  // a change that is already committed may still reach the store
 
  private:
   void run(bool reread);
+  void join_turn();
   void end(const End&);
   void on_granted(keys::Seen&&) override;
   void on_store_unavailable() override;
@@ -35,6 +45,7 @@ class RowEdit final : keys::Lease::Listener {
   Edit edit_;
   std::function<void(const End&)> on_end_;
   Kind kind_ = Kind::read;
+  Options options_;
   bool is_reread_ = false, changes_ = false;
   keys::Lease lease_;
 };
@@ -42,6 +53,8 @@ class RowEdit final : keys::Lease::Listener {
 // The error for a request that the store cannot serve now.
 [[nodiscard]] api::Problem store_unavailable(const Context&, std::string_view key);
 [[nodiscard]] api::Problem stale_caller();  // the error for keys::Committed::caller_is_stale
+[[nodiscard]] api::Problem turn_aborted(
+    keys::Transaction::State);  // the error for a call whose turn is not open
 // The error for a commit result that is `unsure`, `late` or `dropped`.
 [[nodiscard]] api::Problem not_committed(const Context&, std::string_view key, const keys::Settled&);
 

@@ -13,22 +13,33 @@
 namespace ringside::worker {
 namespace {
 
-using keys::AlarmEnd;
+using keys::DueEnd;
 using keys::Lane;
+
+// Converts the grpc-status of a complete response to a result. An empty `status`: the response has none. The final
+// ones are those that google.rpc.Code maps to a status of HTTP below 500, except ABORTED, which asks for a retry.
+OwnResult result_of_grpc(std::string_view status) {
+  constexpr std::array<std::string_view, 7> finals{"3", "5", "6", "7", "9", "11", "16"};
+  if (status == "0") return {.end = OwnResult::End::done, .cause = {}};
+  return {.cause = status.empty() ? "no grpc-status" : "grpc-status " + std::string(status),
+          .is_final = std::ranges::count(finals, status) > 0};
+}
 
 OwnResult result_of(const http::ResponseHead& head) {
   const auto error = http::find(head.fields, "ringside-error");
   const api::CodeRow* const problem = error ? api::find_row(*error) : nullptr;
-  if (problem != nullptr &&
-      (problem->code == api::Code::state_differs || problem->code == api::Code::not_owner))
-    return {.end = OwnResult::End::stale, .cause = {}};
+  if (problem != nullptr && problem->code == api::Code::state_differs)
+    return {.end = OwnResult::End::stale, .cause = std::string(*error)};
+  if (problem != nullptr && problem->code == api::Code::not_owner)
+    return {.end = OwnResult::End::moved, .cause = std::string(*error)};
   if (error)
     return {.cause = std::string(*error),
             .remedy = "config/reference.md explains this error of ringside",
             .was_not_run = problem != nullptr && !problem->executed_maybe};
-  if (head.status / 100 == 2) return {.end = OwnResult::End::done, .cause = {}};
+  if (head.status / 100 == 2) return result_of_grpc(http::find(head.fields, "grpc-status").value_or("0"));
 
-  OwnResult failure{.cause = "status " + std::to_string(head.status)};
+  OwnResult failure{.cause = "status " + std::to_string(head.status),
+                    .is_final = head.status < 500 && head.status != 408 && head.status != 429};
   if (const auto location = http::find(head.fields, http::Name::location);
       location && head.status / 100 == 3) {
     failure.cause.append(", a redirect to ").append(location->substr(0, location->find('?')));
@@ -42,12 +53,6 @@ OwnResult result_of(const http::ResponseHead& head) {
     failure.remedy = "let the app serve this path, or correct it in the configuration";
   }
   return failure;
-}
-
-// Converts the grpc-status of a complete response to a result. An empty `status`: the response has none.
-OwnResult result_of_grpc(std::string_view status) {
-  if (status == "0") return {.end = OwnResult::End::done, .cause = {}};
-  return {.cause = status.empty() ? "no grpc-status" : "grpc-status " + std::string(status)};
 }
 
 }  // namespace
@@ -83,10 +88,17 @@ void Delivery::report() {
                     [this] { std::exchange(then_, nullptr)(OwnResult(std::move(result_))); });
 }
 
-void Delivery::finish(AlarmEnd end) {
+void Delivery::finish(DueEnd end) {
   if (lane_ == Lane::stored)
     scheduler_.service_.with_key(
-        due.key, [&](keys::Table& table) { table.end_alarm(due.key, end, scheduler_.service_.now()); });
+        due.key, [&](keys::Table& table) { table.end_due(due, end, scheduler_.service_.now()); });
+  if (has_receiver_) scheduler_.leave_receiver(due.message->receiver);
+  release();
+}
+
+void Delivery::release() {
+  seen = {};
+  due.message.reset();
   scheduler_.windows_.of(lane_).end(slot_);
   scheduler_.spare_.push_back(this);
   scheduler_.run_soon();
@@ -102,10 +114,6 @@ Scheduler::Scheduler(Context& context)
       next_poll_(context.timers, [this] { poll(); }),
       next_due_(context.timers, [this] { run(); }) {
   service_.on_sooner([this] { boost::asio::post(context_.io, [this] { run_soon(); }); });
-  if (context.store != nullptr)
-    context.store->on_alarms([this](std::vector<keys::Alarm> alarms) {
-      boost::asio::post(context_.io, [this, alarms = std::move(alarms)] { add(alarms); });
-    });
 }
 
 // Removes the callback, because other threads may use the service after this worker has ended.
@@ -142,19 +150,21 @@ void Scheduler::poll() {
     std::map<keys::ServerId, keys::Slices> slices;
     for (std::size_t slice = 0; slice < keys::slice_count; ++slice)
       if (own[slice]) slices[service_.store.map[slice]].set(slice);
-    for (const auto& [server, its] : slices) polls_.try_emplace(server);
+    for (const auto& [server, its] : slices)
+      for (const bool of_messages : {false, true}) polls_.try_emplace({server, of_messages});
     const Now now = service_.now();
-    for (auto& [server, polls] : polls_) polls.tick(now, slices[server], service_.peek_due(Lane::stored));
+    for (auto& [id, polls] : polls_) polls.tick(now, slices[id.first], service_.peek_due(Lane::stored));
   }
   read_pages();
 }
 
 void Scheduler::read_pages() {
-  for (auto& [server, polls] : polls_) {
+  for (auto& [source, polls] : polls_) {
     auto scan = polls.next(service_.untried_alarms());
     if (!scan) continue;
+    scan->of_messages = source.second;
     context_.store->scan_alarms(
-        server, std::move(*scan), [this, id = server](store::Answer<keys::AlarmPage> result) {
+        source.first, std::move(*scan), [this, id = source](store::Answer<keys::AlarmPage> result) {
           boost::asio::post(context_.io, [this, id, page = std::move(result)]() mutable {
             if (!page)
               return polls_[id].failed();  // the store's thread logs it, and the next poll tries again
@@ -195,9 +205,12 @@ void Scheduler::run() {
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
     const keys::SendWindow& window = windows_.of(lane);
+    for (; lane == Lane::stored && !resumed_.empty() && window.opens_at() <= now.steady; resumed_.pop_front())
+      deliver(lane, std::move(resumed_.front()), now.steady);
     while (auto due = window.opens_at() <= now.steady ? service_.take_due(lane, now) : std::nullopt)
       deliver(lane, std::move(*due), now.steady);
-    wake_at = std::min(wake_at, std::max(service_.next_due(lane), window.opens_at()));
+    const Instant next = lane == Lane::stored && !resumed_.empty() ? now.steady : service_.next_due(lane);
+    wake_at = std::min(wake_at, std::max(next, window.opens_at()));
   }
   if (wake_at != never) next_due_.at(wake_at);
   read_pages();
@@ -206,7 +219,7 @@ void Scheduler::run() {
     obs::log(obs::Level::warn, "alarms_slow",
              {{"count", std::uint64_t{slow}},
               {"cause", "the app has not answered these within " + print_duration(limits::alarm_slow_time) +
-                            ", so other alarms are late"},
+                            ", so other alarms and messages are late"},
               {"remedy", "let the handler answer sooner, and set another alarm for what is left"}});
 }
 
@@ -217,45 +230,141 @@ void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
   delivery.due = std::move(due);
   delivery.lane_ = lane;
   delivery.slot_ = windows_.of(lane).begin(now);
-  if (context_.adapter != nullptr && context_.adapter->owns(delivery.due.key))
-    return context_.adapter->deliver(delivery);
-  if (stays_elsewhere(delivery.due.key)) return ask_holder(delivery);
-  send_alarm(delivery);
+  delivery.has_receiver_ = delivery.due.message != nullptr;
+  if (lane == Lane::memory) return context_.adapter->deliver(delivery);
+  if (serves(delivery.due.key)) return look(delivery);
+  if (!delivery.due.message && stays_elsewhere(delivery.due.key)) return ask_holder(delivery);
+  delivery.finish(DueEnd::elsewhere);
 }
 
-// --- alarms
+// --- messages
 
-void Scheduler::send_alarm(Delivery& delivery) {
-  const auto& app = context_.view->app_settings;
-  const bool is_grpc = app.protocol == config::AppProtocol::h2c && is_grpc_method(app.alarm_path);
-  delivery.send({.method = "POST",
-                 .target = app.alarm_path,
-                 .body = is_grpc ? empty_grpc_message : std::string_view(),
-                 .is_grpc = is_grpc,
-                 .alarm = delivery.due.alarm},
-                [this, &delivery](const OwnResult& result) { alarm_ended(delivery, result); });
+// Reads the key's row, and sends its next message. One that has waited for its receiver may be cancelled by now.
+void Scheduler::look(Delivery& delivery) {
+  keys::Due& due = delivery.due;
+  const auto claim = [this, &delivery, &due](const keys::Seen& seen) {
+    delivery.seen = seen;
+    if (!due.message && !seen.unchecked)
+      due.message = service_.with_key(
+          due.key, [&](keys::Table& table) { return table.claim(due.key, service_.now()); });
+    return std::optional<keys::Change>();
+  };
+  const auto then = [this, &delivery, &due](const RowEdit::End& end) {
+    if (!end || delivery.seen.unchecked) return delivery.finish(DueEnd::failed);
+    if (!due.message) return delivery.release();
+    if (delivery.has_receiver_ && !delivery.seen.has_message(due.message->id)) return delivery.finish();
+    if (context_.adapter != nullptr && context_.adapter->owns(due.message->receiver))
+      return context_.adapter->deliver(delivery);
+    if (delivery.has_receiver_ || due.message->receiver == due.key) return send_message(delivery);
+    await_receiver(delivery);
+  };
+  delivery.row.start(due.key, RowEdit::Kind::read, claim, then, {.awaits_store = false});
 }
 
-void Scheduler::alarm_ended(Delivery& delivery, const OwnResult& result) {
-  if (result.end == OwnResult::End::stale)  // the app has not received the alarm
-    return stays_elsewhere(delivery.due.key) ? ask_holder(delivery) : delivery.finish();
-  const bool failed = result.end == OwnResult::End::failed;
-  (failed ? context_.metrics.alarms_failed : context_.metrics.alarms_sent).add();
-  if (failed && failures_.due(Clock::now()))
-    obs::log(obs::Level::warn, "alarm_failed",
-             {{"key", delivery.due.key},
-              {"path", context_.view->app_settings.alarm_path},
-              {"cause", result.cause},
-              {"remedy", result.remedy.empty() ? "see the app's log" : result.remedy}});
-  delivery.finish(failed ? AlarmEnd::failed : AlarmEnd::over);
+void Scheduler::await_receiver(Delivery& delivery) {
+  Receiver& receiver = receivers_[delivery.due.message->receiver];
+  if (receiver.in_flight < limits::receiver_in_flight) {
+    ++receiver.in_flight;
+    delivery.has_receiver_ = true;
+    return send_message(delivery);
+  }
+  if (receiver.waiting.size() == limits::receiver_waiting)
+    return message_ended(delivery, {.cause = "too many messages wait for the receiver"});
+  receiver.waiting.push_back(delivery.due);
+  delivery.release();
 }
 
-// Asks the holder by HEAD /v1/state whether it still holds the key. If not, this node sends the alarm itself.
+void Scheduler::leave_receiver(const std::string& key) {
+  const auto at = receivers_.find(key);
+  Receiver& receiver = at->second;
+  if (!receiver.waiting.empty())
+    resumed_.splice(resumed_.end(), receiver.waiting, receiver.waiting.begin());
+  else if (--receiver.in_flight == 0)
+    receivers_.erase(at);
+}
+
+// A message without a delay continues its sender's trace. Any other begins a trace that links to it.
+void Scheduler::send_message(Delivery& delivery) {
+  const keys::Message& message = *delivery.due.message;
+  OwnRequest request{.method = "POST", .target = message.target, .message = delivery.due.message};
+  const std::string time = message.is_alarm() ? rfc3339(message.due) : "";
+  if (message.is_alarm()) {
+    const auto& app = context_.view->app_settings;
+    request.target = app.alarm_path;
+    request.field = {"Ringside-Alarm", time, http::Name::ringside_alarm};
+    if (app.protocol == config::AppProtocol::h2c && is_grpc_method(app.alarm_path))
+      std::tie(request.body, request.type) = std::pair(empty_grpc_message, "application/grpc");
+  } else {
+    std::tie(request.body, request.type) = std::pair(message.body->bytes(), message.body->type());
+    if (message.keeps_order && !message.trace.empty())
+      request.field = {"traceparent", message.trace, http::Name::traceparent};
+  }
+  delivery.seen = {};
+  delivery.send(request, [this, &delivery](const OwnResult& result) { message_ended(delivery, result); });
+}
+
+// Records the result in the outbox. The next message need not wait until a success is stored, because the receipt
+// covers its loss. A former owner records nothing: its write would fail a request at the new one.
+void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
+  using End = OwnResult::End;
+  const keys::Due& due = delivery.due;
+  const bool is_own = due.message->receiver == due.key, is_done = result.end == End::done;
+  if (is_own && result.end == End::stale) return delivery.finish();
+  if (is_own && result.end == End::moved) return delivery.finish(DueEnd::elsewhere);
+  if (due.message->is_alarm() || (is_own && is_done)) {
+    report(due, result, false);
+    return delivery.finish(is_done ? DueEnd::goes_on : DueEnd::failed);
+  }
+  if (!serves(due.key)) return delivery.finish(DueEnd::elsewhere);
+
+  keys::Change change;
+  if (is_done)
+    change.delivered = due.message->id;
+  else
+    change.messages = {
+        {due.message->id, due.message->failed(result.cause.substr(0, limits::message_field_bytes),
+                                              result.is_final, service_.now().wall)}};
+  report(due, result, !is_done && change.messages.front().message->is_dead());
+  delivery.row.start(
+      due.key, RowEdit::Kind::change, [change](const keys::Seen&) { return change; },
+      [&delivery](const RowEdit::End& end) { delivery.finish(end ? DueEnd::goes_on : DueEnd::failed); },
+      {.awaits_store = !is_done});
+}
+
+void Scheduler::report(const keys::Due& due, const OwnResult& result, bool is_dead) {
+  auto& metrics = context_.metrics;
+  const keys::Message& message = *due.message;
+  if (result.end == OwnResult::End::done)
+    return (message.is_alarm() ? metrics.alarms_sent : metrics.messages_delivered).add();
+  (message.is_alarm() ? metrics.alarms_failed
+   : is_dead          ? metrics.messages_dead
+                      : metrics.messages_failed)
+      .add();
+  if (!(is_dead ? deaths_ : failures_).due(Clock::now())) return;
+  const std::string_view remedy = result.remedy.empty() ? "see the app's log" : result.remedy;
+  const std::string path = message.is_alarm() ? context_.view->app_settings.alarm_path
+                                              : message.target.substr(0, message.target.find('?'));
+  if (message.is_alarm())
+    return obs::log(obs::Level::warn, "alarm_failed",
+                    {{"key", due.key}, {"path", path}, {"cause", result.cause}, {"remedy", remedy}});
+  obs::log(obs::Level::warn, is_dead ? "message_dead" : "message_failed",
+           {{"key", due.key},
+            {"receiver", message.receiver},
+            {"path", path},
+            {"cause", result.cause},
+            {"remedy", remedy}});
+}
+
+// Asks the holder by HEAD /v1/state whether it still holds the key. If not, this node looks at the key itself.
 void Scheduler::ask_holder(Delivery& delivery) {
   delivery.send({.method = "HEAD", .target = "/v1/state/", .of_state = true},
                 [this, &delivery](const OwnResult&) {
-                  delivery.finish(stays_elsewhere(delivery.due.key) ? AlarmEnd::over : AlarmEnd::again);
+                  delivery.finish(stays_elsewhere(delivery.due.key) ? DueEnd::elsewhere : DueEnd::goes_on);
                 });
+}
+
+bool Scheduler::serves(std::string_view key) const {
+  return place_of(context_, key).member.address == context_.self_address;
 }
 
 bool Scheduler::stays_elsewhere(std::string_view key) const {

@@ -1,15 +1,15 @@
-// Sends the due timers of this node's keys (keys/timers.hpp) to the app. Only one worker has a Scheduler.
+// Turns the due timers of this node's keys (keys/timers.hpp) into requests. Only one worker has a Scheduler.
 //
-// The store has the alarms of all keys. The scheduler polls it, and sets timers for this node's alarms that
-// are due soon. An alarm is a POST to app.alarm_path, which waits for its turn and changes the state like any
-// other request. Its response removes the alarm or stores its next time. The adapter sends the timers of its
-// own keys.
+// The store has the messages of all keys, among them alarms and reminders. The scheduler polls it, and sets timers
+// for this node's keys that have one due soon. A message is a POST for its receiver, which is routed, waits for its
+// turn and changes the state like any other request. The adapter sends the requests of its own keys.
 //
-// The alarm of a held key is sent by its holder (keys/stay.hpp). The ring owner is not notified when a stay ends.
-// It therefore asks the holder when the alarm is due, and sends the alarm itself if the holder refuses.
+// The messages of a held key are sent by its holder (keys/stay.hpp). The ring owner is not notified when a stay ends.
+// It therefore asks the holder when one is due, and sends it itself if the holder refuses.
 #pragma once
 
 #include <deque>
+#include <list>
 #include <map>
 
 #include "daemon/worker/exchange/exchange_handle.hpp"
@@ -24,12 +24,14 @@ struct OwnResult {
   enum class End : std::uint8_t {
     done,    // the app responded with a success status
     failed,  // any other outcome; `cause` says why
-    stale,   // the timer was cancelled or changed, or the key has another owner
+    stale,   // the timer or the message was cancelled or replaced
+    moved,   // the key has another owner
   };
   End end = End::failed;
   std::string cause = "the response broke off";
   std::string_view remedy{};  // empty: none is known
   bool was_not_run = false;   // the request failed, and certainly did not reach the app
+  bool is_final = false;      // the app has refused the request, and would do so again
   std::string field{};        // value of the response field named by Delivery::send()'s `field`
 };
 
@@ -42,10 +44,11 @@ class Delivery final : Downstream {
   // Sends a request for the timer's key. Its body must be valid until `then` is called, which is never before this
   // returns. `field` names a field of the response that `then` needs.
   void send(OwnRequest, std::function<void(const OwnResult&)> then, std::string_view field = {});
-  // Ends the delivery; call it exactly once. `end` matters only for alarms (Lane::stored).
-  void finish(keys::AlarmEnd end = keys::AlarmEnd::over);
+  // Ends the delivery; call it exactly once. `end` matters only for Lane::stored.
+  void finish(keys::DueEnd end = keys::DueEnd::goes_on);
 
   keys::Due due;
+  keys::Seen seen;   // with Lane::stored: the key's state, which has `due.message`
   RowEdit row;       // lets the adapter read or change the key's row
   std::string body;  // memory for the body of the adapter's request
 
@@ -57,10 +60,12 @@ class Delivery final : Downstream {
   void abort_reply() override { report(); }
   void more_body() override { exchange_.send_body(unsent_); }
   void report();
+  void release();  // makes the object available for the next timer
 
   Scheduler& scheduler_;
   keys::Lane lane_{};
   keys::SendWindow::Slot slot_;
+  bool has_receiver_ = false;  // counts in Scheduler::Receiver::in_flight
   std::string_view unsent_, field_;
   std::function<void(const OwnResult&)> then_;
   OwnResult result_;
@@ -82,6 +87,12 @@ class Scheduler {
  private:
   friend class Delivery;
 
+  // The deliveries to one key. Those that wait take no slot of the window, so a key that hangs cannot fill it.
+  struct Receiver {
+    std::size_t in_flight = 0;
+    std::list<keys::Due> waiting;
+  };
+
   [[nodiscard]] keys::Slices own_slices() const;
   void poll();
   void read_pages();
@@ -89,20 +100,27 @@ class Scheduler {
   void run_soon();
   void run();
   void deliver(keys::Lane, keys::Due, Instant now);
-  void send_alarm(Delivery&);
-  void alarm_ended(Delivery&, const OwnResult&);
+  void look(Delivery&);
+  void await_receiver(Delivery&);
+  void leave_receiver(const std::string& key);
+  void send_message(Delivery&);
+  void message_ended(Delivery&, const OwnResult&);
+  void report(const keys::Due&, const OwnResult&, bool is_dead);
   void ask_holder(Delivery&);
   [[nodiscard]] bool stays_elsewhere(std::string_view key) const;
+  [[nodiscard]] bool serves(std::string_view key) const;
 
   Context& context_;
   keys::KeyService& service_;
-  std::map<keys::ServerId, keys::AlarmPolls> polls_;
+  std::map<std::pair<keys::ServerId, bool>, keys::AlarmPolls> polls_;  // by server and AlarmScan::of_messages
+  std::unordered_map<std::string, Receiver> receivers_;
+  std::list<keys::Due> resumed_;  // have waited for their receiver, and now count in its `in_flight`
   keys::PerLane<keys::SendWindow> windows_;
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
   std::vector<Delivery*> spare_;
   bool runs_soon_ = false;
   std::function<void()> on_idle_;  // null: not draining
-  obs::LogPace failures_, slow_;
+  obs::LogPace failures_, deaths_, slow_;
   net::Timer next_poll_, next_due_;
 };
 

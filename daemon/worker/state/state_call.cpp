@@ -5,9 +5,9 @@
 #include <charconv>
 #include <utility>
 
-#include "daemon/api/query.hpp"
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/worker/state/adapter.hpp"
 #include "proto/http/syntax.hpp"
@@ -63,16 +63,16 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   callers_ = request.metadata.callers;
   span_ = request.span;
   const http::RequestHead& head = request.http();
-  if (context_.store == nullptr)
-    return refuse({.code = Code::not_found,
-                   .detail = "no state is kept (state.store is not set)",
-                   .remedy = "Set state.store, or start the app with `ringside run --state`."});
   // A path outside /v1/ is meant for an adapter. Serving it as /v1/state could destroy the key's value.
   if (!head.target.starts_with("/v1/"))
     return refuse({.code = Code::not_found,
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",
                    .remedy = "Give all members of the cluster the same listeners."});
   if (key_.empty() && (head.method == "GET" || head.method == "HEAD")) return list(head.target);
+  if (head.target.starts_with(messages_prefix))
+    return refuse({.code = Code::bad_request,
+                   .detail = "the path names no message; nothing was changed",
+                   .remedy = "Send DELETE /v1/messages/{key}/{id}, or POST /v1/messages/{key}/{id}/retry."});
   if (key_.empty())
     return refuse({.code = Code::bad_key,
                    .detail = "the key is empty; nothing was changed",
@@ -80,6 +80,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   const auto method = method_of(head);
   if (!method) return refuse(method.error());
   method_ = *method;
+  turn_ = method_ == Method::erase ? 0 : request.turn.ticket;
   const auto field = [&](std::string_view name) {
     return std::string(http::find(head.fields, name).value_or(""));
   };
@@ -124,16 +125,33 @@ void StateCall::send_end(const http::Trailers&) {
   if (is_active() && !is_replying()) run();
 }
 
+// Returns true if the call is a read, and an earlier call of its turn has changed the value.
+bool StateCall::reply_from_turn() {
+  bool has_changed = false;
+  context_.key_service->with_turn(turn_, [&](keys::Transaction& turn) {
+    shown_ = turn.shown;
+    has_changed = !writes() && turn.change && turn.change->value;
+    if (has_changed) seen_.value = turn.seen.value;
+  });
+  if (!has_changed) return false;
+  if (if_none_match_ != "*") if_none_match_.clear();  // the value has no version yet
+  reply_settled({});
+  return true;
+}
+
 void StateCall::run() {
+  if (turn_ != 0 && reply_from_turn()) return;
   row_.start(
       key_, writes() ? RowEdit::Kind::change : RowEdit::Kind::read,
       [this](const keys::Seen& seen) { return edit(seen); },
-      [this](const RowEdit::End& end) { end ? reply_settled(*end) : refuse(end.error()); });
+      [this](const RowEdit::End& end) { end ? reply_settled(*end) : refuse(end.error()); },
+      {.turn = writes() ? turn_ : 0});
 }
 
+// The deliveries of a key's messages raise its version during a turn. The commit finds a change of the value.
 bool StateCall::allowed(const keys::Seen& seen) const {
-  return (if_match_.empty() || names(if_match_, seen)) &&
-         (if_none_match_.empty() || !names(if_none_match_, seen));
+  const bool matches = names(if_match_, seen) || (turn_ != 0 && names(if_match_, {shown_, seen.value}));
+  return (if_match_.empty() || matches) && (if_none_match_.empty() || !names(if_none_match_, seen));
 }
 
 std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
@@ -163,7 +181,13 @@ void StateCall::reply_settled(Version version) {
   if (differs_)
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state has the version " + to_string(version)});
+  if (writes() && turn_ != 0) return reply_with(202, {}, {}, {});
+  if (method_ == Method::erase && seen_.outbox)
+    return reply_with(200, "{\"messages\":" + std::to_string(seen_.outbox->messages.size()) + "}\n",
+                      "application/json", version);
   if (writes()) return reply_with(204, {}, {}, version);
+  if (turn_ != 0 && version.number != 0)
+    context_.key_service->with_turn(turn_, [version](keys::Transaction& turn) { turn.shown = version; });
   if (seen_.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});
@@ -190,9 +214,49 @@ void StateCall::cancel() {
   row_.cancel();
 }
 
-// --- pages of keys and of alarms
+// --- pages of keys, of alarms and of messages
 
-// Responds with one page of keys or of alarms. The page comes from the store, so any member can serve it.
+// Both functions run on a thread of the store.
+void StateCall::reply_page(auto ask_store, auto render) {
+  page_ = std::make_shared<OnPage>([this](const Page& page) {
+    if (!page) return refuse(page.error());
+    reply_with(200, *page, "application/json", {});
+  });
+  context_.store->query(
+      ask_store, [render, weak = std::weak_ptr(page_), &io = context_.io](const auto& found) {
+        Page page = found ? Page(render(*found)) : api::Problem{Code::store_unreachable, found.error().text};
+        boost::asio::post(io, [weak, page = std::move(page)] {
+          if (const auto waits = weak.lock()) (*waits)(page);
+        });
+      });
+}
+
+// The messages of one key are one page, which includes its alarm.
+void StateCall::list_messages(const api::Query& query, int most) {
+  const bool only_failing = query.flag("failing");
+  if (const auto wanted = query.get("key"))
+    return reply_page([key = std::string(*wanted)](
+                          store::Store& store) { return store.read(std::array{std::string_view(key)}); },
+                      [key = std::string(*wanted), only_failing](const std::vector<keys::Row>& rows) {
+                        std::vector<store::KeyedMessage> all;
+                        if (auto alarm = keys::alarm_of(key, rows.front().alarm, nullptr))
+                          all.push_back({key, alarm});
+                        for (const auto& message : keys::messages_of(rows.front().outbox))
+                          all.push_back({key, message});
+                        return api::state_messages(all, only_failing, -1);
+                      });
+  std::string_view after = query.get("after").value_or("0-");
+  const std::string_view digits = take_until(after, '-');
+  std::int64_t number = 0;
+  if (std::from_chars(digits.data(), digits.data() + digits.size(), number).ec != std::errc())
+    return refuse(
+        {.code = Code::bad_request, .detail = "after is a number and a key, as in `next` of a page"});
+  reply_page([=, key = std::string(after)](
+                 store::Store& store) { return store.list_messages(key, number, only_failing, most); },
+             [=](const auto& found) { return api::state_messages(found, only_failing, most); });
+}
+
+// Responds with one page. It comes from the store, so any member can serve it.
 void StateCall::list(std::string_view target) {
   const auto query = query_of(target);
   if (!query) return refuse({.code = Code::bad_request, .detail = query.error()});
@@ -204,42 +268,23 @@ void StateCall::list(std::string_view target) {
                      .detail = "limit is a number from 1 to " + std::to_string(limits::state_list) +
                                ", not '" + std::string(*limit) + "'"});
   }
+  if (target.starts_with(messages_prefix)) return list_messages(*query, most);
   const std::string after(query->get("after").value_or(""));
-  page_ = std::make_shared<OnPage>([this](const Page& page) {
-    if (!page) return refuse(page.error());
-    reply_with(200, *page, "application/json", {});
-  });
-  const auto answer = [weak = std::weak_ptr(page_), &io = context_.io](Page page) {
-    boost::asio::post(io, [weak, page = std::move(page)] {
-      if (const auto waits = weak.lock()) (*waits)(page);
-    });
-  };
-  const auto failed = [](const store::Failure& failure) {
-    return api::Problem{.code = Code::store_unreachable, .detail = failure.text};
-  };
   if (target.starts_with("/v1/alarms")) {
     const auto last = after.empty() ? std::optional(keys::Alarm{}) : api::parse_after(after);
     if (!last)
       return refuse(
           {.code = Code::bad_request, .detail = "after is a time and a key, as in `next` of a page"});
-    return context_.store->alarms(
-        *last, WallTime::max(), most,
-        [most, answer, failed](const store::Answer<std::vector<keys::Alarm>>& found) {
-          answer(found ? Page(api::state_alarms(*found, most)) : Page(failed(found.error())));
-        });
+    return reply_page([=](store::Store& store) { return store.alarms(*last, WallTime::max(), most); },
+                      [=](const auto& found) { return api::state_alarms(found, most); });
   }
   const std::string prefix(query->get("prefix").value_or(""));
   if (query->flag("answered"))
-    return context_.store->list_answered(
-        prefix, after, most,
-        [prefix, most, answer, failed](const store::Answer<std::vector<std::string>>& found) {
-          answer(found ? Page(api::answered_keys(*found, prefix, most)) : Page(failed(found.error())));
-        });
-  context_.store->list(
-      prefix, after, most,
-      [prefix, most, answer, failed](const store::Answer<std::vector<store::Listed>>& found) {
-        answer(found ? Page(api::state_keys(*found, prefix, most)) : Page(failed(found.error())));
-      });
+    return reply_page([=](store::Store& store) { return store.list_answered(prefix, after, most); },
+                      [=](const auto& found) { return api::answered_keys(found, prefix, most); });
+  reply_page([=, now = context_.key_service->now().wall](
+                 store::Store& store) { return store.list(prefix, after, most, now); },
+             [=](const auto& found) { return api::state_keys(found, prefix, most); });
 }
 
 }  // namespace ringside::worker

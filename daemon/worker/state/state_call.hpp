@@ -1,5 +1,5 @@
 // Serves /v1/state/{key} at the node that owns the key. The call takes no turn, because an app may send the
-// call while it already has that key's turn.
+// call while it already has that key's turn. Such a change is part of that turn (stages/state_api.hpp).
 #pragma once
 
 #include <memory>
@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "daemon/api/query.hpp"
 #include "daemon/worker/state/key_call.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 
@@ -16,7 +17,7 @@ class StateCall final : public KeyCall {
  public:
   explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
 
-  // Without a key the call lists the keys that have state.
+  // Without a key the call lists the keys that have state, alarms or messages.
   void start(const IncomingRequest&, bool end) override;
 
   void send_body(std::string_view) override;
@@ -30,12 +31,15 @@ class StateCall final : public KeyCall {
 
   [[nodiscard]] static Result<Method, api::Problem> method_of(const http::RequestHead&);
   void run();
+  [[nodiscard]] bool reply_from_turn();
   [[nodiscard]] std::optional<keys::Change> edit(const keys::Seen&);
   [[nodiscard]] bool writes() const { return method_ != Method::get && method_ != Method::head; }
   [[nodiscard]] bool allowed(const keys::Seen&) const;
   void reply_settled(keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);
+  void list_messages(const api::Query&, int most);
+  void reply_page(auto ask_store, auto render);
 
   Method method_ = Method::get;
   std::string key_, callers_, span_, type_, if_match_, if_none_match_;
@@ -45,6 +49,8 @@ class StateCall final : public KeyCall {
   keys::ValuePtr value_;
   bool differs_ = false;  // the state fails If-Match or If-None-Match
   std::string etag_;
+  std::uint64_t turn_ = 0;  // the ticket of the turn that the call is part of; 0: none
+  keys::Version shown_;     // Transaction::shown of that turn
   keys::Seen seen_;
   RowEdit row_;
   std::shared_ptr<OnPage> page_;

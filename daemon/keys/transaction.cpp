@@ -1,0 +1,68 @@
+#include "daemon/keys/transaction.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <charconv>
+
+#include "daemon/base/limits.hpp"
+
+namespace ringside::keys {
+
+bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
+  assert(state == State::open);
+  const auto earlier = std::ranges::find(responses, repeat, &StoredResponse::id);
+  seen.response = earlier == responses.end() ? nullptr : *earlier;
+  std::optional<Change> call = edit(seen);
+  if (!call) return true;
+  Change& all = change ? *change : change.emplace();
+  if (all.messages.size() + call->messages.size() > limits::turn_messages) return false;
+
+  if (call->value) {
+    all.value = seen.value = *call->value;
+    all.lifetime = call->lifetime;
+    if (seen.value == nullptr && !call->alarm)
+      call->alarm = WallTime{};  // a later PUT must not keep the alarm
+  }
+  if (call->alarm) all.alarm = seen.alarm = *call->alarm;
+  if (call->response) responses.push_back(call->response);
+  if (!call->messages.empty()) seen.outbox = Outbox::with(seen.outbox, call->messages, now);
+  std::ranges::move(call->messages, std::back_inserter(all.messages));
+  return true;
+}
+
+void merge(Change& response, Change calls) {
+  assert(!response.value || !calls.value);
+  if (calls.value) response.value = calls.value;
+  if (!response.lifetime) response.lifetime = calls.lifetime;
+  if (!response.alarm && !(response.value && *response.value == nullptr && !calls.value))
+    response.alarm = calls.alarm;
+  response.messages = std::move(calls.messages);
+}
+
+std::uint64_t last_ticket(std::string_view callers) {
+  const auto last = callers.substr(callers.size() - std::min<std::size_t>(callers.size(), 16));
+  std::uint64_t ticket = 0;
+  std::from_chars(last.data(), last.data() + last.size(), ticket, 16);
+  return ticket;
+}
+
+void Ledger::close(std::uint64_t ticket) {
+  const auto at = open_.find(ticket);
+  assert(at != open_.end());
+  if (at->second->state != Transaction::State::committed) aborted_.insert(ticket);
+  open_.erase(at);
+  if (aborted_.size() > limits::aborted_turns)
+    first_ = std::max(first_, aborted_.extract(aborted_.begin()).value() + 1);
+}
+
+Transaction::State Ledger::find(std::uint64_t ticket, const std::function<void(Transaction&)>& use) const {
+  using enum Transaction::State;
+  if (const auto at = open_.find(ticket); at != open_.end()) {
+    use(*at->second);
+    return at->second->state;
+  }
+  if (ticket < first_ || ticket >= next_) return unknown;
+  return aborted_.contains(ticket) ? aborted : committed;
+}
+
+}  // namespace ringside::keys

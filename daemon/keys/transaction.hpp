@@ -1,0 +1,59 @@
+// A turn is one transaction (decisions/0093). The calls that the app makes during a turn are collected here, and are
+// committed with its response or not at all. Pure.
+#pragma once
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <functional>
+#include <set>
+
+#include "daemon/keys/access.hpp"
+
+namespace ringside::keys {
+
+// Returns the change to make to the given state, or nullopt for none.
+using Edit = std::function<std::optional<Change>(const Seen&)>;
+
+struct Transaction {
+  enum class State : std::uint8_t { open, committing, committed, aborted, unknown };
+
+  State state = State::open;
+  std::string key{};
+  Seen seen{};                     // the key's state when the turn began, with the changes of its calls
+  Version shown{};                 // the last version that a GET of the turn has returned
+  std::optional<Change> change{};  // of the calls; nullopt: none has changed anything
+  std::vector<StoredResponsePtr> responses{};  // to calls with an Idempotency-Key
+
+  // Runs one call. `edit` gets Seen::response if the turn has had a call with this `repeat`. Returns false, and
+  // changes nothing, if the turn would exceed limits::turn_messages.
+  [[nodiscard]] bool add(const Edit& edit, RepeatId repeat, WallTime now);
+};
+
+// Adds the change of a turn's calls to that of its response, whose lifetime and alarm prevail. At most one of them
+// may set the value.
+void merge(Change& response, Change calls);
+
+// The last ticket of a Ringside-Call-Chain: that of the request whose handler makes the call. 0: malformed.
+[[nodiscard]] std::uint64_t last_ticket(std::string_view callers);
+
+// Issues the tickets of one worker, and knows what has become of their turns. Tickets are consecutive, so only
+// aborted turns need to be remembered: a ticket that was issued, and is neither open nor aborted, is committed.
+class Ledger {
+ public:
+  explicit Ledger(std::uint64_t seed) : first_((seed >> 1) + 1), next_(first_) {}
+
+  [[nodiscard]] std::uint64_t issue() { return next_++; }
+  // The transaction must stay in place until close(), which aborts it unless it is committed.
+  void open(std::uint64_t ticket, Transaction& transaction) { open_.emplace(ticket, &transaction); }
+  void close(std::uint64_t ticket);
+  // Returns the state of a ticket's turn. Calls `use` if its transaction is not closed yet.
+  Transaction::State find(std::uint64_t ticket, const std::function<void(Transaction&)>& use) const;
+
+ private:
+  std::uint64_t
+      first_;  // earlier tickets are unknown: another process's, or older than the oldest in `aborted_`
+  std::uint64_t next_;
+  boost::unordered_flat_map<std::uint64_t, Transaction*> open_;
+  std::set<std::uint64_t> aborted_;
+};
+
+}  // namespace ringside::keys

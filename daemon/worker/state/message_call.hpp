@@ -1,0 +1,37 @@
+// Serves the calls that change an outbox (keys/outbox.hpp):
+//
+//   POST   /v1/send/{receiver}/{path}      adds a message: to the outbox of the call's turn, or else of the receiver
+//   DELETE /v1/messages/{key}/{id}         cancels one. A name can stand in place of the id
+//   POST   /v1/messages/{key}/{id}/retry   makes a failing or dead one due
+#pragma once
+
+#include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+
+namespace ringside::worker {
+
+class MessageCall final : public KeyCall {
+ public:
+  explicit MessageCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
+
+  void start(const IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override;
+  void send_end(const http::Trailers&) override;
+  void cancel() override { row_.cancel(); }
+
+ private:
+  [[nodiscard]] const std::string& outbox_key() const;
+  [[nodiscard]] std::optional<api::Problem> read_message(std::string_view target);
+  [[nodiscard]] std::optional<api::Problem> read_times();
+  [[nodiscard]] std::optional<keys::Change> add(const keys::Seen&, keys::RepeatId repeat);
+  void send();
+  void change(std::string_view which);
+  void on_end(const RowEdit::End&);
+
+  keys::Message message_;
+  std::string body_;
+  std::optional<api::Problem> refusal_;  // of the last edit
+  RowEdit row_;
+};
+
+}  // namespace ringside::worker
