@@ -28,6 +28,7 @@ servers:
 tags:
   - {name: routing, description: Requests for the apps}
   - {name: state, description: "The state of keys (state.store)"}
+  - {name: messages, description: "Stored requests for keys (state.store)"}
   - {name: ring, description: Who owns what}
   - {name: members, description: Who is there}
   - {name: events, description: What happens}
@@ -194,13 +195,17 @@ paths:
         `executed: maybe`, read the state before you repeat the call. GET and HEAD requests of a key run together. A call
         with the Ringside-Call-Chain of such a request gets 409 `state_changed` if another
         request has changed the value since the app received it.
+        With the Ringside-Call-Chain of a running request for the same key, the call is part of that request's turn, and gets 202.
+        With the chain of an aborted or unknown request it gets 409 `turn_aborted`.
       parameters: &state_conditions
+        - {$ref: "#/components/parameters/call_chain"}
         - {name: If-Match, in: header, schema: {type: string}, description: "an ETag, or * for any value; 412 if the key has another version"}
         - {name: If-None-Match, in: header, schema: {type: string}, description: "*: only if the key has no value"}
         - {name: Ringside-State-TTL, in: header, schema: {type: string, example: 30m}, description: "delete the value after this time without a change, such as 1m30s, 30d or 0:01:30; a negative one deletes it at once, 0 never; without it state.ttl applies, not the TTL of the former value"}
         - {name: Ringside-Alarm, in: header, schema: {type: string, example: 30s}, description: "when the app gets a request for the key: after this time, at an RFC 3339 time, or off; a time in the past means now; without it the alarm stays as it is"}
       requestBody: {$ref: "#/components/requestBodies/any"}
       responses: &state_changed
+        "202": &in_turn {description: "Part of the turn of Ringside-Call-Chain: stored with that request's response, or not at all"}
         "204":
           description: Stored
           headers:
@@ -212,20 +217,25 @@ paths:
     delete:
       tags: [state]
       summary: Delete the state of a key
-      description: Deletes the value and the alarm. The answers that are stored for repeated requests stay.
+      description: Deletes the value and the alarm. Messages, and the answers that are stored for repeated requests, stay.
       parameters: *state_conditions
       responses: *state_changed
     post:
       tags: [state]
-      summary: Erase the state of a key and its stored answers
+      summary: Erase the state of a key, its messages and its stored answers
       description: >-
-        Deletes the value, the alarm and the answers that are stored for repeated requests, in one transaction. The version
+        Deletes the value, the alarm, the messages and the answers that are stored for repeated requests, in one transaction. The version
         remains. A repeat of a request that has run gets 409 `answer_not_kept`, and does not run. An owner of an earlier
         version answers 405, and deletes nothing.
       parameters:
         - {name: erase, in: query, required: true, schema: {type: boolean, enum: [true]}}
         - {name: If-Match, in: header, schema: {type: string}, description: "an ETag, or * for any value; 412 if the key has another version"}
       responses:
+        "200":
+          description: Erased, with messages that the key had not delivered
+          headers:
+            ETag: {schema: {type: string, example: '"18-09b1e7"'}, description: its new version}
+          content: {application/json: {schema: {$ref: "#/components/schemas/Erased"}}}
         "204":
           description: Erased
           headers:
@@ -266,6 +276,81 @@ paths:
         "400": {$ref: "#/components/responses/problem"}
         "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
+
+  /v1/send/{key}/{path}:
+    post:
+      tags: [messages]
+      summary: Send a message to a key
+      description: >-
+        The app of the key later gets POST {path} with the query, the body (at most 256 KiB) and the Content-Type. That request
+        has Ringside-Message-Id, and Ringside-Sender if a turn has sent it. A status of 2xx ends the message, and the key's state
+        changes once. After 408, 429, 5xx or a failure it is sent again. Another status, or 24 hours of failures, makes it dead.
+        With the Ringside-Call-Chain of a running request, the message is stored with that request's response, under that request's
+        key. Otherwise it is stored at once, under its receiver.
+      parameters:
+        - {$ref: "#/components/parameters/key_path"}
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/call_chain"}
+        - {name: Ringside-Delay, in: header, schema: {type: string, example: 30s}, description: "not before this time has passed, or before an RFC 3339 time"}
+        - {name: Ringside-Every, in: header, schema: {type: string, example: 24h}, description: "repeat with this period, at least 100ms; one delivery makes up for all missed times"}
+        - {name: Ringside-Name, in: header, schema: {type: string, minLength: 1, maxLength: 256}, description: "replace the message of this name in the same outbox; `alarm` is reserved"}
+        - {name: Idempotency-Key, in: header, schema: {type: string}, description: "a repeat gets the id of the first message, and sends no second one"}
+      requestBody: {$ref: "#/components/requestBodies/any"}
+      responses:
+        "200": {description: "In place of 202 for a gRPC client: the status OK with an empty message"}
+        "202":
+          description: Stored, or part of the turn of Ringside-Call-Chain
+          content: {application/json: {schema: {$ref: "#/components/schemas/MessageSent"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "403": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "413": {$ref: "#/components/responses/problem"}
+        "422": {$ref: "#/components/responses/problem"}
+        "429": {$ref: "#/components/responses/problem_later"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/messages:
+    get:
+      tags: [messages]
+      summary: List the messages that are not delivered yet
+      parameters:
+        - {name: key, in: query, schema: {type: string}, description: "only the outbox of this key, as one page, with its alarm as the message `alarm`"}
+        - {name: failing, in: query, schema: {type: boolean}, description: only failing and dead messages}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+        - {name: after, in: query, schema: {type: string}, description: as in `next` of a page}
+      responses:
+        "200":
+          description: By key, and for each key in the order of sending; `next` is the address of the next page, if there may be one
+          content: {application/json: {schema: {$ref: "#/components/schemas/Messages"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/messages/{key}/{id}:
+    parameters: &message_parameters
+      - {$ref: "#/components/parameters/key_path"}
+      - {name: id, in: path, required: true, description: "Id or name of a message in the key's outbox, percent-encoded", schema: {type: string, minLength: 1}}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/call_chain"}
+    delete:
+      tags: [messages]
+      summary: Cancel a message
+      description: A message that is being delivered may still arrive. The name `alarm` cancels the key's alarm.
+      responses: &message_changed
+        "202": *in_turn
+        "204": {description: Stored}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "429": {$ref: "#/components/responses/problem_later"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/messages/{key}/{id}/retry:
+    parameters: *message_parameters
+    post:
+      tags: [messages]
+      summary: Send a failing or dead message now
+      description: Any other message gets 404. A dead message may arrive after messages that were sent later.
+      responses: *message_changed
 
   /v1/scatter:
     post:
@@ -1031,6 +1116,11 @@ components:
   parameters:
     key_path:
       {name: key, in: path, required: true, description: "1 to 4096 bytes, percent-encoded", schema: {type: string, minLength: 1}}
+    call_chain:
+      name: Ringside-Call-Chain
+      in: header
+      description: Copied from the request that the app is serving. The call must go to the ringside that has delivered that request
+      schema: {type: string}
     key_header:
       name: Ringside-Key
       in: header
@@ -1655,6 +1745,45 @@ components:
               key_encoding: {type: string, enum: [percent]}
               due: {type: string, format: date-time}
         next: {type: string, example: "/v1/alarms?limit=1000&after=2025-01-02T03%3A04%3A05.678Zuser%3A42"}
+    Erased:
+      type: object
+      additionalProperties: false
+      required: [messages]
+      properties:
+        messages: {type: integer, minimum: 1, description: the number of messages that were erased}
+    MessageSent:
+      type: object
+      additionalProperties: false
+      required: [key, id]
+      properties:
+        key: {type: string, description: the key whose outbox has the message}
+        key_encoding: {type: string, enum: [percent]}
+        id: {type: string, pattern: "^[0-9a-f]{32}$"}
+    Messages:
+      type: object
+      additionalProperties: false
+      required: [messages]
+      properties:
+        messages:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [key, id, receiver, state]
+            properties:
+              key: {type: string, description: the key whose outbox has the message}
+              key_encoding: {type: string, enum: [percent]}
+              id: {type: string, pattern: "^[0-9a-f]{32}$"}
+              receiver: {type: string}
+              receiver_encoding: {type: string, enum: [percent]}
+              state: {type: string, enum: [waiting, failing, dead]}
+              path: {type: string, description: "with its query; missing for an alarm and a reminder of Dapr"}
+              name: {type: string}
+              due: {type: string, format: date-time, description: "of the next attempt; missing if the message is dead"}
+              every: {type: string, example: 24h}
+              failures: {type: integer, minimum: 1}
+              cause: {type: string, description: of the last failure}
+        next: {type: string, example: "/v1/messages?limit=1000&after=1735787045678000-user%3A42"}
     Stats:
       type: object
       additionalProperties: false
@@ -2034,6 +2163,8 @@ components:
         - state_too_large
         - answer_not_kept
         - idempotency_mismatch
+        - turn_aborted
+        - outbox_full
         - store_unreachable
         - state_unconfirmed
         - state_not_stored

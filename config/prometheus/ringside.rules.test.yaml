@@ -115,3 +115,27 @@ tests:
             exp_annotations:
               summary: Requests at c wait more than a second for the turn of their key
               runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."
+  # At a, one message fails every five minutes. At b, some fail for a moment, and one dies later.
+  - interval: 1m
+    input_series:
+      - {series: 'ringside_messages_total{job="ringside", instance="a", result="failed"}', values: "0 1x4 2x4 3x4 4x4 5x4 6x4 7x4 8x4"}
+      - {series: 'ringside_messages_total{job="ringside", instance="a", result="dead"}', values: "0x40"}
+      - {series: 'ringside_messages_total{job="ringside", instance="b", result="failed"}', values: "0 50x39"}
+      - {series: 'ringside_messages_total{job="ringside", instance="b", result="dead"}', values: "0x25 1x14"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: RingsideMessagesFailing}
+      - {eval_time: 20m, alertname: RingsideMessagesDead}
+      - eval_time: 35m
+        alertname: RingsideMessagesFailing
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: ringside, instance: a}
+            exp_annotations:
+              summary: Messages of a keep failing
+              runbook: The log line message_failed has the cause, and `ringside messages --failing` lists the messages. They are dead after 24 hours.
+      - eval_time: 35m
+        alertname: RingsideMessagesDead
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: ringside, instance: b}
+            exp_annotations:
+              summary: b has given up on a message
+              runbook: The log line message_dead has the cause. `ringside messages --failing` lists dead messages. Retry or cancel each of them.

@@ -69,6 +69,22 @@ groups:
           summary: "The clocks of {{ $labels.instance }} and its store differ"
           runbook: Lifetimes and alarms follow the store's clock. Synchronize both.
 
+      - alert: RingsideMessagesDead
+        expr: sum by (job, instance) (increase(ringside_messages_total{result="dead"}[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has given up on a message"
+          runbook: The log line message_dead has the cause. `ringside messages --failing` lists dead messages. Retry or cancel each of them.
+
+      # The attempts of one message are up to five minutes apart, so the range must be longer than that.
+      - alert: RingsideMessagesFailing
+        expr: sum by (job, instance) (increase(ringside_messages_total{result="failed"}[10m])) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: Messages of {{ $labels.instance }} keep failing
+          runbook: The log line message_failed has the cause, and `ringside messages --failing` lists the messages. They are dead after 24 hours.
+
       - alert: RingsideErrors
         expr: ringside:errors:ratio5m > 0.01
         for: 5m

@@ -396,7 +396,7 @@ inline constexpr int state_list = 1000;               // most keys on one page o
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;
 
-// Messages, among them alarms and Dapr's reminders
+// Messages, among them alarms and reminders
 inline constexpr std::size_t message_bytes = 256 * 1024;  // of a body
 inline constexpr std::size_t message_target_bytes = 2048;
 inline constexpr std::size_t message_field_bytes =
@@ -408,6 +408,9 @@ inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
 inline constexpr std::size_t outbox_in_flight = 16;    // most deliveries of one key; one for each receiver
 inline constexpr std::size_t receiver_in_flight = 8;   // most deliveries of one member to one key
 inline constexpr std::size_t receiver_waiting = 1000;  // most that wait for these; others count as failed
+// Most deliveries to one other member, and to all of them. They do not count against alarms_at_once.
+inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;
+inline constexpr std::size_t member_waiting = 100'000;  // most that wait for each of these two
 inline constexpr auto message_every_min = 100ms;
 inline constexpr auto message_pause_max = 5min;  // between two attempts
 inline constexpr auto message_retry_time = 24h;  // a message that has failed this long is dead

@@ -205,6 +205,11 @@ struct Copy {
                      "' already, and nothing more was copied; --replace makes it the same as the source");
     if (there.version.number != 0) row.version = std::max(there.version, row.version).next(rng);
     writes.push_back({.key = key, .row = row, .was = there.version, .had = there.outbox});
+    // The target may have delivered a message since the backup. That effect is undone, so its receipt must go.
+    std::vector<store::KeyedResponse> receipts;
+    for (const auto& message : replaces ? keys::messages_of(row.outbox) : std::span<const keys::MessagePtr>())
+      receipts.push_back({message->receiver, std::make_shared<const keys::StoredResponse>(message->id)});
+    if (!receipts.empty()) must(to.add_answers(receipts));
     ++copied;
   }
 

@@ -45,7 +45,6 @@ struct Seen {
   StoredResponsePtr response{};  // the stored response of an earlier run; the request must not run again
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
   bool joins_turn = false;       // the request shares a turn that another one has already
-  ValuePtr alarm_trace{};        // Row::alarm_trace
   OutboxPtr outbox{};            // Row::outbox
 
   [[nodiscard]] bool has_message(RepeatId id) const {

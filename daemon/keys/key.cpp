@@ -4,8 +4,6 @@
 #include <cassert>
 #include <utility>
 
-#include "daemon/base/hex.hpp"
-
 namespace ringside::keys {
 namespace {
 
@@ -23,109 +21,6 @@ ServerQueue& KeyContext::queue(ServerId server) {
   return queues[server];
 }
 
-// --- Traffic
-
-bool Traffic::Running::is_among(std::string_view callers) const {
-  return ticket != 0 && !callers.empty() && callers.find(hex(ticket, 16)) != callers.npos;
-}
-
-// Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
-bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
-  if (is_erased && (change.alarm || !change.messages.empty())) return true;  // it would recreate the key
-  if (may_share && is_outdated()) return true;
-  if (!change.value && change.lifetime) return changed > Changed::by_own_call;
-  if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
-  return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
-}
-
-bool Traffic::Turns::have_room(bool shares, const Settings& settings) const {
-  if (settings.concurrency == 0) return true;
-  if (shares) return alone == 0 && shared < settings.sharing;
-  return shared == 0 && std::cmp_less(alone, settings.concurrency);
-}
-
-bool Traffic::idle() const {
-  return running.empty() && waiting.empty() && committing.empty() && !read_wanted && !write_wanted &&
-         !reading && !writing && !lookup_wanted && looking_up == 0;
-}
-
-void Traffic::clear() {
-  recorded.clear();
-  reads_taken = reads_done = 0;
-  tried.clear();
-  stored_outbox = writing_outbox = nullptr;
-  in_doubt = false;
-  replaced_by.reset();
-  tenure_wanted = tenure_reading = 0;
-}
-
-const Traffic::Running* Traffic::find_caller(std::string_view callers) const {
-  const auto found =
-      std::ranges::find_if(running, [callers](const Running& run) { return run.is_among(callers); });
-  return found == running.end() ? nullptr : &*found;
-}
-
-Traffic::Turns Traffic::turns() const {
-  Turns turns;
-  for (const Running& run : running)
-    if (run.takes_turn) turns.add(run.shares);
-  return turns;
-}
-
-// A request's calls rely on its turn. In a shared turn they could overwrite the change of another read, so an
-// outdated read changes the value by no call. Returns true if the call must be refused.
-bool Traffic::mark_stale_callers(const Change& change) {
-  if (!change.value) return false;
-  bool has_marked = false;
-  for (Running& run : running)
-    if (run.is_outdated() && run.is_among(change.callers)) has_marked = run.is_stale = true;
-  return has_marked;
-}
-
-// Removes a request from `running`. If a nested call for the same key still runs, the call inherits the turn.
-Traffic::Running Traffic::stop(std::vector<Running>::iterator at) {
-  const Running run = *at;
-  running.erase(at);
-  if (run.takes_turn && run.turn != 0)
-    if (const auto heir = std::ranges::find(running, run.turn, &Running::turn); heir != running.end())
-      heir->takes_turn = true;
-  return run;
-}
-
-void Traffic::note(Changed changed, std::string_view callers) {
-  for (auto& run : running)
-    run.changed = std::max(run.changed, run.is_among(callers) ? Changed::by_own_call : changed);
-}
-
-bool Traffic::has_tried(Version version) const {
-  return std::ranges::find(tried, version) != tried.end();
-}
-
-bool Traffic::is_running(RepeatId id) const {
-  return std::ranges::find(running, id, &Running::repeat) != running.end();
-}
-
-StoredResponsePtr Traffic::response_to(RepeatId id) const {
-  const auto found = std::ranges::find(recorded, id, [](const Recorded& each) { return each.response->id; });
-  return found == recorded.end() ? nullptr : found->response;
-}
-
-void Traffic::erase_responses(Version version) {
-  erasure = version;
-  for (auto& each : recorded) each.response = erased(*each.response);
-  for (auto& next : waiting)
-    if (next.response) next.response = erased(*next.response);
-  for (auto& run : running) {
-    run.is_erased = true;
-    if (run.replays) run.is_stale = true;
-  }
-}
-
-void Traffic::forget_lock() {
-  locked_since = never;
-  lock_cause.clear();
-}
-
 // --- requests
 
 Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
@@ -141,6 +36,7 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool is_valid = is_valid_for(access, context.settings);
   const bool cannot_read = store.cannot_read(now.steady, server);
   wish.unchecked = !is_valid && cannot_read;
+  wish.was_late = access.is_message && is_late(access.repeat, now.wall);
   const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access, now.wall)) &&
                             !traffic->response_to(access.repeat);
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
@@ -181,7 +77,6 @@ bool Key::is_valid_for(const Access& access, const Settings& settings) const {
 
 void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
   seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
-  seen.alarm_trace = row.alarm_trace;
   seen.outbox = row.outbox;
   seen.has_expired = seen.value != row.value;
   seen.joins_turn = shares(access) && std::ranges::any_of(traffic->running, &Traffic::Running::shares);
@@ -200,6 +95,12 @@ void Key::give_turns(Now now, KeyContext& context) {
     if (ready && next.repeat) {
       if (!next.response) next.response = traffic->response_to(next.repeat);
       if (next.response) next.takes_turn = false;
+      // The receipt may have been deleted during a lookup that did not treat the message as late.
+      if (next.is_message && next.is_looked_up && !next.was_late && is_late(next.repeat, now.wall)) {
+        next.was_late = true;
+        next.is_looked_up = false;
+        next.lookup = 0;
+      }
       const bool is_new = next.is_looked_up || !may_have_response(next, now.wall);
       if (!next.response && !is_new && next.lookup == 0) want_lookup(next, context);
       ready = next.response || (is_new && !traffic->is_running(next.repeat));
@@ -257,9 +158,11 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
     row.outbox = nullptr;
   }
   if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now.wall);
-  if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr)
+  if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {
+    traffic->delivered.push_back(message->id);
     row.outbox = Outbox::with(row.outbox,
                               std::array{MessageChange{message->id, message->delivered(now.wall)}}, now.wall);
+  }
   if (change.value) {
     row.value = *change.value;
     row.expires = {};
@@ -528,6 +431,8 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
   traffic->forget_lock();
   const Version has = result.stored ? traffic->tried.back() : result.now.version;
   traffic->stored_outbox = result.stored ? traffic->writing_outbox : result.now.outbox;
+  std::erase_if(traffic->delivered,
+                [this](RepeatId id) { return !find_message(traffic->stored_outbox, id); });
   if (result.was_missing && traffic->has_tried(has)) check_for_loss({}, now.wall, context);
   if (traffic->has_tried(has))
     confirm(has, now.wall, context);

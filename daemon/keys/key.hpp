@@ -108,6 +108,7 @@ struct Traffic {
     bool has_sharing_caller = false;  // the request is a call within a shared turn
     bool wants_lookup = false;        // the next batch of lookups includes this request
     bool is_looked_up = false;        // the lookup has finished
+    bool was_late = false;            // the message was late before its lookup began
     bool unchecked = false;           // the store cannot be read, so the request gets the cached row
   };
   struct Committing {  // a response that waits until its version is stored
@@ -147,6 +148,7 @@ struct Traffic {
   // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
   std::vector<Version> tried;
   OutboxPtr stored_outbox, writing_outbox;  // while a change is unstored: in the store, and in the last write
+  std::vector<RepeatId> delivered;          // the messages of stored_outbox that have been delivered
   bool in_doubt = false;                    // a write got no reply, so the store may or may not have its row
   Instant locked_since = never;             // when writes began to find the row locked; never: not locked
   std::string lock_cause;

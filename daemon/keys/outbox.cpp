@@ -117,18 +117,17 @@ OutboxPtr Outbox::with(const OutboxPtr& before, std::span<const MessageChange> c
   all.reserve(messages_of(before).size() + changes.size());
   all.assign(messages_of(before).begin(), messages_of(before).end());
   for (auto [id, message] : changes) {
-    const auto at = id ? std::ranges::find(all, id, &Message::id) : all.end();
     if (!id) {
       message->number =
           std::max(now.time_since_epoch().count() * 1000, all.empty() ? 0 : all.back()->number + 1);
       if (const std::string& name = message->name; !name.empty())
         std::erase_if(all, [&name](const MessagePtr& each) { return each->name == name; });
       all.push_back(std::make_shared<const Message>(std::move(*message)));
-    } else if (at != all.end() && message) {
+    } else if (!message) {
+      std::erase_if(all, [id = id](const MessagePtr& each) { return each->is_repetition_of(id); });
+    } else if (const auto at = std::ranges::find(all, id, &Message::id); at != all.end()) {
       message->number = (*at)->number;
       *at = std::make_shared<const Message>(std::move(*message));
-    } else if (at != all.end()) {
-      all.erase(at);
     }
   }
   return make(std::move(all));

@@ -42,6 +42,7 @@ struct Message {
   std::int64_t number = 0;  // the position in the outbox; set by Outbox::with()
 
   [[nodiscard]] bool is_alarm() const { return id.low == 0; }
+  [[nodiscard]] bool is_repetition_of(RepeatId other) const { return id.low == other.low; }  // or the same
   [[nodiscard]] bool is_dead() const { return due == WallTime{}; }
   [[nodiscard]] std::size_t bytes() const;  // of memory
   // These three return the message that replaces this one. `is_final`: no later attempt would do better.
@@ -55,8 +56,8 @@ using MessagePtr = std::shared_ptr<const Message>;
 [[nodiscard]] RepeatId alarm_id(WallTime due);
 [[nodiscard]] MessagePtr alarm_of(std::string_view key, WallTime due, const ValuePtr& trace);  // null: none
 
-// Replaces or removes the message `id`, if the outbox has it. Without an id, `message` is appended, and replaces
-// any message of its name.
+// Replaces the message `id` if the outbox has it, or removes it in whichever repetition. Without an id, `message` is
+// appended, and replaces any message of its name.
 struct MessageChange {
   RepeatId id{};
   std::optional<Message> message{};

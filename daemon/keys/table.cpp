@@ -119,7 +119,10 @@ void Table::add_heir(std::string_view name, AccessId id, AccessId heir) {
 }
 
 void Table::set_ticket(std::string_view name, AccessId id, std::uint64_t ticket) {
-  std::ranges::find(find(name)->traffic->running, id, &Traffic::Running::id)->ticket = ticket;
+  auto& running = find(name)->traffic->running;
+  const std::uint64_t former = std::ranges::find(running, id, &Traffic::Running::id)->ticket;
+  for (auto& run : running)
+    if (run.ticket == former) run.ticket = ticket;  // an heir has a copy
 }
 
 void Table::note_shown(std::string_view name, std::string_view callers) {

@@ -33,7 +33,8 @@ void OutboxTimer::stored(Now now) {
   plan(now);
 }
 
-// A message that is not stored yet may still be dropped with the change that has sent it.
+// A message that is not stored yet may still be dropped with the change that has sent it. So may a
+// cancel, and therefore a cancelled message holds back its successors until that is stored.
 OutboxTimer::Next OutboxTimer::next(Now now) const {
   const Key& record = key();
   const auto is_free = [this](const std::string& receiver) {
@@ -43,11 +44,19 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
   const auto time_of = [now](WallTime due) {
     return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
   };
+  const std::vector<MessagePtr> changed = only_in(record.stored_outbox(), record.row.outbox);
+  const auto is_held = [&](const Message& message) {
+    return message.keeps_order && std::ranges::any_of(changed, [&](const MessagePtr& earlier) {
+             return earlier->number < message.number && earlier->keeps_order && !earlier->is_dead() &&
+                    earlier->receiver == message.receiver &&
+                    std::ranges::count(record.traffic->delivered, earlier->id) == 0;
+           });
+  };
   Next first;
   if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && is_free(record.name))
     first.at = std::max(time_of(alarm), pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
   for_each_ready(record.row.outbox, [&](const MessagePtr& message) {
-    if (time_of(message->due) < first.at && is_free(message->receiver) &&
+    if (time_of(message->due) < first.at && is_free(message->receiver) && !is_held(*message) &&
         find_message(record.stored_outbox(), message->id))
       first = {time_of(message->due), message};
   });
@@ -92,12 +101,49 @@ void OutboxTimer::ended(const MessagePtr& message, DueEnd end, Now now) {
     const std::int64_t failures = pause_.alarm == alarm ? pause_.failures + 1 : 1;
     pause_ = {alarm, failures, now.steady + pause_after(failures)};
     cancel();
+  } else if (message && message->id == alarm_id(key().row.alarm)) {
+    pause_ = {message->id, 0, now.steady + limits::alarm_poll};  // the handler has echoed Ringside-Alarm
   }
   if (message && key().known) return plan(now);
   set_by(now.steady);
 }
 
-// --- SendWindow and AlarmPolls
+// --- Destinations, SendWindow and AlarmPolls
+
+Destinations::Taken Destinations::take(Due& due, std::span<const Limit> limits) {
+  while (due.permits.size() < limits.size()) {
+    const Limit& limit = limits[due.permits.size()];
+    Destination& destination = all_[limit.name];
+    if (destination.in_flight == limit.in_flight) {
+      if (destination.waiting.size() == limit.waiting) return Taken::too_many_wait;
+      waiting_for_first_ += due.permits.empty();
+      destination.waiting.push_back(due);
+      return Taken::waits;
+    }
+    ++destination.in_flight;
+    due.permits.push_back(limit.name);
+  }
+  return Taken::all;
+}
+
+void Destinations::release(const Due& due) {
+  for (const std::string& name : due.permits) {
+    const auto at = all_.find(name);
+    if (auto& waiting = at->second.waiting; !waiting.empty()) {
+      waiting_for_first_ -= waiting.front().permits.empty();
+      waiting.front().permits.push_back(name);
+      resumed_.splice(resumed_.end(), waiting, waiting.begin());
+    } else if (--at->second.in_flight == 0) {
+      all_.erase(at);
+    }
+  }
+}
+
+Due Destinations::resume() {
+  Due due = std::move(resumed_.front());
+  resumed_.pop_front();
+  return due;
+}
 
 Instant SendWindow::opens_at() const {
   if (recent_.size() < slots_) return Instant::min();

@@ -7,6 +7,8 @@
 #include <any>
 #include <array>
 #include <cstdint>
+#include <list>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -40,6 +42,7 @@ struct Due {
   std::string key;
   MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
   std::any what{};       // with Lane::memory: opaque data for the adapter that has set the timer
+  std::vector<std::string> permits{};  // those that it has taken from Destinations
 };
 
 // A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
@@ -127,6 +130,34 @@ class SendWindow {
   std::size_t slots_, slow_max_, in_flight_ = 0;
   std::uint64_t last_ = 0;
   std::set<Slot> recent_;  // the requests that are in flight and not slow yet
+};
+
+// Limits the deliveries to one key and to one member. A delivery that waits here has no slot of a SendWindow, so a
+// destination that hangs delays only its own messages.
+class Destinations {
+ public:
+  struct Limit {
+    std::string name;
+    std::size_t in_flight, waiting;
+  };
+  enum class Taken : std::uint8_t { all, waits, too_many_wait };
+
+  // Takes the permits that `due` lacks, in order. If it `waits`, resume() later returns a copy with one more.
+  [[nodiscard]] Taken take(Due& due, std::span<const Limit>);
+  void release(const Due&);
+  [[nodiscard]] bool can_resume() const { return !resumed_.empty(); }
+  [[nodiscard]] Due resume();
+  [[nodiscard]] std::size_t waiting_for_first() const { return waiting_for_first_; }  // of their permits
+
+ private:
+  struct Destination {
+    std::size_t in_flight = 0;
+    std::list<Due> waiting;
+  };
+
+  std::map<std::string, Destination> all_;
+  std::list<Due> resumed_;
+  std::size_t waiting_for_first_ = 0;
 };
 
 // Decides which page of alarms is read from one server of the store next; one query is in flight at a time. The

@@ -7,7 +7,6 @@
 // With Citus each statement names its slices, so that it involves no other worker, and none has a CTE or a
 // join with an array, whose result Citus would send to other nodes (decisions/0089).
 #include <algorithm>
-#include <deque>
 #include <iterator>
 #include <map>
 #include <numeric>
@@ -17,7 +16,7 @@
 #include <utility>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/store/engines.hpp"
+#include "daemon/store/postgres_rows.hpp"
 #include "daemon/store/postgres_session.hpp"
 
 namespace ringside::store {
@@ -26,78 +25,12 @@ namespace {
 using keys::Obstacle;
 using keys::Row;
 using keys::Written;
-using Numbers = std::vector<std::int64_t>;
 
 constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
-constexpr std::size_t rows_prepared = 32;   // more VALUES are not prepared: they would seldom be reused
 constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
 constexpr const char* insert_answers = "INSERT INTO ringside_answers (id, key, answer, expires, slice) ";
 constexpr std::size_t answer_columns = 5;
-
-// Keys as the parameters of a statement.
-struct KeyArrays {
-  explicit KeyArrays(std::span<const std::string_view> keys) {
-    for (const auto key : keys) {
-      texts.push_back(key_text(key));
-      slices.push_back(keys::slice_of(key));
-    }
-  }
-  std::vector<std::string> texts;
-  Numbers slices;
-};
-
-// Stored responses as the rows of insert_answers. The responses are not copied.
-class AnswerRows {
- public:
-  void add(std::string_view key, const keys::StoredResponse& answer) {
-    const std::string& id = texts_.emplace_back(to_string(answer.id));
-    const std::string& encoded = texts_.emplace_back(key_text(key));
-    slices.push_back(keys::slice_of(key));
-    cells.insert(cells.end(), {id, encoded, Bytes{answer.response}, millis(answer.expires), slices.back()});
-  }
-  std::vector<Parameter> cells;
-  Numbers slices;
-
- private:
-  std::deque<std::string> texts_;
-};
-
-// Returns the cells of the rows with these indexes.
-std::vector<Parameter> pick(std::span<const Parameter> cells, std::size_t width,
-                            std::span<const std::size_t> rows) {
-  std::vector<Parameter> picked;
-  for (const std::size_t row : rows)
-    std::ranges::copy(cells.subspan(row * width, width), std::back_inserter(picked));
-  return picked;
-}
-
-// The slices of these messages, and their ids.
-PgParameters by_ids(std::span<const keys::RepeatId> ids) {
-  Numbers slices;
-  std::vector<std::string> texts;
-  for (const keys::RepeatId id : ids) {
-    slices.push_back(keys::slice_of(id));
-    texts.push_back(to_string(id));
-  }
-  return PgParameters::of(slices, texts);
-}
-
-keys::RepeatId id_in(const ResultRow& row) {
-  return keys::parse_repeat_id(row.text(0)).value_or(keys::RepeatId{});
-}
-
-class PgRow final : public ResultRow {
- public:
-  PgRow(const PgRows& rows, int row) : rows_(rows), row_(row) {}
-  [[nodiscard]] bool is_null(int column) const override { return rows_.is_null(row_, column); }
-  [[nodiscard]] std::string_view text(int column) const override { return rows_.text(row_, column); }
-  [[nodiscard]] std::int64_t number(int column) const override { return rows_.number(row_, column); }
-
- private:
-  const PgRows& rows_;
-  int row_;
-};
 
 class Postgres final : public SqlStore {
  public:
@@ -538,9 +471,10 @@ class Postgres final : public SqlStore {
     }
     return sql + ")";
   }
+  // Several VALUES are never prepared. Citus 13.0 to 13.2.0 keeps the plan of an execution whose rows were in one shard,
+  // and then puts the rows of other shards there too (citusdata/citus#8371).
   void send_insert(const std::string& sql, const PgParameters& parameters, std::size_t rows) {
-    if (session_.shards() == nullptr || rows <= rows_prepared)
-      return connection().send_prepared(sql, parameters);
+    if (session_.shards() == nullptr || rows == 1) return connection().send_prepared(sql, parameters);
     connection().send(sql, parameters);
   }
 
@@ -590,7 +524,10 @@ class Postgres final : public SqlStore {
     return connection().results().has_value();
   }
 
+  // Also deletes the messages, with any that the key's row does not know of.
   bool erase_answers(const std::string& encoded, std::int64_t slice) {
+    connection().send("DELETE FROM ringside_messages WHERE " + in_slices() + "key = $2",
+                      PgParameters::of(Numbers{slice}, encoded));
     const auto parameters = PgParameters::of(Numbers{slice}, encoded, Bytes{keys::erased_response});
     const std::string unerased = " WHERE " + in_slices() + "key = $2 AND answer <> $3";
     connection().send("UPDATE ringside_answers SET answer = $3" + unerased, parameters);

@@ -19,10 +19,9 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
-#include "daemon/store/engines.hpp"
-#include "daemon/store/libraries.hpp"
 #include "daemon/store/lock_file.hpp"
 #include "daemon/store/schema.hpp"
+#include "daemon/store/sqlite_statement.hpp"
 
 namespace ringside::store {
 namespace {
@@ -36,56 +35,6 @@ constexpr Millis file_check_pause{100};
 constexpr int swept_batches = 20;
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
-
-struct CloseDb {
-  void operator()(sqlite3* db) const { sqlite()->sqlite3_close_v2(db); }
-};
-struct Finalize {
-  void operator()(sqlite3_stmt* statement) const { sqlite()->sqlite3_finalize(statement); }
-};
-using Statement = std::unique_ptr<sqlite3_stmt, Finalize>;
-
-// The current row of a statement.
-class SqliteRow final : public ResultRow {
- public:
-  explicit SqliteRow(sqlite3_stmt* statement) : statement_(statement) {}
-  [[nodiscard]] bool is_null(int column) const override {
-    return sqlite()->sqlite3_column_type(statement_, column) == SQLITE_NULL;
-  }
-  [[nodiscard]] std::string_view text(int column) const override {
-    const void* const bytes = sqlite()->sqlite3_column_blob(statement_, column);
-    const auto size = static_cast<std::size_t>(sqlite()->sqlite3_column_bytes(statement_, column));
-    return {static_cast<const char*>(bytes), bytes == nullptr ? 0 : size};
-  }
-  [[nodiscard]] std::int64_t number(int column) const override {
-    return sqlite()->sqlite3_column_int64(statement_, column);
-  }
-
- private:
-  sqlite3_stmt* statement_;
-};
-
-void bind_parameter(sqlite3_stmt* to, int place, const Parameter& value) {
-  if (const auto* text = std::get_if<std::string_view>(&value))
-    sqlite()->sqlite3_bind_text(to, place, text->data(), static_cast<int>(text->size()), SQLITE_STATIC);
-  else if (const auto* bytes = std::get_if<Bytes>(&value))
-    sqlite()->sqlite3_bind_blob(to, place, bytes->view.data(), static_cast<int>(bytes->view.size()),
-                                SQLITE_STATIC);
-  else
-    sqlite()->sqlite3_bind_int64(to, place, std::get<std::int64_t>(value));
-}
-
-// Runs a statement to its end. Returns false on error, or if the statement is null.
-template <class Parameters = std::initializer_list<Parameter>>
-bool execute(const Statement& statement, const Parameters& parameters = {}, const OnRow& on_row = {}) {
-  if (!statement) return false;
-  int place = 0;
-  for (const Parameter& value : parameters) bind_parameter(statement.get(), ++place, value);
-  int step = 0;
-  while ((step = sqlite()->sqlite3_step(statement.get())) == SQLITE_ROW) on_row(SqliteRow(statement.get()));
-  sqlite()->sqlite3_reset(statement.get());
-  return step == SQLITE_DONE;
-}
 
 // Whether the folder is on a network file system, where locks and shared memory do not work between hosts.
 bool is_of_network(const std::string& folder) {
@@ -494,7 +443,10 @@ class File final : public SqlStore {
                     keys::slice_of(key)});
   }
 
+  // Also deletes the messages, with any that the key's row does not know of.
   Answer<void> erase_answers(const std::string& encoded) {
+    if (!execute(cached("DELETE FROM ringside_messages WHERE key = ?1"), {encoded}))
+      return failure_with_rows();
     const std::array<Parameter, 2> parameters{encoded, Bytes{keys::erased_response}};
     if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE key = ?1 AND answer <> ?2"),
                  parameters))

@@ -98,7 +98,7 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
           write.was.number,
           value,
           type,
-          millis(row.expires),
+          row.outbox && !row.value ? 0 : millis(row.expires),  // or an earlier version would delete the row
           millis(now),
           millis(row.alarm),
           keys::slice_of(write.key),
@@ -131,7 +131,7 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
   std::map<keys::RepeatId, keys::StoredResponsePtr> there;
   auto done = select_answers(wanted, [&there](const ResultRow& row) {
     const auto answer = response_of(row).answer;
-    there[answer->id] = answer;
+    if (!answer->response.empty()) there[answer->id] = answer;
   });
   if (!done) return std::move(done).error();
   std::vector<keys::RepeatId> late;

@@ -1,7 +1,7 @@
 """scripts/dev sim --mutations: do the tests find what is wrong? Faults of one line each are planted, one at a time, in a copy
 of the sources below the build folder. The simulator has to find those in membership (daemon/swim) within --count seeds, the
 unit tests those in the life of a request (daemon/forward, with --request) and in the state of keys (daemon/keys, with --state).
-The simulator of placement has to find those in the placement of keys (--placement).
+The simulator of placement has to find those in the placement of keys (--placement), and that of messages those in messages (--messages).
 Prints a table and the count; fails when fewer than --wanted are found.
 """
 import argparse
@@ -107,15 +107,15 @@ STATE_MUTATIONS = [
      "if (found.version.count() > stored.count()) take(found, 0, now.wall, context);", ""),
     ("an older row replaces what was written", "key.cpp", "!has_unstored() && !is_older", "!has_unstored()"),
     ("requests see a value that has expired", "key.cpp", "row.value_at(now.wall),", "row.value,"),
-    ("one request too many runs", "key.cpp", "std::cmp_less(alone,", "std::cmp_less_equal(alone,"),
-    ("a write runs beside reads", "key.cpp", "return shared == 0 && ", "return "),
+    ("one request too many runs", "traffic.cpp", "std::cmp_less(alone,", "std::cmp_less_equal(alone,"),
+    ("a write runs beside reads", "traffic.cpp", "return shared == 0 && ", "return "),
     ("reads overtake a waiting write", "key.cpp", "is_next = queued == 0 ||", "is_next = queued == 0 || wish.may_share ||"),
-    ("a call overwrites the change of another read", "key.cpp", "if (!change.value) return false;", "return false;"),
+    ("a call overwrites the change of another read", "traffic.cpp", "if (!change.value) return false;", "return false;"),
     ("ids count after another member's change", "key.cpp", "responses = std::make_unique<ResponseIds>(found.version);", ""),
     ("a listing counts for any version", "response_ids.cpp", "since != since_ ||", "(since != since_ && false) ||"),
-    ("every id is looked up", "key.cpp", "|| !may_have_response(next.repeat, now.wall);", ";"),
+    ("every id is looked up", "key.cpp", "|| !may_have_response(next, now.wall);", ";"),
     ("requests that wait for a read are overtaken", "key.cpp", "queued = queued || next.takes_turn;", "queued = false;"),
-    ("a change counts over any earlier version", "key.cpp",
+    ("a change counts over any earlier version", "traffic.cpp",
      "change.over && *change.over != latest &&", "change.over && change.over->count() > latest.count() &&"),
     ("answers leave before what they have seen is stored", "key.cpp", "has_unstored() && run.saw.count() > stored.count()", "false"),
     ("who gives up keeps others waiting", "key.cpp", "is_it);\n  give_turns(", "is_it);\n  if (false) give_turns("),
@@ -161,6 +161,31 @@ PLACEMENT_MUTATIONS = [
     ("entries are never checked", "stay.cpp", "if (record->stay.is_entry()) unchecked_", "if (false) unchecked_"),
     ("a request for an unknown key takes it from its holder", "stay.cpp",
      "use == StayUse::request && basis_ != Basis::here", "use != StayUse::visit && basis_ != Basis::here"),
+]
+
+# Faults in messages, also in daemon/keys. The simulator in tests/unit/messages has to find them.
+MESSAGE_MUTATIONS = [
+    ("a message is sent before it is stored", "timers.cpp", "find_message(record.stored_outbox(), message->id)", "true"),
+    ("a message is sent before it is due", "timers.cpp", "due > now.steady ? nullptr", "due == never ? nullptr"),
+    ("a key has any number of deliveries in flight", "timers.cpp", "in_flight_.size() < limits::outbox_in_flight", "true"),
+    ("a poll does not correct a stale row", "timers.cpp", "  record.doubt();\n", ""),
+    ("a receiver gets one delivery too many", "timers.cpp",
+     "destination.in_flight == limit.in_flight", "destination.in_flight > limit.in_flight"),
+    ("a message overtakes one that has failed", "outbox.cpp", "(!message->keeps_order || ", "(!message->keeps_order || message->failures > 0 || "),
+    ("a dead message is sent", "outbox.cpp", "if (!message->is_dead() && (", "if (("),
+    ("a repeating message drifts", "outbox.cpp", "const WallTime last = time_of(id);", "const WallTime last = now;"),
+    ("every missed time is made up", "outbox.cpp", "(std::max(now - last, Millis::zero()) / every + 1) * every", "every + 0 * (now - last)"),
+    ("a name replaces nothing", "outbox.cpp", "return each->name == name;", "return each->name == name && false;"),
+    ("a cancel misses the next repetition", "outbox.cpp", "each->is_repetition_of(id)", "each->id == id"),
+    ("a message is late only after its receipt has expired", "outbox.cpp", "limits::receipt_time / 2", "limits::receipt_time * 2"),
+    ("a late message is not looked up", "table.cpp", "slice_of(lookup.key->hash), lookup.is_message}", "slice_of(lookup.key->hash), false}"),
+    ("a key forgets the receipts that it has stored", "key.cpp",
+     "    responses->add({change.response->id, change.response->expires}, now.wall);\n", ""),
+    ("a write is compared with messages that are not stored", "key.cpp",
+     "if (!has_unstored()) traffic->stored_outbox = row.outbox;", "traffic->stored_outbox = row.outbox;"),
+    ("an alarm stays after its delivery", "key.cpp", "if (change.delivered == alarm_id(row.alarm)) row.alarm = {};", ""),
+    ("the messages of a turn are not committed with it", "transaction.cpp", "response.messages = std::move(calls.messages);", ""),
+    ("an aborted turn counts as committed", "transaction.cpp", "aborted_.contains(ticket) ? aborted : committed", "committed"),
 ]
 
 
@@ -227,6 +252,8 @@ SUITES = {
               functools.partial(tested, "test_state", ["table_test", "shared_turns_test", "response_ids_test", "world_test"])),
     "placement": ("daemon/keys", PLACEMENT_MUTATIONS, "dev", "test_state",
                   functools.partial(tested, "test_state", ["placement_world_test"])),
+    "messages": ("daemon/keys", MESSAGE_MUTATIONS, "dev", "test_state",
+                 functools.partial(tested, "test_state", ["messages_world_test"])),
 }
 
 
@@ -237,6 +264,7 @@ def main():
     parser.add_argument("--state", dest="suite", action="store_const", const="state", help="faults in the state of keys")
     parser.add_argument("--placement", dest="suite", action="store_const", const="placement",
                         help="faults in the placement of keys")
+    parser.add_argument("--messages", dest="suite", action="store_const", const="messages", help="faults in messages")
     parser.add_argument("--count", type=int, default=1000, help="seeds for each (1000)")
     parser.add_argument("--wanted", type=int, help="how many must be found (all but one)")
     parser.add_argument("--only", type=int, help="this number of the list alone")

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 # The tests that take their store from tests/cluster/stores.py.
 OF_STATE = ("state", "state_faults", "state_grpc", "state_rolling", "state_rows", "alarms", "repeats", "stored_responses", "turns", "shared_turns",
-            "response_fields", "computed_times", "stay", "dapr", "dapr_faults")
+            "response_fields", "computed_times", "stay", "dapr", "dapr_faults", "sends", "transactions")
 
 
 @dataclass
@@ -71,6 +71,9 @@ PARTS = {
                          {"RINGSIDE_ALARM_ROWS": "20000", "RINGSIDE_ALARM_SECONDS": "20", "RINGSIDE_ALARM_MEMBERS": "1,3,9"}),
     "repeats": Part("a million requests, each sent one to three times while hosts and apps are killed, count once",
                     ["scripts/dev", "test", "tests/cluster/test_repeats.py", "-sv"], {"RINGSIDE_REPEATS": "1000000"}),
+    "transfers": Part("a million transfers by messages while apps and hosts are killed 200 times, for each store: each is credited once",
+                      ["scripts/dev", "test", "tests/cluster/test_transfers.py", "-sv"],
+                      {"RINGSIDE_TRANSFERS": "1000000", "RINGSIDE_ACCOUNTS": "1000", "RINGSIDE_KILLS": "200"}),
     "citus": Part("the tests of Citus, and those of keyed state with Citus as their store; skipped without RINGSIDE_CITUS",
                   ["scripts/dev", "test", "tests/cluster/test_citus.py", "-v", *(f"tests/cluster/test_{name}.py" for name in OF_STATE)],
                   {"RINGSIDE_TEST_STORE": "citus"}),
@@ -101,6 +104,10 @@ PARTS = {
                               ["scripts/dev", "sim", "--mutations", "--request"]),
     "state-mutations": Part("whether the unit tests find the faults planted in the state of keys",
                             ["scripts/dev", "sim", "--mutations", "--state"]),
+    "message-seeds": Part("100,000 simulated banks with deaths, splits and lost replies: each message has one effect",
+                          ["scripts/dev", "sim", "--messages"]),
+    "message-mutations": Part("whether that simulator finds the faults planted in messages",
+                              ["scripts/dev", "sim", "--mutations", "--messages"]),
     "loss": Part("1,000 simulated hours of loss without a false alarm", ["scripts/dev", "sim", "--lossy-hours", "1000"]),
     "monkey": Part("random clients, apps and faults for an hour", ["scripts/dev", "monkey", "3600"]),
     "monkey-asan": Part("the same under AddressSanitizer; `scripts/test --all` builds it", ["tests/monkey/monkey.py", "3600", "2"],

@@ -12,6 +12,7 @@ Headers of a GET:
 """
 import asyncio
 import collections
+import functools
 import sys
 
 pausing = collections.Counter()  # requests, by key
@@ -34,29 +35,34 @@ async def pause(key, seconds):
     return f"X-Beside: {beside}\r\n"
 
 
-async def serve(reader, writer):
+async def respond(method, path, fields, body):
+    """The whole response."""
+    if "x-set" in fields:
+        method, body = "PATCH", fields["x-set"].encode("latin-1")
+    said, state = answer(method, path, fields.get("ringside-state", ""), body.decode("latin-1"))
+    more = "" if state is None else f"Ringside-State: {state}\r\n"
+    if "x-pause" in fields:
+        more += await pause(fields["ringside-key"], float(fields["x-pause"]))
+    return f"HTTP/1.1 200 OK\r\n{more}Content-Length: {len(said)}\r\n\r\n{said}"
+
+
+async def serve(handler, reader, writer):
     try:
         while True:
             head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1").split("\r\n")
             method, path, _ = head[0].split(" ")
             fields = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in head[1:])}
             body = await reader.readexactly(int(fields.get("content-length", 0)))
-            if "x-set" in fields:
-                method, body = "PATCH", fields["x-set"].encode("latin-1")
-            said, state = answer(method, path, fields.get("ringside-state", ""), body.decode("latin-1"))
-            more = "" if state is None else f"Ringside-State: {state}\r\n"
-            if "x-pause" in fields:
-                more += await pause(fields["ringside-key"], float(fields["x-pause"]))
-            writer.write(f"HTTP/1.1 200 OK\r\n{more}Content-Length: {len(said)}\r\n\r\n{said}".encode("latin-1"))
+            writer.write((await handler(method, path, fields, body)).encode("latin-1"))
     except (asyncio.IncompleteReadError, ConnectionError):
         writer.close()
 
 
-async def main():
-    server = await asyncio.start_server(serve, "127.0.0.1", int(sys.argv[2]), backlog=1024)
+async def main(handler):
+    server = await asyncio.start_server(functools.partial(serve, handler), "127.0.0.1", int(sys.argv[-1]), backlog=1024)
     async with server:
         await server.serve_forever()
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    asyncio.run(main(respond))

@@ -130,6 +130,19 @@ class Shared(SharedClusterTest):
         page.shows("#alarms", "auction:7")
         self.assertEqual(self.a.get("/v1/state/auction:7", method="DELETE").status, 204)
 
+    def test_messages_are_listed_with_the_failing_ones_first(self):
+        # At /5000 the app responds with a state that is too long for a header.
+        for key, path, headers in (("order:1", "/", {"Ringside-Delay": "1h"}), ("order:2", "/5000", {"Ringside-Name": "<i>x"})):
+            sent = self.a.get(f"/v1/send/{key}{path}", method="POST", headers=headers, timeout=WAIT_SECONDS)
+            self.assertEqual(sent.status, 202)
+            self.addCleanup(self.a.get, f"/v1/messages/{key}/{sent.json()['id']}", method="DELETE")
+        wait_until(lambda: self.a.get("/v1/messages?failing=true").json()["messages"], WAIT_SECONDS, "a message is failing")
+        page = Page(self, self.a)
+        page.shows("#messages", "order:1")
+        failing, waiting = page.run("return [...document.querySelectorAll('#messages tr')].map(row => row.innerText)")
+        self.assertRegex(failing, r"(?s)^order:2\s+order:2\s+<i>x /5000\s+failing\s+app_error")
+        self.assertRegex(waiting, r"(?s)^order:1.*waiting")
+
     def test_the_page_asks_nobody_else_and_breaks_no_rule(self):
         page = Page(self, self.a)
         page.find_owner("user:42")

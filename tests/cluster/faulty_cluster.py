@@ -27,11 +27,15 @@ class FaultyCluster(ClusterTest):
         """Returns when the clients have had some more answers."""
         raise NotImplementedError
 
+    def app_of(self, _host):
+        """The app's file and its first arguments."""
+        return [ROOT / "tests" / "apps" / "counter.py"]
+
     def start(self, *stores):
         """One value of state.store for all hosts, or one for each."""
         for name, store in zip("abc", itertools.cycle(stores)):
-            self.cluster.add(name, app_command=[sys.executable, ROOT / "tests" / "apps" / "counter.py"],
-                             flags=["--state-store", store, *FLAGS])
+            host = self.cluster.add(name, app_command=[sys.executable], flags=["--state-store", store, *FLAGS])
+            host.app_command += self.app_of(host)
         self.cluster.start()
         self.cluster.wait_agreed()
 

@@ -230,7 +230,8 @@ class Limits(Sidecar):
         self.start("--state-value-max", "4KiB")
         self.call()
         self.assertEqual(self.save(upsert("k", "x" * 3900)).status, 204)
-        self.assert_error(self.ask("PUT", "x/reminders/r", {"dueTime": "1h", "data": "x" * 500}), 500, "ERR_ACTOR_REMINDER_CREATE", "state.value_max")
+        self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "1h", "data": "x" * 500}).status, 204)  # the document has only its name
+        self.assert_error(self.ask("PUT", f"x/reminders/{'r' * 200}", {"dueTime": "1h"}), 500, "ERR_ACTOR_REMINDER_CREATE", "state.value_max")
         self.assertEqual(self.save(upsert("k", "y" * 3900)).status, 204)
 
     def test_an_app_can_have_many_types(self):
@@ -294,6 +295,27 @@ class Reminders(Sidecar):
         for caller in callers:
             caller.join()
         self.assertEqual(self.wait_until_over("x"), 1)
+
+    def test_a_reminder_is_a_message_of_its_actor_which_gets_no_other(self):
+        self.start()
+        self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "1h"}).status, 204)
+        [listed] = self.host.get("/v1/messages").json()["messages"]
+        self.assertEqual((listed["key"], listed["receiver"], listed["name"]), ("dapr/T/x", "dapr/T/x", "reminder:r"))
+        self.assertEqual(self.host.get("/v1/alarms").json(), {"alarms": []})
+        refused = self.host.get("/v1/send/dapr%2FT%2Fx/in", method="POST")
+        self.assertEqual((refused.status, refused["Ringside-Error"]), (400, "bad_key"))
+        self.assertEqual(self.host.get("/v1/messages/dapr%2FT%2Fx/reminder:r", method="DELETE").status, 204)
+        self.assertEqual(self.ask("GET", "x/reminders/r").body, b"{}")
+
+    def test_a_message_of_an_actor_joins_no_turn(self):
+        def answer(request):
+            chain = {"Ringside-Call-Chain": request.headers.get("Ringside-Call-Chain", ""), "Ringside-Delay": "1h"}
+            return 500, self.host.get("/v1/send/k/in", method="POST", headers=chain).body
+
+        self.start()
+        self.app.answer = answer
+        sent = self.ask("PUT", "x/method/m").body
+        self.assertEqual([each["key"] for each in self.host.get("/v1/messages").json()["messages"]], ["k"], sent)
 
     def test_reminders_that_were_due_long_ago_come(self):
         self.start()

@@ -166,12 +166,13 @@ class Players:
 
 class Examples(ClusterTest):
     def start(self, *command, **environment):
-        """Three members with this app, which finds its port in PORT, as with `ringside run`."""
+        """Three members with this app, which gets PORT and RINGSIDE_ADDR, as with `ringside run`."""
         file = ROOT / "config" / "examples" / command[-1]
         settings = [f"{name}={value}" for name, value in environment.items()]
         for name in "abc":
-            self.cluster.add(name, app_command=["env", *settings, "sh", "-c", f"PORT=$1 exec {' '.join(command[:-1])} '{file}'"],
-                             flags=["--state-store", f"file:{self.folder}/state.db"])
+            host = self.cluster.add(name, app_command=["sh", "-c", f"PORT=$1 exec {' '.join(command[:-1])} '{file}'"],
+                                    flags=["--state-store", f"file:{self.folder}/state.db"])
+            host.app_command = ["env", *settings, f"RINGSIDE_ADDR=http://{host.api_address}", *host.app_command]
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts
@@ -257,6 +258,27 @@ class Examples(ClusterTest):
         self.assertEqual(clients[0].request("PUT", "user:43", "/cart/milk", "1")[0], 200)
         wait_until(lambda: next(changes).request("PUT", "user:42", "/cart/milk", "2")[0] == 200, WAIT_SECONDS, "changes are accepted again")
         self.assertEqual(json.loads(clients[0].request("GET", "user:42", "/cart")[1]), {**items, "milk": 2})
+
+    def test_a_bank_keeps_its_money_after_the_death_of_a_host(self):
+        hosts = self.start("python3", "bank.py")
+        killed = self.owner("ann")
+        others = [host for host in hosts if host is not killed]
+        client, total = Client(others), 1_000_000
+
+        def balance(account):
+            return int(client.request("GET", account, "/balance", wanted=[200])[1])
+
+        self.assertEqual(client.ask("POST", "ann", "/deposit", str(total))[0], 200)
+        self.assertEqual(client.ask("POST", "ann", "/transfer?to=bob", str(total + 1))[0], 402)
+        self.assertEqual(client.ask("POST", "ann", "/orders/rent?to=eve&every=100ms", "1")[0], 202)
+        for _ in range(10):
+            self.assertEqual(client.ask("POST", "ann", "/transfer?to=bob", "30")[0], 202)
+        killed.kill()
+        left = balance("ann")
+        wait_until(lambda: balance("ann") < left, WAIT_SECONDS, "the next owner pays the standing order")
+        self.assertEqual(client.ask("DELETE", "ann", "/orders/rent", None)[0], 202)
+        wait_until(lambda: not others[0].get("/v1/messages").json()["messages"], WAIT_SECONDS, "all messages are delivered")
+        self.assertEqual((balance("bob"), balance("ann") + balance("eve")), (300, total - 300))
 
 
 class Visitor:

@@ -122,7 +122,8 @@ class ValuesOutsideTheHeader(TwoHosts):
 
         host = self.start_alone(answer)
         refused = host.get(route("k"), method="POST", headers={"Idempotency-Key": "1"}, timeout=WAIT_SECONDS)
-        self.assertEqual((refused.status, runs), (409, [204]))
+        self.assertEqual((refused.status, runs), (409, [202]))
+        self.assertEqual(state(host, "k").status, 404)
         self.assertIn("a call of the same request", refused.json()["detail"])
 
     def test_an_alarm_whose_key_is_deleted_while_it_runs_has_not_failed(self):

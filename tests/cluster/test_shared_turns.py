@@ -282,24 +282,21 @@ class ReadsThatWrite(TwoHosts):
         return {"Ringside-State": number}, b"%d" % number
 
     def by_call(self, headers, number):
-        """The key names the status with which the app answers if its call is refused."""
+        put = self.call(headers, "PUT", b"%d" % number)
+        return {}, b"%d" % number, 200 if put.status == 202 else 500
+
+    def call(self, headers, *arguments, **fields):
+        """Calls /v1/state in the request's turn, which only the key's owner knows."""
         key = headers["Ringside-Key"]
-        put = state(self.hosts[number % 2], key, "PUT", b"%d" % number, Ringside_Call_Chain=headers["Ringside-Call-Chain"])
-        if put.status == 204:
-            return {}, b"%d" % number
-        self.refusals.append((put.status, put["Ringside-Error"]))
-        return {}, b"not counted", int(key)
+        return state(self.owner(key), key, *arguments, Ringside_Call_Chain=headers["Ringside-Call-Chain"], **fields)
 
     def test_no_update_by_the_response_is_lost(self):
         self.start_counting(self.by_field)
         self.check_no_update_is_lost("k")
 
-    def test_no_update_by_a_call_is_lost_however_the_app_answers_after_a_refused_call(self):
-        self.refusals = []
+    def test_no_update_by_a_call_is_lost(self):
         self.start_counting(self.by_call)
-        for status in ("200", "409", "500"):
-            self.check_no_update_is_lost(status)
-        self.assertEqual(set(self.refusals), {(409, "state_changed")})
+        self.check_no_update_is_lost("k")
 
     def test_no_update_by_a_request_that_comes_back_to_the_key_is_lost(self):
         def by_request(headers, number):
@@ -312,8 +309,8 @@ class ReadsThatWrite(TwoHosts):
 
     def test_no_update_by_a_call_with_a_condition_that_always_holds_is_lost(self):
         def by_call(headers, number):
-            put = state(self.hosts[0], "k", "PUT", b"%d" % number, Ringside_Call_Chain=headers["Ringside-Call-Chain"], If_Match="*")
-            return {}, b"%d" % number, 200 if put.status == 204 else 500
+            put = self.call(headers, "PUT", b"%d" % number, If_Match="*")
+            return {}, b"%d" % number, 200 if put.status == 202 else 500
 
         self.start_counting(by_call)
         self.assertEqual(state(self.hosts[0], "k", "PUT", b"0").status, 204)
@@ -321,7 +318,7 @@ class ReadsThatWrite(TwoHosts):
 
     def test_only_one_read_takes_a_value_that_it_deletes_by_a_call(self):
         def take(headers, _):
-            state(self.hosts[0], "k", "DELETE", Ringside_Call_Chain=headers["Ringside-Call-Chain"])
+            self.call(headers, "DELETE")
             return {}, headers.get("Ringside-State", "").encode()
 
         self.start_counting(take)
@@ -352,7 +349,6 @@ class ReadsThatWrite(TwoHosts):
         self.check_all_but_one_are_refused()
 
     def test_a_read_with_an_outdated_call_that_may_not_be_repeated_gets_409(self):
-        self.refusals = []
         self.start_counting(self.by_call)
         self.check_all_but_one_are_refused()
 

@@ -1,7 +1,8 @@
-"""The clients of test_nemesis.py. Those that count, repeat and set alarms note their requests as support/counts.py reads them."""
+"""The clients of test_nemesis.py. Those that count, repeat, set alarms and transfer note their requests as support/counts.py reads them."""
 import collections
 import http.client
 import itertools
+import json
 import random
 import threading
 import time
@@ -89,3 +90,12 @@ class AlarmSetter(Client):
         key = f"alarm:{next(self.names)}"
         self.notes.append(send(self.host, key, "PUT", f"/v1/state/{key}",
                                {"Ringside-Alarm": f"{self.dice.randrange(2000)}ms", "If-None-Match": "*"}, "0"))
+
+
+class Teller(Client):
+    """Orders each transfer once, within a bank. `keys` has the accounts of each bank. One handler in ten fails after it has sent the credit."""
+
+    def step(self):
+        key, receiver = self.dice.choices(self.dice.choice(self.keys), k=2)
+        order = {"to": receiver, "amount": self.dice.randrange(1, 1000), "fails": self.dice.random() < 0.1}
+        self.notes.append(send(self.host, key, "POST", route(key, "/transfer"), body=json.dumps(order)) | order)

@@ -1,5 +1,6 @@
 """The real peers, installed on first use: ringpop-node, npm's tchannel, ringpop-go's testpop, the tool ringpop-admin, porcupine (a
-checker of histories, which linearizable/ uses), OpenTelemetry's protobuf definitions, and the stateful frameworks of frameworks/.
+checker of histories, which linearizable/ uses), OpenTelemetry's protobuf definitions, the stateful frameworks of frameworks/,
+and Restate, which a benchmark compares with.
 
 None of them is in this repository. Packages from npm go to build/interop (or $RINGSIDE_BUILD/interop) and are installed again
 when tests/interop/npm changes. ringpop-go has no module file and old dependencies, so it is not fetched here:
@@ -7,9 +8,9 @@ RINGSIDE_TESTPOP_GO names a built testpop; or its sources and dependencies are o
 never published: RINGSIDE_RINGPOP_ADMIN names a checkout, or it is fetched from GitHub. If a peer is not available, the tests
 that need it are skipped with the reason.
 
-The packages of OpenTelemetry and the frameworks are in ~/.cache/ringside (or $XDG_CACHE_HOME/ringside), which outlives a clean build.
+The packages of OpenTelemetry, Restate and the frameworks are in ~/.cache/ringside (or $XDG_CACHE_HOME/ringside), which outlives a clean build.
 
-As a program it installs all of them but the frameworks and prints those that are not available, as JSON. scripts/test runs it
+As a program it installs all of them but the frameworks and Restate, and prints those that are not available, as JSON. scripts/test runs it
 once and passes the result on in RINGSIDE_MISSING_PEERS. Otherwise each test file would wait again for a registry that cannot be
 reached. Each framework is needed by one test file only, which installs it.
 """
@@ -50,13 +51,13 @@ def _run(command, timeout, **options):
         raise Missing(f"`{' '.join(command[:2])}` failed: {'; '.join(errors[:4])}")
 
 
-def _npm_ci(folder):
-    """Installs what the lock file in this folder names."""
+def _npm_ci(folder, optional=False):
+    """Installs what the lock file in this folder names. Programs for one platform are `optional` packages."""
     if not shutil.which("npm"):
         raise Missing("npm is not installed")
-    # No install scripts: everything here is plain JavaScript (or WebAssembly), nothing is compiled.
-    _run(["npm", "ci", "--ignore-scripts", "--omit=optional", "--no-audit", "--no-fund", "--fetch-retries=1",
-          "--fetch-timeout=20000"], timeout=180, cwd=folder)
+    # No install scripts: nothing here has to be compiled.
+    _run(["npm", "ci", "--ignore-scripts", f"--{'include' if optional else 'omit'}=optional", "--no-audit", "--no-fund",
+          "--fetch-retries=1", "--fetch-timeout=20000"], timeout=180, cwd=folder)
 
 
 def _install_npm():
@@ -112,9 +113,10 @@ def _fetch_admin():
     return target
 
 
-def _install_frameworks(what):
-    """The packages of frameworks/packages/WHAT.txt from PyPI, or (npm) those of its package.json."""
-    files = [FRAMEWORKS / name for name in (["package.json", "package-lock.json"] if what == "npm" else [f"{what}.txt"])]
+def _install_frameworks(what, source=FRAMEWORKS):
+    """The packages of WHAT.txt in `source` from PyPI, or (npm, restate) those of its package.json."""
+    from_npm = what in ("npm", "restate")
+    files = [source / name for name in (["package.json", "package-lock.json"] if from_npm else [f"{what}.txt"])]
     stamp = hashlib.sha256(b"\0".join([sys.version.encode(), *(file.read_bytes() for file in files)])).hexdigest()[:12]
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ringside"
     target = cache / f"{what}-{stamp}"
@@ -124,10 +126,10 @@ def _install_frameworks(what):
         with tempfile.TemporaryDirectory(dir=cache) as name:
             new = pathlib.Path(name) / what
             new.mkdir()
-            if what == "npm":
+            if from_npm:
                 for file in files:
                     shutil.copy(file, new)
-                _npm_ci(new)
+                _npm_ci(new, optional=what == "restate")
             else:
                 _run([sys.executable, "-m", "pip", "install", "--quiet", "--no-warn-conflicts", "--root-user-action=ignore",
                       "--only-binary=:all:", "--retries=1", "--timeout=20", "--target", new, "-r", files[0]], timeout=300)
@@ -149,6 +151,7 @@ def _find_tomcat():
 
 _recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin": _fetch_admin, "porcupine": _build_checker,
             "otlp": functools.partial(_install_frameworks, "otlp"), "frameworks/tomcat": _find_tomcat,
+            "bench/restate": functools.partial(_install_frameworks, "restate", ROOT / "tests" / "bench" / "restate"),
             **{f"frameworks/{what}": functools.partial(_install_frameworks, what)
                for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "a2a", "counter", "llama", "fastapi")}}
 
@@ -187,4 +190,4 @@ def command(kind, address, hosts_file, identity=None, http_port=None):
 
 
 if __name__ == "__main__":
-    print(json.dumps({what: reason for what in _recipes if not what.startswith("frameworks/") and (reason := _made(what)[1])}))
+    print(json.dumps({what: reason for what in _recipes if "/" not in what and (reason := _made(what)[1])}))

@@ -1,4 +1,5 @@
-"""Servers, pools and members are killed, stopped and cut off, and standbys are promoted, while clients count, repeat, read and set alarms.
+"""Servers, pools and members are killed, stopped and cut off, and standbys are promoted, while clients count, repeat, read, set alarms
+and transfer money by messages.
 
   sync      PostgreSQL with a synchronous standby, behind PgBouncer in transaction mode
   async     the same with an asynchronous standby, which lags before each failover
@@ -8,6 +9,9 @@ Nothing confirmed is lost, nothing counts twice, each confirmed alarm takes effe
 reads from memory while the store cannot be reached. With `async` that holds for the keys that no failover has set back. Each key that
 was set back is logged and counted by the member that had confirmed its change. No other key is reported.
 
+Each transfer is credited once and in order, and each bank keeps its sum. With `async` that holds between accounts that were not set back:
+a member may deliver a credit from memory although the store has lost its debit, or delete a message although the store has lost its credit.
+
 pytest runs a short form. The seed fixes the faults and the clients' choices, but not their timing.
 """
 import argparse
@@ -15,6 +19,7 @@ import collections
 import contextlib
 import functools
 import itertools
+import json
 import random
 import re
 import sys
@@ -26,7 +31,7 @@ import pytest
 import histories
 import peers
 from faulty_cluster import SEED, FaultyCluster
-from nemesis_clients import AlarmSetter, Counter, Registers, Repeater, send
+from nemesis_clients import AlarmSetter, Counter, Registers, Repeater, Teller, send
 from nemesis_stores import HELD, MEMBERS, RESET, SETUPS, SWALLOWED, WAIT_SECONDS
 from support import ROOT, metric, route, wait_until
 
@@ -62,14 +67,17 @@ class Nemesis(FaultyCluster):
         wait_until(lambda: not any(client.thread.is_alive() for client in self.clients), WAIT_SECONDS, "each repeated request is answered")
         self.check()
 
+    def app_of(self, host):
+        return [ROOT / "tests" / "apps" / "accounts.py", host.api_port]
+
     # --- clients
 
     def start_clients(self, seed):
         self.round, self.history = 0, []
-        self.registers, self.counters, self.repeated = [], [], []
-        self.notes = {Counter: [], Repeater: [], AlarmSetter: []}
+        self.registers, self.counters, self.repeated, self.banks = [], [], [], []
+        self.notes = {Counter: [], Repeater: [], AlarmSetter: [], Teller: []}
         self.next_round()
-        hosts, keys = self.cluster.hosts, {Counter: self.counters, Repeater: self.repeated, AlarmSetter: None}
+        hosts, keys = self.cluster.hosts, {Counter: self.counters, Repeater: self.repeated, AlarmSetter: None, Teller: self.banks}
         self.clients = [kind(host, hosts, keys[kind], notes, seed) for kind, notes in self.notes.items() for host in hosts]
         for client in self.clients:
             client.thread.start()
@@ -82,11 +90,12 @@ class Nemesis(FaultyCluster):
             client.stopping = True
 
     def next_round(self):
-        """Long histories take too long to check, so each fault has new registers. Half of the counters stay for the whole run."""
+        """Long histories take too long to check, so each fault has new registers. Half of the counters and accounts stay for the whole run."""
         self.round += 1
         self.registers[:] = [f"register:{self.round}:{number}" for number in range(8)]
         for keys, name in ((self.counters, "count"), (self.repeated, "repeat")):
             keys[:] = [f"{name}:{when}:{number}" for when in ("always", self.round) for number in range(6)]
+        self.banks[:] = [[f"account:{when}:{number}" for number in range(3)] for when in ("always", self.round)]
 
     def mark(self):
         """The time and the lengths of the clients' records, for `confirmed_since` and `successes_since`."""
@@ -283,6 +292,7 @@ class Nemesis(FaultyCluster):
     def check(self):
         wait_until(lambda: self.store.primary.sql("SELECT count(*) FROM ringside_state WHERE alarm > 0") == "0", WAIT_SECONDS,
                    "no alarm is left")
+        wait_until(lambda: self.store.primary.sql("SELECT count(*) FROM ringside_messages") == "0", WAIT_SECONDS, "no message is left")
         stored = {key: value for key, (_, value) in self.store.rows().items() if key not in self.set_back}
         notes = {kind: [note for note in each if note["key"] not in self.set_back] for kind, each in self.notes.items()}
         for kind, name in ((Counter, "count"), (Repeater, "repeat")):
@@ -291,6 +301,7 @@ class Nemesis(FaultyCluster):
             self.assertTrue(result.good(), result)
         self.check_repeats(notes[Repeater])
         self.check_alarms(notes[AlarmSetter], stored)
+        self.check_transfers(notes[Teller], stored)
         self.check_history()
         self.check_reports()
 
@@ -308,6 +319,39 @@ class Nemesis(FaultyCluster):
         print(f"\n{confirmed} alarms were confirmed, and {len(notes) - confirmed} were not")
         self.assertEqual([(note, stored.get(note["key"])) for note in notes if stored.get(note["key"]) not in allowed(note)][:10], [])
         self.assertGreater(confirmed, 0)
+
+    def check_transfers(self, notes, stored):
+        accounts = {key: json.loads(value) for key, value in stored.items() if key.startswith("account") and value}
+        pairs = collections.defaultdict(list)
+        for note in notes:
+            if note["to"] not in self.set_back:
+                pairs[note["key"], note["to"]].append(note)
+        for (sender, receiver), orders in pairs.items():
+            with self.subTest(sender=sender, receiver=receiver):
+                self.check_pair(orders, accounts.get(sender, {}).get("to", {}).get(receiver, [0, 0]),
+                                accounts.get(receiver, {}).get("from", {}).get(sender, [0, 0]))
+        wrong = [(key, each) for key, account in accounts.items() for each in account["wrong"] if each[0] not in self.set_back]
+        self.assertEqual(wrong, [], "credits out of order: the receiver, the sender, the next number, and that of the credit")
+        sums, damaged = collections.Counter(), {key.rpartition(":")[0] for key in self.set_back}
+        for key, account in accounts.items():
+            if (bank := key.rpartition(":")[0]) not in damaged:
+                sums[bank] += account["balance"]
+        confirmed = sum(bool(note["by"]) for orders in pairs.values() for note in orders)
+        print(f"\n{confirmed} transfers were confirmed between {len(pairs)} pairs of accounts; {len(sums)} banks were not set back")
+        self.assertEqual(set(sums.values()), {0}, sums)
+        self.assertGreater(confirmed, 0)
+
+    def check_pair(self, orders, debited, credited):
+        """The last two are the number and the sum of the transfers, as the sender and the receiver have stored them."""
+        self.assertEqual(credited, debited)
+        confirmed = [note for note in orders if note["by"]]
+        maybe = [note for note in orders if not note["by"] and note["executed"] != "no" and not note["fails"]]
+        numbers = [int(note["said"]) for note in confirmed]
+        self.assertEqual(len(set(numbers)), len(numbers), "two confirmed transfers have one number")
+        self.assertLessEqual(max(numbers, default=0), debited[0], "a confirmed transfer is lost")
+        self.assertLessEqual(debited[0], len(confirmed) + len(maybe), "a transfer was debited twice, or although it had failed")
+        unconfirmed = debited[1] - sum(note["amount"] for note in confirmed)
+        self.assertIn(unconfirmed, range(sum(note["amount"] for note in maybe) + 1), "the debits are not those that were ordered")
 
     def check_history(self):
         def from_memory(operation):

@@ -1,17 +1,17 @@
 """The app of a member. It runs in the tester's process, and does with each request what its script says."""
 import asyncio
 import contextlib
-import datetime
 import random
 import time
 
 import http1
 import http2
 import replies
-from checks import Turn, check_arrival, check_fields, check_holder, check_run
+from checks import Turn, check_arrival, check_fields, check_holder, check_run, seconds_left
 from choices import PLAIN
 from clients import KEYS, talk
 from context import FORWARD_TIMEOUT
+from mail import number_in
 from script import plain_script, random_script
 from wire import BROKEN, Malformed, Message, end_connection, narrow_socket, perform
 
@@ -20,8 +20,8 @@ USUAL_INTERIMS = 3  # ringside may give up a request with more
 
 
 class App:
-    def __init__(self, context, member, turns, actors, seed):
-        self.context, self.member, self.turns, self.actors = context, member, turns, actors
+    def __init__(self, context, member, turns, actors, mail, seed):
+        self.context, self.member, self.turns, self.actors, self.mail = context, member, turns, actors, mail
         self.alarm_rng = random.Random(seed)
         self.speaks_http2 = context.setup["kind"] == "grpc"
         self.server = None
@@ -83,32 +83,38 @@ class App:
         try:
             if target.startswith(("/actors/", "/dapr/")) and not (script and script.listener == "ingress"):
                 return await self.actors.serve(self, channel, method, target, asked)
-            if not script and "ringside-alarm" not in asked:
+            letter = None if (number := number_in(target)) is None else self.mail.letters[number]
+            if letter:
+                self.context.check((method, target) == ("POST", letter.target), f"the app got {method} {target} for {letter}")
+            if letter and letter.is_random:
+                self.mail.check_delivery(letter, asked)
+            elif letter or (script and script.route == "mail"):
+                check_arrival(self.context, script or plain_script(self.alarm_rng, letter.receiver), target, fields)
+                return await self.mail.serve(self.member, channel, asked, script, letter)
+            elif not script and "ringside-alarm" not in asked:
                 self.context.check(target == "/", f"the app got {method} {target}, which nobody has sent: {asked}")
                 return await perform(channel, channel.pieces(Message([], framing="length", status=200)), PLAIN, None)
-            script = self.running[asyncio.current_task()] = script or self.alarm_script(asked)
+            script = self.running[asyncio.current_task()] = script or self.alarm_script(asked, letter)
             check_arrival(self.context, script, target, fields)
             check_holder(self.context, script, asked.get("ringside-key"), self.member)
             return await self.follow(script, channel, method, asked)
         finally:
             del self.running[asyncio.current_task()]
 
-    def alarm_script(self, asked):
+    def alarm_script(self, asked, letter):
+        """Also for a message to a key of the random traffic. Its later attempts succeed, because the pauses between them double."""
         key, is_grpc = asked["ringside-key"], asked.get("content-type", "").startswith("application/grpc")
-        self.context.counts["alarms"] += 1
+        self.context.counts["alarms"] += not letter
         is_story = key.startswith("story")
         if is_story:  # a gRPC response that stalls behind its head counts as a stream, whose fields take effect
             self.context.fail_if_calm(time.monotonic() - FORWARD_TIMEOUT, f"{key} got the alarm of a failed response")
         fixed = {"route": "alarm", "method": "post", "body": PLAIN, "repeat": PLAIN, "rpc": "grpc-call" if is_grpc else PLAIN}
-        if self.context.playing and not is_story:
+        if self.context.playing and not is_story and not (letter and letter.arrivals > 1):
             script = random_script(self.context, self.alarm_rng, key, **fixed)
         else:
             script = plain_script(self.alarm_rng, key, **fixed)
         # The alarm may have waited for its turn. Only its deadline tells since when.
-        left = 0
-        if "ringside-deadline" in asked:
-            left = datetime.datetime.fromisoformat(asked["ringside-deadline"]).timestamp() - time.time()
-        script.sent_at = time.monotonic() + min(0, left - FORWARD_TIMEOUT)
+        script.sent_at = time.monotonic() + min(0, seconds_left(asked) - FORWARD_TIMEOUT)
         return script
 
     async def follow(self, script, channel, method, asked):
@@ -123,7 +129,10 @@ class App:
             if script.route != "alarm":
                 check_run(context, script, asked, body)
             self.turns.begin(turn)
-        if script.call != PLAIN and script.depth < DEEPEST_CALL and key:
+        if script.call.startswith("send-"):
+            if key and self.mail.is_on and context.playing:
+                await self.mail.send_from_script(self.member, script, asked)
+        elif script.call != PLAIN and script.depth < DEEPEST_CALL and key:
             _, answer = await talk(context, self.member, [self.call_script(script, key, asked, rng)])
             script.call_succeeded = answer.is_ok
         if script.work:
@@ -156,6 +165,8 @@ class App:
             return plain_script(rng, key, **{**fixed, "route": "state-api", "path": f"/v1/state/{key}"})
         if script.call == "put-state":
             fixed.update(route="state-api", method="put", body="small-body")
+            if "callers" in fixed and script.has_transaction and script.surely_fails:
+                fixed["content"] = f"{key}:{script.nonce}{replies.FAILED}".encode()
         if script.call == "call-other":
             key = f"k{(int(key[1:].partition('-')[0]) + rng.choice([-1, 1])) % KEYS}"
         return random_script(self.context, rng, key, **fixed)

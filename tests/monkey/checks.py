@@ -1,6 +1,7 @@
 """What must hold for each request that an app gets, and for each answer that a client gets."""
 import collections
 import dataclasses
+import datetime
 import json
 import posixpath
 import re
@@ -30,6 +31,11 @@ def identity(script):
 def is_alarm_path(target):
     path = urllib.parse.unquote(target.partition("?")[0]).lower()
     return posixpath.normpath("/" + path.lstrip("/")) == ALARM_PATH.lower()
+
+
+def seconds_left(asked):
+    """Until the deadline of a request at the app; 0 if it names none."""
+    return datetime.datetime.fromisoformat(asked["ringside-deadline"]).timestamp() - time.time() if "ringside-deadline" in asked else 0
 
 
 def check_fields(context, script, fields):
@@ -95,6 +101,8 @@ def check_answer(context, script, answer):
     outcome = answer.error or ("tunnels" if answer.status == 101 else "served" if answer.whole else "broken off")
     context.counts.update(["requests", outcome])
     context.check(int(answer.fields.get("ringside-attempts", 0)) < MOST_ATTEMPTS, f"a request was tried in a loop: {answer}", script)
+    if answer.is_ok and answer.fields.get("ringside-repeat") != "replayed" and script.route != "scatter":
+        script.confirmed_at = time.monotonic()
     if answer.error:
         check_error(context, script, answer)
     elif script.route == "state-api":
@@ -107,7 +115,7 @@ def check_answer(context, script, answer):
     elif script.route == "dapr":
         nonce = answer.fields.get("x-nonce", script.nonce)
         context.check(nonce == script.nonce, f"the answer of another request: {answer}", script)
-    elif answer.status and script.route != "page":
+    elif answer.status and script.route not in ("page", "mail"):
         check_answer_of_app(context, script, answer)
 
 

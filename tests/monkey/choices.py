@@ -58,13 +58,25 @@ REQUEST = {
     "state": "plain*8 state*10 state-empty state-large state-twice",
     "ttl": "plain*32 ttl*6 ttl-invalid*2 ttl-twice",
     "alarm": "plain*48 alarm*6 alarm-off*2 alarm-invalid*2 alarm-twice",
-    "call": "plain*14 call-own call-other put-state read-state",
+    "call": "plain*18 call-own call-other put-state read-state send-to-sink send-to-random",
     "chain": "plain chain*2",
 }
 # Drawn for each story about one rule of keyed state or of placement. stories.py has a function for each.
 STORY = {
     "story": "failed-response unseen-value two-fields repeated-request erasure leaving-clients counting-reads routes-with-turns "
-             "made-key full-room popular-key",
+             "made-key full-room popular-key stored-messages",
+}
+# Drawn in the play with messages (mail.py).
+MAIL = {
+    "errand": "plain*6 send-outside*4 cancel-outside retry-outside listing",  # of a client; plain: a request, whose turn has steps
+    "step": "plain*6 cancel-inside retry-inside",  # plain: a send
+    "saving": "plain*2 put-in-turn",  # plain: by Ringside-State
+    "ending": "plain*28 fails*3 refuses*3 crashes*2 hangs saves-twice",  # of a handler, after its steps
+    "afterwards": "plain*10 late-send late-put",
+    "timing": "plain*12 delayed*2 far-message*2 repeating",  # this and the following are drawn for each message
+    "naming": "plain*8 own-name*2 shared-name",
+    "content": "plain*6 odd-content grpc-content*2",
+    "sending": "plain*8 sent-twice*2 invalid-send",
 }
 # Drawn for each request to listen.dapr (actors.py).
 ACTOR = {
@@ -80,6 +92,7 @@ SWITCHES = {
     "unlimited": "a route has no time limit",
     "poison": "glibc overwrites freed memory",
     "operator": "an operator asks about the cluster and its keys",
+    "messages": "clients and apps send messages",
     "turns": "the check that only reads of a key run together",
     "failed-state": "the check that no value of a failed response is stored",
 }
@@ -91,7 +104,7 @@ def parse(line):
     return {name: int(weight or 1) for name, _, weight in words}
 
 
-GROUPS = {group: parse(line) for table in (CLUSTER, MEMBER, FAULT, CONNECTION, REQUEST, STORY, ACTOR)
+GROUPS = {group: parse(line) for table in (CLUSTER, MEMBER, FAULT, CONNECTION, REQUEST, STORY, MAIL, ACTOR)
           for group, line in table.items()}
 NAMES = {name for weights in GROUPS.values() for name in weights} - {PLAIN}
 

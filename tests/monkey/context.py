@@ -57,7 +57,8 @@ class Context:
 
     def register(self, script):
         """A copy of the script for one sending, with a request id of its own."""
-        sent = script.changed(id=f"monkey-{len(self.scripts)}", sent_at=time.monotonic(), arrivals=0, runs=0, refused=False, turn=None)
+        sent = script.changed(id=f"monkey-{len(self.scripts)}", sent_at=time.monotonic(), arrivals=0, runs=0, refused=False, turn=None,
+                              confirmed_at=None)
         self.scripts[sent.id] = sent
         return sent
 

@@ -56,6 +56,10 @@ FAULTS = {
         ("key_service/lease.cpp", "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(",
          "  if (PLANTED) all_.service_.in_shard(shard_, [](Table& table) { return &table; })->end(key_, id, all_.service_.now());\n"
          "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(")],
+    "a late call of an aborted turn is stored": [
+        ("keys/transaction.cpp", "return aborted_.contains(ticket) ?", "return !PLANTED && aborted_.contains(ticket) ?")],
+    "a message overtakes an earlier one that waits for its next attempt": [
+        ("keys/outbox.cpp", "(!message->keeps_order || receivers", "(PLANTED || !message->keeps_order || receivers")],
 }
 
 

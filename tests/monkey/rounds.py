@@ -12,6 +12,7 @@ from choices import PLAIN
 from clients import ask, traffic
 from context import FORWARD_TIMEOUT, Context
 from faults import Faults
+from mail import Mail
 from members import Member, settings
 from observers import check_spans, operator
 from stories import canary, tell_stories
@@ -41,7 +42,8 @@ class Round:
         self.receiver = receiver
         self.lasting_ports = {server.port for server in (postgres, receiver) if server}
         self.actors, turns = Actors(context, rng.random()), Turns(context)
-        self.apps = [App(context, member, turns, self.actors, rng.random()) for member in self.members]
+        self.mail = Mail(context, rng.random())
+        self.apps = [App(context, member, turns, self.actors, self.mail, rng.random()) for member in self.members]
         self.faults = Faults(context, self.apps, postgres, folder / "state.db", rng.random())
         self.began = time.monotonic()
         self.timeouts = 0  # in the last check
@@ -67,6 +69,7 @@ class Round:
             member.first_descriptors = member.descriptors(self.lasting_ports)
         await self.play(seconds)
         await self.context.until(self.unsound_members, "the cluster has not recovered")
+        await self.mail.check()
         await self.context.until(self.leftovers, "the members are not idle")
         await self.check_keys()
         await asyncio.gather(*(member.stop() for member in self.members))
@@ -80,6 +83,7 @@ class Round:
         players = [traffic(context, rng.random()), self.faults.play(), operator(context, rng.random()),
                    *(canary(context, f"canary{number}", rng.random()) for number in range(CANARIES if context.has_store else 0)),
                    *(tell_stories(context, f"story{number}", rng.random()) for number in range(STORYTELLERS)),
+                   *self.mail.players(rng),
                    *(self.actors.players(rng) if context.setup["kind"] == "dapr" else [])]
         tasks = [context.spawn(player) for player in players]
         await asyncio.sleep(seconds)

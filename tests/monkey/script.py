@@ -38,6 +38,7 @@ DEFAULTS = {
     "arrivals": 0,  # at an app; a run also needs the whole body
     "runs": 0,
     "refused": False,
+    "confirmed_at": None,  # when its client got the app's success, which was no replay
     "turn": None,  # the checks.Turn of its latest arrival at an app
     "call_succeeded": False,
 }
@@ -72,6 +73,16 @@ class Script(types.SimpleNamespace):
     @property
     def takes_turn(self):
         return not self.is_held or self.route in TURN_ROUTES
+
+    @property
+    def has_transaction(self):
+        """Whether the calls of its handler surely join its turn."""
+        return not self.is_held and self.route not in ("held", "scatter")
+
+    @property
+    def surely_fails(self):
+        """Whether the head of the app's response shows a failure."""
+        return self.grpc_status == "trailers-only" if self.is_grpc else self.code >= 500
 
     @property
     def may_share_turn(self):

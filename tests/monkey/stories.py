@@ -180,6 +180,27 @@ async def erasure(story):
     story.expect(not await story.alarms(), "an erased key has an alarm")
 
 
+async def stored_messages(story):
+    """A name replaces a message, and the alarm is listed as one. A plain DELETE keeps the messages, and erasure counts and removes them."""
+    async def expect_listed(paths, what):
+        answer = await story.send(route="page", path=f"/v1/messages?key={story.key}")
+        story.expect(answer.is_ok and [each.get("path", each.get("name")) for each in json.loads(answer.body)["messages"]] == paths, what)
+
+    await story.set_value(alarm="far-alarm")
+    for path, name in (("/replaced", "one"), ("/cancelled", "two"), ("/kept", "three"), ("/replacing", "one")):
+        answer = await story.send(route="page", path=f"/v1/send/{story.key}{path}", method="post",
+                                  extra_fields=[("Ringside-Delay", "1h"), ("Ringside-Name", name)])
+        story.expect(answer.status == 202, "a message was not accepted")
+    answer = await story.send(route="page", path=f"/v1/messages/{story.key}/two", method="delete")
+    story.expect(answer.is_ok, "a message was not cancelled")
+    await expect_listed(["alarm", "/kept", "/replacing"], "the messages of a key are not those that were sent")
+    story.expect((await story.state_api(method="delete")).is_ok, "a value was not deleted")
+    await expect_listed(["/kept", "/replacing"], "a DELETE has not left the messages without the alarm")
+    erased = await story.send(route="page", path=f"/v1/state/{story.key}?erase=true", method="post")
+    story.expect(erased.status == 200 and erased.whole and json.loads(erased.body) == {"messages": 2}, "erasure has not counted two messages")
+    await expect_listed([], "an erased key has messages")
+
+
 async def leaving_clients(story):
     """Clients leave, or name a short timeout, while the app works. checks.Turns sees whether the next request waits."""
     context, rng = story.context, story.rng
@@ -250,7 +271,8 @@ async def popular_key(story):
 WITHOUT_STORE = {"made-key": made_key, "full-room": full_room, "popular-key": popular_key}
 WITH_STORE = {"failed-response": failed_response, "unseen-value": unseen_value, "two-fields": two_fields,
               "repeated-request": repeated_request, "erasure": erasure, "leaving-clients": leaving_clients,
-              "counting-reads": counting_reads, "routes-with-turns": routes_with_turns, "made-key": made_key, "full-room": full_room}
+              "counting-reads": counting_reads, "routes-with-turns": routes_with_turns, "made-key": made_key, "full-room": full_room,
+              "stored-messages": stored_messages}
 
 
 async def tell_stories(context, prefix, seed):

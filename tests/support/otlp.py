@@ -168,7 +168,8 @@ class Receiver:
         spans, found = list(self.spans), list(self.undecodable)
         children = collections.defaultdict(list)
         for span in spans:
-            children[span.parent].append(span)
+            if span.kind != "CONSUMER":  # the delivery of a message is no step of the request that has sent it
+                children[span.parent].append(span)
             if (len(span.trace), len(span.id), len(span.parent)) not in ((32, 16, 16), (32, 16, 0)) or "0" * 16 in (span.id, span.parent):
                 found.append(f"a span has an invalid id: {span}")
         ids = collections.Counter(span.id for span in spans)

@@ -349,14 +349,14 @@ std::int64_t value_max_of(const Context& cli) {
   return *size;
 }
 
-// Returns the versions that the actors' keys have in the store. Returns nullopt if a key has state already
+// Returns the rows of the actors' keys in the store, without values. Returns nullopt if a key has state already
 // and `replaces` is false. Each such key is added to `import` as a problem.
-std::optional<std::vector<keys::Version>> read_versions(store::Store& target, dapr::Import& import,
-                                                        bool replaces) {
+std::optional<std::vector<keys::Row>> read_versions(store::Store& target, dapr::Import& import,
+                                                    bool replaces) {
   std::vector<std::string_view> names;
   for (const auto& [key, document] : import.documents()) names.push_back(key);
   const WallTime now = time_of(target);
-  std::vector<keys::Version> versions;
+  std::vector<keys::Row> versions;
   bool is_free = true;
   for (std::size_t from = 0; from < names.size(); from += rows_at_once)
     for (const keys::Row& row :
@@ -366,12 +366,12 @@ std::optional<std::vector<keys::Version>> read_versions(store::Store& target, da
                            "the target has state for the key already; --replace replaces it");
         is_free = false;
       }
-      versions.push_back(row.version);
+      versions.push_back({.version = row.version, .value = nullptr, .outbox = row.outbox});
     }
   return is_free ? std::optional(std::move(versions)) : std::nullopt;
 }
 
-void write_actors(store::Store& target, const dapr::Import& import, std::span<const keys::Version> versions) {
+void write_actors(store::Store& target, const dapr::Import& import, std::span<const keys::Row> versions) {
   const WallTime now = time_of(target);
   Rng rng(std::random_device{}());
   std::vector<keys::Write> writes;
@@ -384,11 +384,12 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
       const dapr::Reminder* const next = document.next_reminder();
       const Millis lifetime = document.lifetime(now);
       writes.push_back({.key = key,
-                        .row = {.version = was->next(rng),
+                        .row = {.version = was->version.next(rng),
                                 .value = keys::Value::make(dapr::encode(document), dapr::document_type),
                                 .expires = lifetime == Millis::zero() ? WallTime{} : now + lifetime,
                                 .alarm = next == nullptr ? WallTime{} : next->due()},
-                        .was = *was});
+                        .was = was->version,
+                        .had = was->outbox});
       if (++was == versions.end() || writes.size() == rows_at_once)
         write_all(target, std::exchange(writes, {}), now);
     }

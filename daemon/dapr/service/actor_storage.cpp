@@ -104,8 +104,8 @@ std::optional<keys::Change> ActorStorage::change_within_limit(const Document& do
   const auto size = [](const keys::ValuePtr& value) { return value == nullptr ? 0 : value->bytes().size(); };
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
   if (size(*change.value) <= std::max(most, size(seen.value))) return change;
-  return fail("the actor's state and reminders would have more than " + std::to_string(most) +
-              " bytes (state.value_max)");
+  return fail("the actor's state and the names of its reminders would have more than " +
+              std::to_string(most) + " bytes (state.value_max)");
 }
 
 void ActorStorage::settled(const RowEdit::End& end) {

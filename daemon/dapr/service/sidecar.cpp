@@ -95,7 +95,6 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
   delivery.body = reminder_call(reminder);
   const OwnRequest request{
       .method = "PUT",
-      .message = delivery.due.message,
       // Waits as long as an actor's turn may last. An earlier timeout would repeat a call that is only slow.
       .timeout = turn_factor * context.config.forward.timeout};
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {

@@ -1,6 +1,7 @@
 // The two stages of a request for an actor (worker/exchange/stage.hpp).
 #pragma once
 
+#include "daemon/base/hex.hpp"
 #include "daemon/dapr/service/actor_storage.hpp"
 #include "daemon/worker/stages/gate.hpp"
 #include "daemon/worker/stages/report.hpp"

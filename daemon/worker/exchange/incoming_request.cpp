@@ -34,7 +34,7 @@ void IncomingRequest::clear() {
   node_address.clear();
   other_app.clear();
   route = nullptr;
-  message.reset();
+  link.clear();
   turn.ticket = 0;
   timer = 0;
   path_prefix.clear();
@@ -151,9 +151,9 @@ void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& fr
 void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   clear();
   is_own_ = true;
-  message = request.message;
-  key = message ? message->receiver : request.key;
-  ends_message = message && key == request.key;
+  key = request.message.empty() ? request.key : request.receiver;
+  ends_message = !request.message.empty() && key == request.key;
+  link = request.link;
   timer = request.timer;
   here_only = request.pinned;
   http::RequestHead own;
@@ -169,16 +169,11 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   metadata.from = context.view->name;
   metadata.of_state = request.of_state;
   metadata.response_timeout = request.timeout;
-  metadata.repeatable = message || request.of_state;
+  metadata.repeatable = !request.message.empty() || request.of_state;
   make_request_id(context.rng, metadata.request_id);
   if (ends_message) overrides.place = forward::Place::local_only;
-  if (message && !message->is_alarm()) metadata.message = to_string(message->id);
-  if (message && message->has_sender) http::encode_value(request.key, metadata.sender);
-}
-
-keys::RepeatId IncomingRequest::receipt() const {
-  if (ends_message || metadata.message.empty()) return {};
-  return keys::parse_repeat_id(metadata.message).value_or(keys::RepeatId());
+  metadata.message = request.message;
+  http::encode_value(request.sender, metadata.sender);
 }
 
 // --- how the request is to be served

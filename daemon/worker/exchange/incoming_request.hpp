@@ -9,7 +9,6 @@
 
 #include "daemon/api/problem.hpp"
 #include "daemon/forward/request.hpp"
-#include "daemon/keys/outbox.hpp"
 #include "daemon/worker/exchange/context.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "daemon/worker/request/route.hpp"
@@ -22,7 +21,8 @@ struct OwnRequest {
   std::string_view body{};             // from_node() reads only its size
   std::string_view type{};             // Content-Type; empty: none
   std::optional<http::Field> field{};  // an additional header field
-  keys::MessagePtr message{};       // of the key's outbox. The request delivers it, and goes to its receiver
+  // If it delivers a message of the key: its id, and its span as a traceparent. `sender` is empty unless a turn sent it.
+  std::string_view message{}, receiver{}, sender{}, link{};
   std::uint64_t timer = 0;          // the adapter's id of the timer; 0: none
   std::optional<Millis> timeout{};  // none: forward.timeout
   bool pinned = false;              // served on this node, regardless of the key's owner
@@ -74,9 +74,7 @@ struct IncomingRequest {
   [[nodiscard]] bool is_message_call() const {
     return is_send() || (metadata.of_state && !key.empty() && http().target.starts_with(messages_prefix));
   }
-  [[nodiscard]] bool is_delivery() const { return message || !metadata.message.empty(); }
-  // The id of the receipt that the request's turn stores; zero: it needs none.
-  [[nodiscard]] keys::RepeatId receipt() const;
+  [[nodiscard]] bool is_delivery() const { return !metadata.message.empty(); }
 
   // --- sessions (routes/session.hpp)
   // Whether the request's session is at this node's app.
@@ -109,8 +107,8 @@ struct IncomingRequest {
   std::string other_app;                 // id of another app that the adapter calls; empty: none
   const routes::Entry* route = nullptr;  // the matched route; null: none matched, or from_member
   std::string path_prefix;               // prefix of the client's path that the app does not see
-  keys::MessagePtr message;              // the message that this node delivers; null at any other member
-  bool ends_message = false;  // the key has sent `message` to itself, so the request's turn removes it
+  std::string link;           // the span that has sent the message which this node delivers; empty: none
+  bool ends_message = false;  // the key has sent the message to itself, so the request's turn removes it
   struct Turn {
     std::uint64_t ticket = 0;  // 0: the call is stored on its own
     std::string key;

@@ -31,16 +31,6 @@ class CommitStage final : public Stage {
     commit_pending(std::nullopt);
   }
 
-  // A message that has a receipt does not reach the app again.
-  Next on_app() override {
-    if (!gate_.turn.seen || !gate_.turn.seen->response || gate_.turn.repeat) return Next::go;
-    http::ResponseHead head;
-    head.status = 204;
-    context_.metrics.replays.add();
-    replay({OwnedReply(head)});
-    return Next::stop;
-  }
-
   Next on_response(Response& response) override {
     if (!gate_.lease().is_active()) return Next::go;
     if (!exchange_.has_client() && !exchange_.body_finished())

@@ -3,7 +3,6 @@
 // the app's connection, or with forward.timeout. It does not end when the client leaves (decisions/0078).
 #pragma once
 
-#include "daemon/base/hex.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/stages/waits.hpp"
 #include "daemon/worker/state/key_call.hpp"
@@ -22,6 +21,8 @@ class GateStage final : public Stage, keys::Lease::Listener {
     int length_factor = 1;           // the turn may last this many times forward.timeout
 
     std::optional<keys::Seen> seen{};  // the key's state when the turn began; nullopt: there is no store
+    std::uint64_t ticket = 0;          // identifies the request in call chains (keys::Access::ticket)
+    keys::RepeatId message{};          // the message that the request delivers; zero: none
     keys::RepeatId repeat{};           // identifies repeats of the request; zero: the response is not stored
     bool lasts_for_body = false;       // the turn ends with the end of the response, not with its head
   };
@@ -31,15 +32,11 @@ class GateStage final : public Stage, keys::Lease::Listener {
         waits_(waits),
         timing_(timing),
         timer_(context_.timers, [this] { on_timer(); }),
-        lease_(*context_.leases, *this),
-        transaction_(*context_.leases) {}
+        lease_(*context_.leases, *this) {}
 
   Turn turn;
+  keys::TurnLease transaction{*context_.leases};  // is opened by TransactionStage, and ends with the turn
   [[nodiscard]] const keys::Lease& lease() const { return lease_; }
-
-  // Call before commit(). Returns what the app's calls have changed in this turn; later calls do not join it.
-  [[nodiscard]] std::optional<keys::Change> seal() { return transaction_.seal(); }
-  void abort() { transaction_.release(); }  // discards that change, and refuses later calls
 
   // Ends the turn. If this returns Committed::waits, `on_settled` is called later unless the request ends.
   [[nodiscard]] keys::Committed commit(const std::optional<keys::Change>& change,
@@ -48,13 +45,18 @@ class GateStage final : public Stage, keys::Lease::Listener {
     on_settled_ = std::move(on_settled);
     const keys::Committed committed = lease_.commit(change ? &*change : nullptr);
     if (committed == keys::Committed::waits) timing_.enter(obs::Step::commit);
-    if (committed == keys::Committed::stored) transaction_.confirm();
+    if (committed == keys::Committed::stored) transaction.confirm();
     return committed;
+  }
+
+  void renew_ticket() {
+    lease_.set_ticket(turn.ticket = transaction.new_ticket());
+    waits_.watch(turn.ticket);
   }
 
   void release() {
     timer_.cancel();
-    transaction_.release();
+    transaction.release();
     lease_.release();
   }
 
@@ -62,7 +64,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   [[nodiscard]] forward::Outcome after_conflict() {
     const bool has_shared = may_share();
     has_had_conflict_ = true;
-    transaction_.release();
+    transaction.release();
     return has_shared ? forward::Outcome::outdated : forward::Outcome::maybe_executed;
   }
 
@@ -87,19 +89,10 @@ class GateStage final : public Stage, keys::Lease::Listener {
                              std::min<Instant>(forwarding_.deadline(), now + length));
   }
 
-  Next on_app() override {
-    if (!lease_.is_active() && acquire() == Next::stop) return Next::stop;
-    if (!request_.ends_message || turn.seen->has_message(request_.message->id)) return Next::go;
-    return answer({api::Code::state_differs, "the message has been cancelled or replaced"});
-  }
+  Next on_app() override { return lease_.is_active() ? Next::go : acquire(); }
 
   void on_send(UpstreamHead& head) override {
     sent_at_ = Clock::now();
-    if (turn.seen && turn.has_state_fields && takes_turn()) open_transaction();
-    chain_ = request_.metadata.callers;
-    if (!chain_.empty()) chain_ += ' ';
-    append_hex(chain_, ticket_, 16);
-    head.add("Ringside-Call-Chain", chain_);
     // The app's server would obey grpc-timeout by ending the stream, and so the turn, while the handler runs.
     head.remove(http::Name::grpc_timeout);
     // The response timeout counts from the last piece of the body, and a caller may set a long one. Without a limit
@@ -154,39 +147,30 @@ class GateStage final : public Stage, keys::Lease::Listener {
            context_.config.app.key_concurrency == 0 && turn.has_state_fields && !has_had_conflict_;
   }
 
-  // Each attempt has its own ticket, or the calls of a handler that has lost its connection would count twice.
-  void open_transaction() {
-    if (transaction_.is_active()) {
-      ticket_ = transaction_.new_ticket();
-      lease_.set_ticket(ticket_);
-      waits_.watch(ticket_);
-    }
-    transaction_.open(ticket_, request_.key, *turn.seen);
-  }
-
   Next acquire() {
     const bool has_store = context_.store != nullptr;
     if (auto objection = has_store ? objection_to_key(exchange_) : std::nullopt)
       return answer(std::move(*objection));
 
-    ticket_ = turn.chain_ticket != 0 ? turn.chain_ticket : transaction_.new_ticket();
+    turn.ticket = turn.chain_ticket != 0 ? turn.chain_ticket : transaction.new_ticket();
     if (has_store && turn.has_state_fields && context_.config.state.answer_ttl > Millis::zero())
       turn.repeat = repeat_id(request_.http(), request_.key);
-    const keys::RepeatId receipt = has_store ? request_.receipt() : keys::RepeatId();
+    if (has_store) turn.message = keys::parse_repeat_id(request_.metadata.message).value_or(keys::RepeatId());
+    const bool needs_receipt = turn.message && !request_.ends_message;
     const keys::Access access{.takes_turn = takes_turn(),
                               .may_share = may_share(),
                               .reads_only = request_.is_read(),
-                              .ticket = ticket_,
+                              .ticket = turn.ticket,
                               .callers = request_.metadata.callers,
-                              .repeat = receipt ? receipt : turn.repeat,
-                              .is_message = bool(receipt)};
+                              .repeat = needs_receipt ? turn.message : turn.repeat,
+                              .is_message = needs_receipt};
     keys::Seen seen;
     switch (lease_.acquire(request_.key, access, false, seen)) {
       case keys::Begun::runs: begin_turn(std::move(seen)); return Next::go;
       case keys::Begun::waits:
         forwarding_.key_awaited(Clock::now());
         exchange_.set_timer();
-        waits_.watch(ticket_);
+        waits_.watch(turn.ticket);
         timing_.enter(obs::Step::turn);
         break;
       case keys::Begun::queue_full:
@@ -202,7 +186,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
   void begin_turn(keys::Seen&& seen) {
     if (context_.store != nullptr) turn.seen = std::move(seen);
     if (turn.chain_ticket != 0) return waits_.stop_watching();
-    waits_.watch(ticket_);
+    waits_.watch(turn.ticket);
   }
 
   void on_granted(keys::Seen&& seen) override {
@@ -214,7 +198,7 @@ class GateStage final : public Stage, keys::Lease::Listener {
 
   void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
   void on_settled(const keys::Settled& end) override {
-    if (end.result == keys::CommitResult::stored) transaction_.confirm();
+    if (end.result == keys::CommitResult::stored) transaction.confirm();
     std::exchange(on_settled_, nullptr)(end);
   }
 
@@ -248,14 +232,11 @@ class GateStage final : public Stage, keys::Lease::Listener {
 
   WaitsStage& waits_;
   TimingStage& timing_;
-  std::uint64_t ticket_ = 0;  // identifies this request in call chains (keys::Access::ticket)
-  std::string chain_;         // the value of Ringside-Call-Chain
-  Instant sent_at_{};         // when the request was sent to the app
-  net::Timer timer_;          // times the request during its turn (on_timer)
+  Instant sent_at_{};  // when the request was sent to the app
+  net::Timer timer_;   // times the request during its turn (on_timer)
   bool has_had_conflict_ = false;
   std::function<void(const keys::Settled&)> on_settled_;
   keys::Lease lease_;
-  keys::TurnLease transaction_;
 };
 
 }  // namespace ringside::worker

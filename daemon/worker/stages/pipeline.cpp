@@ -11,6 +11,7 @@
 #include "daemon/worker/stages/small_body.hpp"
 #include "daemon/worker/stages/state_api.hpp"
 #include "daemon/worker/stages/trace.hpp"
+#include "daemon/worker/stages/transaction.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -24,6 +25,7 @@ struct TurnStages {
         state(exchange, gate),
         commit(exchange, gate, state,
                [this](auto& response, auto& replayable) { return replay.record(response, replayable); }),
+        transaction(exchange, gate, commit),
         replay(exchange, gate, commit, timing) {}
 
   GateStage gate;
@@ -31,6 +33,7 @@ struct TurnStages {
   BodyTurnStage body_turn;
   StateStage state;
   CommitStage commit;
+  TransactionStage transaction;
   ReplayStage replay;
   AdapterStages adapter;  // null until the adapter gets a request
 };
@@ -72,6 +75,7 @@ class Stages {
         has_turn ? &turn_stages().gate : nullptr,
         has_turn && request.metadata.turn == routes::Turn::body ? &turn_stages().body_turn : nullptr,
         has_turn ? &turn_stages().commit : nullptr,
+        has_turn ? &turn_stages().transaction : nullptr,
         has_turn ? &turn_stages().state : nullptr,
         has_turn && is_adapters ? adapter_stages().in_turn.get() : nullptr,
         replays ? &turn_stages().replay : nullptr,

@@ -26,8 +26,8 @@ class StateStage final : public Stage {
                                      : request_.is_delivery() && head.status / 100 != 2
                                          ? "the delivery has failed, so the key's state stays as it was"
                                          : "";
-    auto calls = gate_.seal();
-    if (!why_not.empty()) gate_.abort();
+    auto calls = gate_.transaction.seal();
+    if (!why_not.empty()) gate_.transaction.release();
     StateFields fields;
     fields.read(head.fields);
     fields.read(trailers);
@@ -50,9 +50,10 @@ class StateStage final : public Stage {
       warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");
     for (auto& [id, message] : change->messages)
       if (!id && !request_.span.empty()) message->trace = request_.span;
-    if (request_.ends_message) change->delivered = request_.message->id;
-    if (const keys::RepeatId id = request_.receipt())
-      change->response = keys::receipt_of(id, context_.key_service->now().wall);
+    if (request_.ends_message)
+      change->delivered = gate_.turn.message;
+    else if (gate_.turn.message)
+      change->response = keys::receipt_of(gate_.turn.message, context_.key_service->now().wall);
     change->callers = request_.metadata.callers;
     change->span = request_.span;
     return std::optional(std::move(*change));

@@ -24,7 +24,7 @@ class TraceStage final : public Stage, TimingStage::Observer {
 
     const auto wall = std::chrono::system_clock::now();
     whole_ = Whole{own, caller ? caller->span : 0, wall - Clock::now().time_since_epoch()};
-    if (request_.message && !caller) whole_->link = trace::parse_traceparent(request_.message->trace);
+    if (!caller) whole_->link = trace::parse_traceparent(request_.link);
     request_.span = sent_;
     timing_.observe(*this);
     return Next::go;
@@ -126,12 +126,14 @@ class TraceStage final : public Stage, TimingStage::Observer {
         {"error.type", std::string_view(whole.error)},
         {"ringside.key", shown(request_.has_key() ? std::string_view(request_.key) : "")},
         {"ringside.request_id", std::string_view(request_.metadata.request_id)}};
+    const bool delivers = request_.is_own() && request_.is_delivery(),
+               is_alarm = http::find(request_.http().fields, http::Name::ringside_alarm).has_value();
     context_.spans->add({.context = whole.context,
                          .parent = whole.caller,
-                         .name = !request_.message              ? method
-                                 : request_.message->is_alarm() ? "alarm"
-                                                                : "message",
-                         .kind = request_.message ? Kind::consumer : Kind::server,
+                         .name = !delivers  ? method
+                                 : is_alarm ? "alarm"
+                                            : "message",
+                         .kind = delivers ? Kind::consumer : Kind::server,
                          .start = whole.epoch + exchange_.started().time_since_epoch(),
                          .end = whole.epoch + now.time_since_epoch(),
                          .attributes = attributes,

@@ -82,8 +82,8 @@ std::optional<api::Problem> MessageCall::read_message(std::string_view target) {
     return api::Problem{api::Code::reserved_path, callback->refusal()};
   if (context_.adapter != nullptr && context_.adapter->owns(message_.receiver))
     return api::Problem{.code = api::Code::bad_key,
-                        .detail = "the key belongs to an actor of Dapr, which gets no messages",
-                        .remedy = "Register a reminder through listen.dapr."};
+                        .detail = "the key belongs to an actor, which gets no messages",
+                        .remedy = "Register a reminder for the actor instead."};
   return read_times();
 }
 
@@ -168,7 +168,8 @@ void MessageCall::change(std::string_view rest) {
     refusal_.reset();
     const auto id = keys::parse_repeat_id(which);
     keys::MessagePtr found = keys::find_message(seen.outbox, std::string_view(which));
-    if (!found && id) found = keys::find_message(seen.outbox, *id);
+    for (const keys::MessagePtr& each : keys::messages_of(seen.outbox))
+      if (!found && id && each->is_repetition_of(*id)) found = each;
     const bool is_alarm =
         seen.alarm != WallTime{} && (which == keys::alarm_name || id == keys::alarm_id(seen.alarm));
     if (is_alarm && !retries) return keys::Change{.alarm = WallTime{}};

@@ -52,6 +52,10 @@ void RowEdit::on_granted(keys::Seen&& seen) {
     lease_.release();
     return run(true);
   }
+  if (!changes_ && !options_.awaits_store) {  // a commit could find a conflict, and run the edit again
+    lease_.release();
+    return end(seen.version);
+  }
   switch (lease_.commit(change ? &*change : nullptr)) {
     case keys::Committed::stored: return end(seen.version);
     case keys::Committed::waits:

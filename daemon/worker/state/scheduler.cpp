@@ -61,6 +61,13 @@ OwnResult result_of(const http::ResponseHead& head) {
 
 void Delivery::send(OwnRequest request, std::function<void(const OwnResult&)> then, std::string_view field) {
   request.key = due.key;
+  const std::string id = due.message ? to_string(due.message->id) : "";
+  if (due.message) {
+    request.message = id;
+    request.receiver = due.message->receiver;
+    request.link = due.message->trace;
+    if (due.message->has_sender) request.sender = due.key;
+  }
   unsent_ = request.body;
   field_ = field;
   then_ = std::move(then);
@@ -92,16 +99,20 @@ void Delivery::finish(DueEnd end) {
   if (lane_ == Lane::stored)
     scheduler_.service_.with_key(
         due.key, [&](keys::Table& table) { table.end_due(due, end, scheduler_.service_.now()); });
-  if (has_receiver_) scheduler_.leave_receiver(due.message->receiver);
+  scheduler_.destinations_.release(due);
   release();
+}
+
+void Delivery::leave_window() {
+  if (slot_) scheduler_.windows_.of(lane_).end(*std::exchange(slot_, std::nullopt));
+  scheduler_.run_soon();
 }
 
 void Delivery::release() {
   seen = {};
   due.message.reset();
-  scheduler_.windows_.of(lane_).end(slot_);
   scheduler_.spare_.push_back(this);
-  scheduler_.run_soon();
+  leave_window();
 }
 
 // --- which timers are due
@@ -158,9 +169,11 @@ void Scheduler::poll() {
   read_pages();
 }
 
+// Keys that wait for a receiver which hangs must not stop the polls.
 void Scheduler::read_pages() {
+  const std::size_t untried = service_.untried_alarms();
   for (auto& [source, polls] : polls_) {
-    auto scan = polls.next(service_.untried_alarms());
+    auto scan = polls.next(untried - std::min(untried, destinations_.waiting_for_first()));
     if (!scan) continue;
     scan->of_messages = source.second;
     context_.store->scan_alarms(
@@ -205,11 +218,11 @@ void Scheduler::run() {
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
     const keys::SendWindow& window = windows_.of(lane);
-    for (; lane == Lane::stored && !resumed_.empty() && window.opens_at() <= now.steady; resumed_.pop_front())
-      deliver(lane, std::move(resumed_.front()), now.steady);
+    const auto can_resume = [&] { return lane == Lane::stored && destinations_.can_resume(); };
+    while (can_resume() && window.opens_at() <= now.steady) deliver(lane, destinations_.resume(), now.steady);
     while (auto due = window.opens_at() <= now.steady ? service_.take_due(lane, now) : std::nullopt)
       deliver(lane, std::move(*due), now.steady);
-    const Instant next = lane == Lane::stored && !resumed_.empty() ? now.steady : service_.next_due(lane);
+    const Instant next = can_resume() ? now.steady : service_.next_due(lane);
     wake_at = std::min(wake_at, std::max(next, window.opens_at()));
   }
   if (wake_at != never) next_due_.at(wake_at);
@@ -230,7 +243,6 @@ void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
   delivery.due = std::move(due);
   delivery.lane_ = lane;
   delivery.slot_ = windows_.of(lane).begin(now);
-  delivery.has_receiver_ = delivery.due.message != nullptr;
   if (lane == Lane::memory) return context_.adapter->deliver(delivery);
   if (serves(delivery.due.key)) return look(delivery);
   if (!delivery.due.message && stays_elsewhere(delivery.due.key)) return ask_holder(delivery);
@@ -239,54 +251,50 @@ void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
 
 // --- messages
 
-// Reads the key's row, and sends its next message. One that has waited for its receiver may be cancelled by now.
+// Reads the key's row, and sends its next message. One that has waited for a permit may be cancelled by now. The row
+// is opened for a change, so that nothing is sent while the store could not record the result.
 void Scheduler::look(Delivery& delivery) {
   keys::Due& due = delivery.due;
   const auto claim = [this, &delivery, &due](const keys::Seen& seen) {
     delivery.seen = seen;
-    if (!due.message && !seen.unchecked)
+    if (!due.message)
       due.message = service_.with_key(
           due.key, [&](keys::Table& table) { return table.claim(due.key, service_.now()); });
     return std::optional<keys::Change>();
   };
   const auto then = [this, &delivery, &due](const RowEdit::End& end) {
-    if (!end || delivery.seen.unchecked) return delivery.finish(DueEnd::failed);
+    if (!end) return delivery.finish(DueEnd::failed);
     if (!due.message) return delivery.release();
-    if (delivery.has_receiver_ && !delivery.seen.has_message(due.message->id)) return delivery.finish();
-    if (context_.adapter != nullptr && context_.adapter->owns(due.message->receiver))
+    if (!due.permits.empty() && !delivery.seen.has_message(due.message->id)) return delivery.finish();
+    if (context_.adapter != nullptr && context_.adapter->owns(due.key))
       return context_.adapter->deliver(delivery);
-    if (delivery.has_receiver_ || due.message->receiver == due.key) return send_message(delivery);
-    await_receiver(delivery);
+    due.message->receiver == due.key ? send_message(delivery) : take_permits(delivery);
   };
-  delivery.row.start(due.key, RowEdit::Kind::read, claim, then, {.awaits_store = false});
+  delivery.row.start(due.key, RowEdit::Kind::change, claim, then, {.awaits_store = false, .rereads = false});
 }
 
-void Scheduler::await_receiver(Delivery& delivery) {
-  Receiver& receiver = receivers_[delivery.due.message->receiver];
-  if (receiver.in_flight < limits::receiver_in_flight) {
-    ++receiver.in_flight;
-    delivery.has_receiver_ = true;
-    return send_message(delivery);
-  }
-  if (receiver.waiting.size() == limits::receiver_waiting)
+// The window is for this node's app, so a delivery to another member leaves it.
+void Scheduler::take_permits(Delivery& delivery) {
+  const std::string& receiver = delivery.due.message->receiver;
+  const std::string member(place_of(context_, receiver).member.address);
+  const bool is_local = member == context_.self_address;
+  const keys::Destinations::Limit permits[] = {
+      {"k" + receiver, limits::receiver_in_flight, limits::receiver_waiting},
+      {"m" + member, limits::member_in_flight, limits::member_waiting},
+      {"", limits::members_in_flight, limits::member_waiting}};
+  using enum keys::Destinations::Taken;
+  const auto taken = destinations_.take(delivery.due, std::span(permits).first(is_local ? 1 : 3));
+  if (taken == waits) return delivery.release();
+  if (taken == too_many_wait)
     return message_ended(delivery, {.cause = "too many messages wait for the receiver"});
-  receiver.waiting.push_back(delivery.due);
-  delivery.release();
-}
-
-void Scheduler::leave_receiver(const std::string& key) {
-  const auto at = receivers_.find(key);
-  Receiver& receiver = at->second;
-  if (!receiver.waiting.empty())
-    resumed_.splice(resumed_.end(), receiver.waiting, receiver.waiting.begin());
-  else if (--receiver.in_flight == 0)
-    receivers_.erase(at);
+  if (!is_local) delivery.leave_window();
+  send_message(delivery);
 }
 
 // A message without a delay continues its sender's trace. Any other begins a trace that links to it.
 void Scheduler::send_message(Delivery& delivery) {
   const keys::Message& message = *delivery.due.message;
-  OwnRequest request{.method = "POST", .target = message.target, .message = delivery.due.message};
+  OwnRequest request{.method = "POST", .target = message.target};
   const std::string time = message.is_alarm() ? rfc3339(message.due) : "";
   if (message.is_alarm()) {
     const auto& app = context_.view->app_settings;

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <deque>
-#include <list>
 #include <map>
 
 #include "daemon/worker/exchange/exchange_handle.hpp"
@@ -60,12 +59,12 @@ class Delivery final : Downstream {
   void abort_reply() override { report(); }
   void more_body() override { exchange_.send_body(unsent_); }
   void report();
+  void leave_window();
   void release();  // makes the object available for the next timer
 
   Scheduler& scheduler_;
   keys::Lane lane_{};
-  keys::SendWindow::Slot slot_;
-  bool has_receiver_ = false;  // counts in Scheduler::Receiver::in_flight
+  std::optional<keys::SendWindow::Slot> slot_;  // nullopt: the request is for another member
   std::string_view unsent_, field_;
   std::function<void(const OwnResult&)> then_;
   OwnResult result_;
@@ -87,12 +86,6 @@ class Scheduler {
  private:
   friend class Delivery;
 
-  // The deliveries to one key. Those that wait take no slot of the window, so a key that hangs cannot fill it.
-  struct Receiver {
-    std::size_t in_flight = 0;
-    std::list<keys::Due> waiting;
-  };
-
   [[nodiscard]] keys::Slices own_slices() const;
   void poll();
   void read_pages();
@@ -101,8 +94,7 @@ class Scheduler {
   void run();
   void deliver(keys::Lane, keys::Due, Instant now);
   void look(Delivery&);
-  void await_receiver(Delivery&);
-  void leave_receiver(const std::string& key);
+  void take_permits(Delivery&);
   void send_message(Delivery&);
   void message_ended(Delivery&, const OwnResult&);
   void report(const keys::Due&, const OwnResult&, bool is_dead);
@@ -113,8 +105,7 @@ class Scheduler {
   Context& context_;
   keys::KeyService& service_;
   std::map<std::pair<keys::ServerId, bool>, keys::AlarmPolls> polls_;  // by server and AlarmScan::of_messages
-  std::unordered_map<std::string, Receiver> receivers_;
-  std::list<keys::Due> resumed_;  // have waited for their receiver, and now count in its `in_flight`
+  keys::Destinations destinations_;
   keys::PerLane<keys::SendWindow> windows_;
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
   std::vector<Delivery*> spare_;

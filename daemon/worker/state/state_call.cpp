@@ -59,6 +59,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   body_.clear();
   value_.reset();
   seen_ = {};
+  differs_ = false;
   key_ = request.key;
   callers_ = request.metadata.callers;
   span_ = request.span;

@@ -124,6 +124,10 @@ class FakeDatabase {
     Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm&, WallTime, int) override {
       return unsupported_;
     }
+    Answer<std::vector<store::KeyedMessage>> list_messages(std::string_view, std::int64_t, bool,
+                                                           int) override {
+      return unsupported_;
+    }
     Answer<std::vector<store::KeyedResponse>> list_answers(keys::RepeatId, int, WallTime) override {
       return unsupported_;
     }

@@ -1,12 +1,12 @@
-// Which alarms are read from the store, which are sent, and when: one scenario for each case.
+// Which alarms and messages are read from the store, which are sent, and when: one scenario for each case.
 #include "daemon/keys/timers.hpp"
 
 #include <algorithm>
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/keys/table.hpp"
 #include "tests/unit/keys/stored_alarms.hpp"
+#include "tests/unit/keys/table_node.hpp"
 
 namespace ringside::timers_test {
 namespace {
@@ -21,42 +21,116 @@ constexpr Now after(Millis time) {
   return {start + time, wall + time};
 }
 
-// The alarms of a table. Times count from `start`.
-struct Alarms {
-  explicit Alarms(Settings settings = {}) : table(settings, status, 1) {}
+const std::size_t ample_memory = Settings().memory;
 
-  void add(const std::string& key, Millis due, Millis now = {}) {
-    table.add_alarm({key, wall + due}, after(now));
+// The timers of a table. The test plays the scheduler. Times count from `start`.
+struct Timers : table_node::Node {
+  explicit Timers(Settings settings = {}) : Node(settings) { now = after({}); }
+
+  // --- the scheduler
+
+  // Ends looks until one yields a message.
+  std::optional<Due> take_due(Millis time) {
+    now = after(time);
+    while (auto due = table.fire(Lane::stored, now)) {
+      in_row(due->key, [&](AccessId) { due->message = table.claim(due->key, now); });
+      if (!due->message) continue;
+      in_flight[due->message->is_alarm() ? due->key : due->message->target] = *due;
+      return due;
+    }
+    return std::nullopt;
   }
-  std::optional<Alarm> fire(Millis now) {
-    const auto due = table.fire(Lane::stored, after(now));
-    return due ? std::optional(Alarm{due->key, due->alarm}) : std::nullopt;
+  std::optional<Alarm> fire(Millis time) {
+    const auto due = take_due(time);
+    return due ? std::optional(Alarm{due->key, due->message->due}) : std::nullopt;
   }
-  void end(std::string_view key, AlarmEnd how, Millis now) { table.end_alarm(key, how, after(now)); }
+  // Starts all deliveries that are due, and returns their targets, as in "a1 b1 alarm".
+  std::string fire_all(Millis time) {
+    std::string text;
+    while (const auto due = take_due(time))
+      text += (text.empty() ? "" : " ") + (due->message->is_alarm() ? "alarm" : due->message->target);
+    return text;
+  }
+  void end(const std::string& name, DueEnd how, Millis time) {
+    table.end_due(in_flight.at(name), how, now = after(time));
+  }
+  // Stores the result of a delivery, and ends it.
+  void record(const std::string& name, const Change& result, Millis time) {
+    now = after(time);
+    edit(in_flight.at(name).key, result);
+    flush();
+    end(name, DueEnd::goes_on, time);
+  }
+  void succeed(const std::string& name, Millis time) {
+    record(name, {.delivered = in_flight.at(name).message->id}, time);
+  }
+  void refuse(const std::string& name, bool is_final, Millis time) {
+    const MessagePtr& message = in_flight.at(name).message;
+    record(name, {.messages = {{message->id, message->failed("no", is_final, wall + time)}}}, time);
+  }
+
+  // --- rows
+
+  void in_row(const std::string& key, const std::function<void(AccessId)>& use) {
+    if (begin(++accesses, key, {.takes_turn = false}) == Begun::waits) read();
+    (void)table.take_events();
+    use({accesses});
+    table.end(key, {accesses}, now);
+  }
+  void edit(const std::string& key, const Change& change) {
+    in_row(key, [&](AccessId id) { REQUIRE(table.commit(key, id, &change, now) == Committed::waits); });
+  }
+  void flush() { write(take()); }
+  // The receiver is the target without its last letter. Only a message without a delay keeps order.
+  MessageChange message(const std::string& target, std::optional<Millis> due = {}) {
+    return {.message = Message{.id = message_id(now.wall, "k", rng),
+                               .receiver = target.substr(0, target.size() - 1),
+                               .target = target,
+                               .body = Value::make(""),
+                               .keeps_order = !due,
+                               .due = due ? wall + *due : now.wall}};
+  }
+  void send(std::vector<MessageChange> messages, const std::string& key = "k") {
+    edit(key, {.messages = std::move(messages)});
+    flush();
+  }
+  void others_set(const Alarm& alarm) {
+    Row& row = store[alarm.key];
+    if (std::exchange(row.alarm, alarm.due) != alarm.due) row.version = row.version.next(rng);
+  }
+  // A poll finds an alarm that another member has stored.
+  void add(const std::string& key, Millis due, Millis time = {}) {
+    others_set({key, wall + due});
+    table.add_alarm({key, wall + due}, after(time));
+  }
+
   [[nodiscard]] Instant next_due() const { return table.next_due(Lane::stored); }
   [[nodiscard]] std::size_t size() const { return table.size(Table::List::resident); }
   [[nodiscard]] std::size_t untried() const { return table.counts().untried_alarms; }
 
-  StoreStatus status;
-  Table table;
+  std::map<std::string, Due> in_flight;  // by target; an alarm by its key
+  std::uint64_t accesses = 0;
 };
 
 // A store with 30,000 overdue alarms, and the alarm "later" that is due after 4 seconds.
-struct Backlog : Alarms {
+struct Backlog : Timers {
   static constexpr std::size_t overdue = 30'000;
   static_assert(overdue > limits::alarms_untried);
 
-  explicit Backlog(Settings settings = {}) : Alarms(settings) {
+  explicit Backlog(Settings settings = {}) : Timers(settings) {
     for (std::size_t i = 0; i < overdue; ++i) alarms.push_back({std::to_string(100'000 + i), wall - 1h});
     alarms.push_back({"later", wall + 4s});
-    for (const Alarm& alarm : alarms) store.add(0, alarm);
+    for (const Alarm& alarm : alarms) {
+      index.add(0, alarm);
+      others_set(alarm);
+    }
   }
   void tick(Millis now) { polls.tick(after(now), all_slices, next_due()); }
   // Reads pages for as long as `polls` asks for them, and returns their alarms.
   std::vector<Alarm> read(Millis now) {
     std::vector<Alarm> all;
     while (const auto scan = polls.next(untried())) {
-      const AlarmPage page = store.page(*scan, limits::alarm_page);
+      const AlarmPage page = index.page(*scan, limits::alarm_page);
       for (const Alarm& alarm : page.alarms) table.add_alarm(all.emplace_back(alarm), after(now));
       polls.read(page);
     }
@@ -67,20 +141,20 @@ struct Backlog : Alarms {
     bool has_later = false;
     while (const auto alarm = fire(now)) {
       has_later = has_later || alarm->key == "later";
-      end(alarm->key, AlarmEnd::failed, now);
+      end(alarm->key, DueEnd::failed, now);
     }
     return has_later;
   }
 
   std::vector<Alarm> alarms;  // in the order of a scan
-  test::StoredAlarms store;
+  test::StoredAlarms index;
   AlarmPolls polls;
 };
 
 }  // namespace
 
 TEST_CASE("alarms are sent in the order of their time, and none before it") {
-  Alarms alarms;
+  Timers alarms({.memory = 0});
   alarms.add("b", 2s);
   alarms.add("a", 1s);
   CHECK_FALSE(alarms.fire(999ms));
@@ -90,20 +164,22 @@ TEST_CASE("alarms are sent in the order of their time, and none before it") {
   CHECK(alarms.fire(2s) == Alarm{"b", wall + 2s});
   CHECK_FALSE(alarms.fire(2s));
   CHECK(alarms.untried() == 2);
-  alarms.end("a", AlarmEnd::over, 2s);
-  alarms.end("b", AlarmEnd::over, 2s);
+  alarms.succeed("a", 2s);
+  alarms.succeed("b", 2s);
+  CHECK_FALSE(alarms.fire(2s));
   CHECK(alarms.size() == 0);
   CHECK(alarms.untried() == 0);
   CHECK(alarms.table.find("a") == nullptr);
 }
 
-TEST_CASE("a failed alarm is retried after 1, 2, 4 ... 300 seconds") {
-  Alarms alarms;
+TEST_CASE("a failed alarm is retried after 1, 2, 4 ... 300 seconds, also if its row is evicted") {
+  Timers alarms({.memory = GENERATE(std::size_t{0}, ample_memory)});
   alarms.add("a", 0s);
   Millis at{};
   for (const auto pause : {1s, 2s, 4s, 8s, 16s, 32s, 64s, 128s, 256s, 300s, 300s, 300s}) {
     REQUIRE(alarms.fire(at) == Alarm{"a", wall});
-    alarms.end("a", AlarmEnd::failed, at);
+    alarms.end("a", DueEnd::failed, at);
+    CHECK_FALSE(alarms.fire(at));
     alarms.add("a", 0s, at);  // the store still has it
     CHECK(alarms.next_due() == start + at + pause);
     CHECK(alarms.untried() == 0);
@@ -111,50 +187,191 @@ TEST_CASE("a failed alarm is retried after 1, 2, 4 ... 300 seconds") {
   }
 }
 
-TEST_CASE("an alarm that has to be sent again is due at once") {
-  Alarms alarms;
+TEST_CASE("a look that has claimed nothing is repeated at once, unless another member serves the key") {
+  Timers alarms;
   alarms.add("a", 0s);
-  REQUIRE(alarms.fire(0s));
-  alarms.end("a", AlarmEnd::again, 1s);
-  CHECK(alarms.untried() == 1);
-  CHECK(alarms.fire(1s) == Alarm{"a", wall});
+  const Due look = alarms.table.fire(Lane::stored, after(0s)).value();
+  const bool is_ours = GENERATE(true, false);
+  alarms.table.end_due(look, is_ours ? DueEnd::goes_on : DueEnd::elsewhere, after(1s));
+  CHECK(alarms.untried() == (is_ours ? 1 : 0));
+  CHECK(alarms.fire_all(1s) == (is_ours ? "alarm" : ""));
 }
 
 TEST_CASE("a new alarm time for a key replaces the former one") {
-  Alarms alarms;
+  Timers alarms;
   alarms.add("a", 0s);
   SECTION("before it is due") {
-    alarms.add("a", 5s);
-    CHECK(alarms.next_due() == start + 5s);
+    alarms.add("a", 2s);
+    CHECK_FALSE(alarms.fire(0s));
+    CHECK(alarms.next_due() == start + 2s);
   }
   SECTION("after it has failed, which resets the backoff") {
     for (const auto at : {0s, 1s}) {
       REQUIRE(alarms.fire(at));
-      alarms.end("a", AlarmEnd::failed, at);
+      alarms.end("a", DueEnd::failed, at);
     }
-    alarms.add("a", 5s, 1s);
+    alarms.add("a", 2s, 1s);
+    REQUIRE(alarms.fire(2s) == Alarm{"a", wall + 2s});
     CHECK(alarms.untried() == 1);
-    REQUIRE(alarms.fire(5s) == Alarm{"a", wall + 5s});
-    alarms.end("a", AlarmEnd::failed, 5s);
-    CHECK(alarms.next_due() == start + 6s);
+    alarms.end("a", DueEnd::failed, 2s);
+    CHECK(alarms.next_due() == start + 3s);
   }
   SECTION("while it is in flight: the app's response has set the next one") {
     REQUIRE(alarms.fire(0s));
-    alarms.add("a", 5s);
+    alarms.edit("a", {.alarm = wall + 5s, .delivered = alarm_id(wall)});
+    alarms.flush();
     CHECK_FALSE(alarms.fire(5s));
-    alarms.end("a", AlarmEnd::over, 1s);
+    alarms.end("a", DueEnd::goes_on, 5s);
     CHECK(alarms.fire(5s) == Alarm{"a", wall + 5s});
   }
 }
 
 TEST_CASE("the number of failing alarms in memory is limited") {
-  Alarms alarms({.failing_alarms = 2});
+  Timers alarms({.failing_alarms = 2});
   for (const char* key : {"a", "b", "c"}) alarms.add(key, 0s);
   for (const auto at : {0s, 1s}) {
-    while (const auto alarm = alarms.fire(at)) alarms.end(alarm->key, AlarmEnd::failed, at);
+    while (const auto alarm = alarms.fire(at)) alarms.end(alarm->key, DueEnd::failed, at);
     CHECK(alarms.size() == 2);
     CHECK(alarms.untried() == 0);
   }
+}
+
+TEST_CASE("each receiver gets one message of a key at a time, in order, also if the row is evicted") {
+  Timers node({.memory = GENERATE(std::size_t{0}, ample_memory)});
+  node.send({node.message("a1"), node.message("a2"), node.message("b1"), node.message("a3", 1s)});
+  CHECK(node.fire_all(1s) == "a1 b1");
+  node.succeed("a1", 1s);
+  CHECK(node.fire_all(1s) == "a2");
+  node.succeed("a2", 1s);
+  CHECK(node.fire_all(1s) == "a3");
+  for (const char* name : {"a3", "b1"}) node.succeed(name, 1s);
+  CHECK(node.fire_all(1s) == "");
+  CHECK(node.size() == 0);
+  CHECK(node.store["k"].outbox == nullptr);
+}
+
+TEST_CASE("a failing message holds up the later ones to its receiver, and a dead one does not") {
+  Timers node;
+  node.send({node.message("a1"), node.message("a2")});
+  REQUIRE(node.fire_all(0s) == "a1");
+  node.refuse("a1", false, 0s);
+  CHECK(node.fire_all(999ms) == "");
+  CHECK(node.fire_all(1s) == "a1");
+  node.refuse("a1", true, 1s);
+  CHECK(node.fire_all(1s) == "a2");
+  node.succeed("a2", 1s);
+  CHECK(node.size() == 0);
+}
+
+TEST_CASE("a key has a limited number of messages in flight, and other keys do not wait behind them") {
+  Timers node;
+  std::vector<MessageChange> many;
+  for (std::size_t i = 0; i <= limits::outbox_in_flight; ++i)
+    many.push_back(node.message(std::to_string(i) + "x"));
+  node.send(many);
+  node.now = after(1ms);
+  node.send({node.message("a1")}, "other");
+  CHECK_THAT(node.fire_all(2ms), Catch::StartsWith("0x a1 1x 2x"));
+  CHECK(node.in_flight.size() == limits::outbox_in_flight + 1);
+  node.succeed("3x", 2ms);
+  CHECK(node.fire_all(2ms) == many.back().message->target);
+}
+
+TEST_CASE("a message is not sent before it is stored, and never if its write is refused") {
+  Timers node;
+  node.send({node.message("a1")});
+  node.edit("k", {.messages = {node.message("b1")}});
+  CHECK(node.fire_all(0s) == "a1");
+  const bool is_refused = GENERATE(false, true);
+  if (is_refused) node.others_set({"k", wall + 1h});
+  node.flush();
+  node.succeed("a1", 0s);
+  CHECK(node.fire_all(0s) == (is_refused ? "" : "b1"));
+}
+
+TEST_CASE("after failures of the store all messages of a key pause, until a write succeeds") {
+  Timers node;
+  node.send({node.message("a1"), node.message("b1")});
+  Millis at{};
+  for (const auto pause : {1s, 2s, 4s}) {
+    node.table.end_due(node.table.fire(Lane::stored, after(at)).value(), DueEnd::failed, after(at));
+    node.table.add_alarm({"k", wall}, after(at));
+    at += pause;
+    CHECK(node.next_due() == start + at);
+  }
+  CHECK(node.fire_all(4s) == "");
+  node.send({node.message("c1")});
+  CHECK(node.fire_all(4s) == "a1 b1 c1");
+}
+
+TEST_CASE("the alarm is a message of its key to itself, and its pause holds up no other message") {
+  Timers node;
+  node.add("k", 0s);
+  node.send({node.message("k1"), node.message("a1")});
+  CHECK(node.fire_all(0s) == "alarm a1");
+  node.end("k", DueEnd::failed, 0s);
+  CHECK(node.fire_all(0s) == "k1");
+  node.succeed("k1", 0s);
+  CHECK(node.fire_all(999ms) == "");
+  CHECK(node.fire_all(1s) == "alarm");
+}
+
+TEST_CASE("a later message is left to the polls, except while an earlier one hides it from them") {
+  Timers node;
+  node.send({node.message("a1", 1min), node.message("b1", 2min)});
+  CHECK(node.size() == 0);
+  node.table.add_alarm({"k", wall + 1min}, after(59s));
+  CHECK(node.fire_all(1min) == "a1");
+  CHECK(node.next_due() == start + 2min);
+  node.succeed("a1", 1min);
+  CHECK(node.size() == 0);
+}
+
+TEST_CASE("a poll that lists a time which the cached row lacks makes the look read the row") {
+  Timers node;
+  node.send({node.message("a1", 1h)});
+  Row& row = node.store["k"];
+  row.version = row.version.next(node.rng);
+  row.outbox = Outbox::with(row.outbox, std::array{node.message("b1", 1s)}, wall);
+  node.table.add_alarm({"k", wall + 1s}, after(0s));
+  CHECK(node.fire_all(1s) == "b1");
+}
+
+TEST_CASE("an alarm whose handler sets the same time again is not repeated at once") {
+  Timers node;
+  node.add("k", 0s);
+  REQUIRE(node.fire(0s));
+  node.record("k", {.alarm = wall, .delivered = alarm_id(wall)}, 0s);
+  CHECK(node.next_due() == start + limits::alarm_poll);
+}
+
+TEST_CASE("a delivery takes its permits in order, and keeps them while it waits for the next one") {
+  using enum Destinations::Taken;
+  Destinations destinations;
+  const auto take = [&destinations](Due& due) {
+    return destinations.take(due, std::array<Destinations::Limit, 2>{{{due.key, 1, 1}, {"member", 1, 9}}});
+  };
+  Due first{"a"}, second{"a"}, third{"a"}, other{"b"};
+  CHECK(take(first) == all);
+  CHECK(take(second) == waits);
+  CHECK(take(third) == too_many_wait);
+  CHECK(take(other) == waits);
+  CHECK(destinations.waiting_for_first() == 1);
+  CHECK_FALSE(destinations.can_resume());
+
+  destinations.release(first);
+  CHECK(destinations.waiting_for_first() == 0);
+  second = destinations.resume();
+  other = destinations.resume();
+  CHECK((second.key == "a" && other.key == "b"));
+  CHECK(take(second) == waits);
+  CHECK(take(other) == all);
+  destinations.release(other);
+  second = destinations.resume();
+  CHECK(take(second) == all);
+  destinations.release(second);
+  CHECK_FALSE(destinations.can_resume());
+  CHECK(take(third) == all);
 }
 
 TEST_CASE("the number of alarms in flight is limited") {

@@ -325,7 +325,7 @@ void World::start_lookup(std::size_t node, ServerId server) {
   std::vector<WantedResponse> wanted;
   if (nodes_[node].table->take_lookups(wanted, now_, server) == 0) return;
   nodes_[node].servers[server].reading = true;
-  for (const auto& [id, slice] : wanted) {
+  for (const auto& [id, slice, is_receipt] : wanted) {
     const Request& first = requests_[id.high - 1];
     if (slice != slice_of(keys_[first.key].name)) judge_.violated("a response is looked up in another slice");
     check_lookup(first);
@@ -340,7 +340,8 @@ void World::start_lookup(std::size_t node, ServerId server) {
   queue_.plan(now_ + trip.there, [this, node, server, back = trip.back, wanted, life = nodes_[node].life] {
     if (nodes_[node].life != life) return;
     std::vector<StoredResponsePtr> found;
-    for (const auto& [id, slice] : wanted) found.push_back(answers_.contains(id) ? answers_.at(id) : nullptr);
+    for (const auto& [id, slice, is_receipt] : wanted)
+      found.push_back(answers_.contains(id) ? answers_.at(id) : nullptr);
     at(node, now_ + back, [this, node, server, found = std::move(found)] {
       for (const auto& answer : found) say(node, "finds ", answer ? "an answer" : "no answer");
       nodes_[node].servers[server].reading = false;

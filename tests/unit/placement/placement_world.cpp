@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <memory>
 #include <set>
 #include <sstream>
@@ -17,7 +18,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using forward::Outcome;
-using keys::AlarmEnd;
+using keys::DueEnd;
 using keys::StayUse;
 using Rule = keys::Place::Rule;
 
@@ -997,6 +998,7 @@ class World {
 
   void on_event(const keys::Event& event) {
     const keys::AccessId id = keys::id_of(event);
+    if (const auto look = looks_.extract(id.value)) return look.mapped()();
     Exchange& x = *accesses_[id.value - 1];
     if (x.access != id) return;
     if (const auto* granted = std::get_if<keys::Runs>(&event)) {
@@ -1010,10 +1012,8 @@ class World {
 
   void run(Exchange& x, const keys::Seen& seen) {
     const Request& request = x.request;
-    if (request.kind == Kind::alarm && request.alarm != seen.alarm) {
-      x.node.table.find(request.key->name)->doubt();
+    if (request.kind == Kind::alarm && !seen.has_message(keys::alarm_id(request.alarm)))
       return finish(x, {Reply::stale, x.node.name});
-    }
     if (request.kind == Kind::state_read) return commit(x);
     note_at(x, "runs");
     check_run(x);
@@ -1027,7 +1027,10 @@ class World {
   void commit(Exchange& x) {
     const Request& request = x.request;
     keys::Change change;
-    (request.kind == Kind::alarm ? change.ends_alarm : change.alarm) = request.alarm;
+    if (request.kind == Kind::alarm)
+      change.delivered = keys::alarm_id(request.alarm);
+    else
+      change.alarm = request.alarm;
     const keys::Committed answered = table(x.node).commit(
         request.key->name, x.access, request.alarm == WallTime{} ? nullptr : &change, now());
     if (answered == keys::Committed::waits) return set_state(x, State::awaits_store);
@@ -1035,7 +1038,7 @@ class World {
     finish(x, {answered == keys::Committed::stored ? Reply::served : Reply::conflict, x.node.name});
   }
 
-  // --- worker/state/scheduler.cpp. A reminder is the alarm of an actor's key (dapr/service/sidecar.cpp).
+  // --- worker/state/scheduler.cpp. The alarm of an actor's key stands for a reminder.
 
   void poll_alarms() {
     for (const Key& key : keys_) {
@@ -1057,29 +1060,46 @@ class World {
     node.armed = never;
     for (const keys::Lane lane : keys::lanes)
       while (table(node).next_due(lane) <= now_)
-        if (const auto due = node.table.fire(lane, now())) deliver(node, key_named(due->key), due->alarm);
+        if (const auto due = node.table.fire(lane, now())) deliver(node, key_named(due->key));
     check_entries(node);
   }
 
-  void deliver(Node& node, Key& key, WallTime alarm) {
-    if (key.is(KeyKind::actor) && place_of(node, key).member.address != node.name)
-      return end_alarm(node, key, AlarmEnd::over);
+  void deliver(Node& node, Key& key) {
+    if (place_of(node, key).member.address == node.name) return look(node, key);
     if (stays_elsewhere(node, key)) return ask_holder(node, key);
-    enter(node, {&key, Kind::alarm, between(1, 400), alarm}, [this, &node, &key](Reply reply) {
-      const bool is_stale = reply.code == Reply::stale || reply.code == Reply::not_owner;
-      if (is_stale && stays_elsewhere(node, key)) return ask_holder(node, key);
-      end_alarm(node, key, is_stale || reply.code == Reply::served ? AlarmEnd::over : AlarmEnd::failed);
+    table(node).end_due({key.name}, DueEnd::elsewhere, now());
+  }
+
+  void look(Node& node, Key& key) {
+    accesses_.push_back(nullptr);
+    const keys::Access access{
+        .id = {accesses_.size()}, .takes_turn = false, .tenure = node.tenures[key.index]};
+    const auto claim = [this, &node, &key, id = access.id] {
+      const keys::MessagePtr alarm = table(node).claim(key.name, now());
+      node.table.end(key.name, id, now());
+      if (alarm) send_alarm(node, key, alarm);
+    };
+    keys::Seen seen;
+    if (table(node).begin(key.name, access, now(), seen) == keys::Begun::runs) return claim();
+    looks_[access.id.value] = claim;
+  }
+
+  void send_alarm(Node& node, Key& key, const keys::MessagePtr& alarm) {
+    enter(node, {&key, Kind::alarm, between(1, 400), alarm->due}, [this, &node, &key, alarm](Reply reply) {
+      const DueEnd end = reply.code == Reply::not_owner                              ? DueEnd::elsewhere
+                         : reply.code == Reply::served || reply.code == Reply::stale ? DueEnd::goes_on
+                                                                                     : DueEnd::failed;
+      table(node).end_due({key.name, alarm}, end, now());
     });
   }
 
   void ask_holder(Node& node, Key& key) {
     reach(Situation::holder_asked_for_alarm);
     enter(node, {&key, Kind::state_read}, [this, &node, &key](Reply) {
-      end_alarm(node, key, stays_elsewhere(node, key) ? AlarmEnd::over : AlarmEnd::again);
+      const DueEnd end = stays_elsewhere(node, key) ? DueEnd::elsewhere : DueEnd::goes_on;
+      table(node).end_due({key.name}, end, now());
     });
   }
-
-  void end_alarm(Node& node, const Key& key, AlarmEnd end) { table(node).end_alarm(key.name, end, now()); }
 
   bool stays_elsewhere(Node& node, const Key& key) {
     const keys::Place place = place_of(node, key);
@@ -1255,7 +1275,8 @@ class World {
   Statuses truth_{};
   std::size_t started_ = 0, requests_ = 0;
   std::deque<Exchange> exchanges_;
-  std::vector<Exchange*> accesses_;  // by AccessId, from 1
+  std::vector<Exchange*> accesses_;                       // by AccessId, from 1
+  std::map<std::uint64_t, std::function<void()>> looks_;  // by access; they wait for their rows
 
   std::uint64_t epoch_ = 1;  // increases with everything that begins or ends an agreement
   Instant disturbed_at_ = start_;

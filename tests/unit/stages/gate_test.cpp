@@ -162,9 +162,10 @@ TEST_CASE("a read whose call would overwrite the change of another read runs aga
                                  .path = "/v1/state/k",
                                  .fields = {{"Ringside-Call-Chain", chain}},
                                  .body = "x"});
-  CHECK(call["Ringside-Error"] == "state_changed");
-  rig.at(1).respond(GENERATE(200, 500));
-  CHECK(rig.sent() == "app/1 app/2 app/2");
+  CHECK(call.status == 202);
+  const int status = GENERATE(200, 500);  // an error discards the call, so there is no conflict
+  rig.at(1).respond(status);
+  CHECK(rig.sent() == (status == 200 ? "app/1 app/2 app/2" : "app/1 app/2"));
   rig.serve_writes();
   CHECK(rig.value() == "1");
 }

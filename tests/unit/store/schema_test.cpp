@@ -13,9 +13,12 @@ const store::Identity shop{"id", store::plain_format, "shop"};
 const Names before_slices{"ringside_state",       "ringside_state.alarm", "ringside_state_expires",
                           "ringside_state_alarm", "ringside_answers",     "ringside_answers_expires",
                           "ringside_answers_key", "ringside_store"};
-const Names since_slices{"ringside_answers.slice", "ringside_state.slice",      "ringside_state_due",
-                         "ringside_messages",      "ringside_messages_due",     "ringside_streams",
-                         "ringside_chunks",        "ringside_state.alarm_trace"};
+const Names since_slices{"ringside_answers.slice",    "ringside_state.slice",
+                         "ringside_state_due",        "ringside_messages",
+                         "ringside_messages_id",      "ringside_streams",
+                         "ringside_chunks",           "ringside_state.alarm_trace",
+                         "ringside_messages_failing", "ringside_state.next_message",
+                         "ringside_state_next"};
 
 Names all_but(const std::string& name = {}) {
   Names names = before_slices;
@@ -50,9 +53,11 @@ TEST_CASE("a store of the earlier version gets only additions, with which that v
   Statements alterations;
   for (const std::string& sql : *added)
     if (!sql.starts_with("CREATE ")) alterations.push_back(sql);
-  CHECK(alterations == Statements{"ALTER TABLE ringside_answers ADD COLUMN slice bigint NOT NULL DEFAULT -1",
-                                  "ALTER TABLE ringside_state ADD COLUMN slice bigint NOT NULL DEFAULT -1",
-                                  "ALTER TABLE ringside_state ADD COLUMN alarm_trace bytea"});
+  CHECK(alterations ==
+        Statements{"ALTER TABLE ringside_answers ADD COLUMN slice bigint NOT NULL DEFAULT -1",
+                   "ALTER TABLE ringside_state ADD COLUMN slice bigint NOT NULL DEFAULT -1",
+                   "ALTER TABLE ringside_state ADD COLUMN alarm_trace bytea",
+                   "ALTER TABLE ringside_state ADD COLUMN next_message bigint NOT NULL DEFAULT 0"});
 }
 
 TEST_CASE("a creation or conversion that was interrupted is completed") {
@@ -75,6 +80,7 @@ TEST_CASE("a store that has lost tables, or is not this member's, is refused for
            {{shop, all_but()}, "other", "another store"},
            {{shop, all_but("ringside_state")}, "", "ringside_state was dropped"},
            {{shop, all_but("ringside_answers")}, "", "ringside_answers was dropped"},
+           {{shop, all_but("ringside_messages")}, "", "ringside_messages was dropped"},
            {{store::Identity{"id", store::distributed_format + 1, "shop"}, all_but()},
             "",
             "update this ringside"},

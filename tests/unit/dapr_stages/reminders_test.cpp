@@ -1,0 +1,110 @@
+// An actor's reminders as messages in its outbox.
+#include <catch2/catch.hpp>
+
+#include "daemon/dapr/service/service.hpp"
+
+namespace ringside::reminders_test {
+namespace {
+
+using namespace std::chrono_literals;
+using dapr::Document;
+using dapr::Reminder;
+
+constexpr WallTime now{1'800'000'000'000ms};
+
+Reminder reminder(const std::string& name, Millis due) {
+  return {.name = name, .data = "1", .schedule = {.due = now + due}};
+}
+
+struct Actor {
+  // Returns the number of messages that were added or removed.
+  std::size_t change(const std::function<void(Document&)>& edit) {
+    Document document = dapr::document_in(seen).value();
+    edit(document);
+    const keys::Change made = dapr::change_to(document, key, seen, now, rng);
+    seen.value = made.value.value();
+    seen.alarm = made.alarm.value_or(seen.alarm);
+    seen.outbox = keys::Outbox::with(seen.outbox, made.messages, now);
+    CHECK(dapr::document_in(seen) == document);
+    return made.messages.size();
+  }
+  // An earlier version knows only the value and the alarm.
+  void change_as_before(const std::function<void(Document&)>& edit) {
+    Document document = seen.value ? dapr::decode(seen.value->bytes()).value() : Document();
+    edit(document);
+    seen.value = document.empty() ? nullptr : keys::Value::make(encode(document), dapr::document_type);
+    seen.alarm = document.reminders.empty() ? WallTime{} : document.next_reminder()->due();
+  }
+  [[nodiscard]] std::vector<Reminder> in_outbox() const {
+    std::vector<Reminder> all;
+    for (const keys::MessagePtr& message : keys::messages_of(seen.outbox)) {
+      const Reminder& found = all.emplace_back(dapr::reminder_in(*message).value());
+      CHECK((message->name == "reminder:" + found.name && message->receiver == key));
+      CHECK((message->due == found.due() && message->failures == found.failures));
+    }
+    std::ranges::sort(all, {}, &Reminder::name);
+    return all;
+  }
+
+  const std::string key = "dapr/T/x";
+  keys::Seen seen;
+  Rng rng{1};
+};
+
+const Reminder a = reminder("a", 1s), b = reminder("b", 2s);
+
+void set_both(Document& document) {
+  document.set(a);
+  document.set(b);
+}
+
+}  // namespace
+
+TEST_CASE("each reminder is a message of its actor, and a change touches only the messages that differ") {
+  Actor actor;
+  CHECK(actor.change(set_both) == 2);
+  CHECK(actor.in_outbox() == std::vector{a, b});
+  CHECK(actor.seen.alarm == WallTime{});
+  CHECK(actor.change([](Document&) {}) == 0);
+
+  CHECK(actor.change([](Document& document) { document.called(a, false, now + 1s); }) == 1);
+  CHECK(actor.in_outbox().front().failures == 1);
+  CHECK(actor.change([](Document& document) { document.remove_reminder("a"); }) == 1);
+  CHECK(actor.in_outbox() == std::vector{b});
+  CHECK(actor.change([](Document& document) { document.called(b, true, now + 2s); }) == 1);
+  CHECK((actor.seen.value == nullptr && actor.seen.outbox == nullptr));
+}
+
+TEST_CASE("what an earlier version does to reminders prevails, and the next change converts it") {
+  const Reminder later = reminder("a", 1h), c = reminder("c", 3s);
+  for (const auto& [edit, expected] :
+       std::vector<std::pair<std::function<void(Document&)>, std::vector<Reminder>>>{
+           {[](Document&) {}, {a, b}},
+           {[&](Document& document) { document.set(c); }, {a, b, c}},
+           {[&](Document& document) { document.set(later); }, {later, b}},
+           {[](Document& document) { document.remove_reminder("a"); }, {b}},
+           {[](Document& document) { document = {}; }, {}},
+       }) {
+    Actor actor;
+    actor.change(set_both);
+    actor.change_as_before(edit);
+    CHECK(std::ranges::is_permutation(dapr::document_in(actor.seen)->reminders, expected));
+    actor.change([](Document&) {});
+    CHECK(actor.in_outbox() == expected);
+    CHECK(actor.seen.alarm == WallTime{});
+  }
+}
+
+TEST_CASE("a name without its message is no reminder, and a value of another type is no document") {
+  Actor actor;
+  actor.change(set_both);
+  const keys::MessageChange cancel{keys::find_message(actor.seen.outbox, "reminder:a")->id};
+  actor.seen.outbox = keys::Outbox::with(actor.seen.outbox, std::array{cancel}, now);
+  CHECK(dapr::document_in(actor.seen)->reminders == std::vector{b});
+
+  actor.seen.value = keys::Value::make(actor.seen.value->bytes(), "text/plain");
+  CHECK_FALSE(dapr::document_in(actor.seen));
+  CHECK_FALSE(dapr::reminder_in(*keys::alarm_of(actor.key, now, nullptr)));
+}
+
+}  // namespace ringside::reminders_test

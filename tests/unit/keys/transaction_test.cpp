@@ -1,0 +1,151 @@
+// What the calls of a turn add up to, and what a worker knows of its turns.
+#include "daemon/keys/transaction.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "daemon/base/limits.hpp"
+
+namespace ringside::transaction_test {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace keys;
+using State = Transaction::State;
+
+constexpr WallTime now{1'000'000ms};
+
+bool add(Transaction& turn, const std::optional<Change>& change, RepeatId repeat = {}) {
+  return turn.add([&change](const Seen&) { return change; }, repeat, now);
+}
+
+MessageChange sent(std::uint64_t number) {
+  return {.message = Message{.id = {1, number}, .body = Value::make(""), .due = now}};
+}
+
+// As in "value=a lifetime=5 alarm=0". A value of "-" is a deletion.
+std::string text_of(const Change& change) {
+  std::string text;
+  if (change.value) text += " value=" + std::string(*change.value ? (*change.value)->bytes() : "-");
+  if (change.lifetime) text += " lifetime=" + std::to_string(change.lifetime->count());
+  if (change.alarm) text += " alarm=" + std::to_string(change.alarm->time_since_epoch().count());
+  return text.substr(text.empty() ? 0 : 1);
+}
+
+State state_of(const Ledger& ledger, std::uint64_t ticket) {
+  return ledger.find(ticket, [](Transaction&) {});
+}
+
+std::uint64_t play(Ledger& ledger, State last) {
+  Transaction turn{.state = last};
+  const std::uint64_t ticket = ledger.issue();
+  ledger.open(ticket, turn);
+  ledger.close(ticket);
+  return ticket;
+}
+
+}  // namespace
+
+TEST_CASE("the calls of a turn add up to one change, and each sees the earlier ones") {
+  const ValuePtr a = Value::make("a"), b = Value::make("b");
+  const Change removal{.value = ValuePtr()};
+  for (const auto& [calls, sum] : std::vector<std::pair<std::vector<Change>, std::string>>{
+           {{{.value = a, .lifetime = 5ms}, {.value = b}}, "value=b"},
+           {{{.value = a, .lifetime = 5ms}, {.alarm = WallTime(7ms)}}, "value=a lifetime=5 alarm=7"},
+           {{{.value = a, .alarm = WallTime(7ms)}, {.value = b}}, "value=b alarm=7"},
+           {{{.alarm = WallTime(7ms)}, removal}, "value=- alarm=0"},
+           {{removal, {.value = b}}, "value=b alarm=0"},
+       }) {
+    Transaction turn{.seen = {.version = {}, .value = Value::make("old"), .alarm = now}};
+    for (const Change& call : calls) REQUIRE(add(turn, call));
+    CHECK(text_of(*turn.change) == sum);
+    CHECK(turn.seen.value == *turn.change->value);
+    CHECK(turn.seen.alarm == turn.change->alarm.value_or(now));
+  }
+  Transaction turn;
+  CHECK(add(turn, std::nullopt));
+  CHECK_FALSE(turn.change);
+}
+
+TEST_CASE("a turn sees the messages that it has sent or cancelled, and their number is limited") {
+  Transaction turn;
+  REQUIRE(add(turn, Change{.messages = {sent(1), sent(2)}}));
+  REQUIRE(add(turn, Change{.messages = {{RepeatId{1, 1}}}}));
+  CHECK((!turn.seen.has_message({1, 1}) && turn.seen.has_message({1, 2})));
+  CHECK(messages_of(Outbox::with(nullptr, turn.change->messages, now)).size() == 1);
+
+  REQUIRE(add(turn, Change{.messages = std::vector(limits::turn_messages - 3, sent(3))}));
+  CHECK_FALSE(add(turn, Change{.value = Value::make("a"), .messages = {sent(4)}}));
+  CHECK((!turn.seen.has_message({1, 4}) && !turn.seen.value && !turn.change->value));
+  CHECK(turn.change->messages.size() == limits::turn_messages);
+}
+
+TEST_CASE("a repeated call of a turn gets the response of the first one, and no other call does") {
+  const auto response = std::make_shared<const StoredResponse>(StoredResponse{{7, 7}});
+  Transaction turn;
+  REQUIRE(add(turn, Change{.response = response}, response->id));
+  for (const RepeatId repeat : {response->id, RepeatId{8, 8}, RepeatId{}}) {
+    REQUIRE(add(turn, std::nullopt, repeat));
+    CHECK(turn.seen.response == (repeat == response->id ? response : nullptr));
+  }
+}
+
+TEST_CASE("the response's lifetime and alarm prevail over those of its calls") {
+  const Change put{.value = Value::make("a"), .lifetime = 5ms, .alarm = WallTime(7ms)};
+  const Change alarm{.alarm = WallTime(7ms)};
+  for (auto [response, calls, sum] : std::vector<std::tuple<Change, Change, std::string>>{
+           {{}, put, "value=a lifetime=5 alarm=7"},
+           {{.lifetime = 1ms, .alarm = WallTime(2ms)}, put, "value=a lifetime=1 alarm=2"},
+           {{.value = Value::make("b")}, alarm, "value=b alarm=7"},
+           {{.value = ValuePtr()}, alarm, "value=-"},  // the later deletion removes the alarm
+       }) {
+    calls.messages = {sent(1)};
+    merge(response, calls);
+    CHECK(text_of(response) == sum);
+    CHECK(response.messages.size() == 1);
+  }
+}
+
+TEST_CASE("the last ticket of a chain names the turn of a call") {
+  CHECK(last_ticket("00000000000000ab") == 0xab);
+  CHECK(last_ticket("00000000000000ab ffffffffffffffff") == ~std::uint64_t{0});
+  for (const char* malformed : {"", "nonsense", "00000000000000ab xxxxxxxxxxxxxxxx"})
+    CHECK(last_ticket(malformed) == 0);
+}
+
+TEST_CASE("a ledger knows what has become of each ticket that it has issued, and of no other") {
+  Ledger ledger(GENERATE(std::uint64_t{0}, ~std::uint64_t{0}));
+  const std::uint64_t committed = play(ledger, State::committed);
+  CHECK(state_of(ledger, play(ledger, State::open)) == State::aborted);
+  CHECK(state_of(ledger, play(ledger, State::committing)) == State::aborted);
+  CHECK(state_of(ledger, committed) == State::committed);
+  CHECK(state_of(ledger, ledger.issue()) == State::committed);  // a request that has no transaction
+
+  Transaction turn;
+  const std::uint64_t open = ledger.issue();
+  ledger.open(open, turn);
+  CHECK(ledger.find(open, [](Transaction& found) { found.key = "k"; }) == State::open);
+  CHECK(turn.key == "k");
+  for (const std::uint64_t other : {std::uint64_t{0}, committed - 1, open + 1})
+    CHECK(state_of(ledger, other) == State::unknown);
+}
+
+TEST_CASE("a turn that a full ledger forgets becomes unknown, and never committed") {
+  Ledger ledger(1);
+  Transaction slow;
+  const std::uint64_t open = ledger.issue();
+  ledger.open(open, slow);
+  const std::uint64_t first = play(ledger, State::open), committed = play(ledger, State::committed),
+                      second = play(ledger, State::open);
+  for (std::size_t i = 2; i < limits::aborted_turns; ++i) play(ledger, State::open);
+  CHECK(state_of(ledger, first) == State::aborted);
+  play(ledger, State::open);
+  CHECK(state_of(ledger, first) == State::unknown);
+  CHECK(state_of(ledger, committed) == State::committed);
+  CHECK(state_of(ledger, second) == State::aborted);
+  CHECK(state_of(ledger, open) == State::open);
+  ledger.close(open);
+  CHECK(state_of(ledger, open) == State::unknown);
+  CHECK(state_of(ledger, first) == State::unknown);
+}
+
+}  // namespace ringside::transaction_test
