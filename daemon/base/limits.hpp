@@ -415,9 +415,10 @@ inline constexpr auto message_every_min = 100ms;
 inline constexpr auto message_pause_max = 5min;  // between two attempts
 inline constexpr auto message_retry_time = 24h;  // a message that has failed this long is dead
 inline constexpr auto receipt_time = 2min;  // a receipt is kept this long, and while its message is stored
-inline constexpr std::size_t aborted_turns = 50'000;  // remembered by each worker, for late calls
-inline constexpr auto commit_check_pause = 2ms;       // a late call checks its turn's commit this often
-inline constexpr std::size_t alarms_at_once = 64;     // most deliveries in flight at a member
+inline constexpr std::size_t aborted_turns = 50'000;       // remembered by each worker, for late calls
+inline constexpr auto commit_check_pause = 2ms;            // a late call checks its turn's commit this often
+inline constexpr std::size_t alarms_at_once = 64;          // most deliveries in flight at a member
+inline constexpr std::size_t deliveries_committing = 192;  // most further ones that wait only for the store
 // A delivery that is unanswered this long is slow: it no longer counts against alarms_at_once.
 inline constexpr auto alarm_slow_time = 5s;
 // Most deliveries older than alarm_slow_time. Adding alarms_at_once gives half of forward.in_flight.

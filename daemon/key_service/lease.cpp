@@ -130,7 +130,8 @@ void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& see
   transaction_.state = Transaction::State::open;
   transaction_.key = key;
   transaction_.seen = seen;
-  transaction_.shown = seen.version;
+  transaction_.seen.given.fill(seen.version);
+  transaction_.base = seen.outbox;
   with_ledger([this](Ledger& ledger) { ledger.open(ticket_, transaction_); });
 }
 
@@ -140,6 +141,7 @@ std::optional<Change> TurnLease::seal() {
   return with_ledger([this](Ledger&) {
     transaction_.state = Transaction::State::committing;
     transaction_.seen = {};
+    transaction_.base = nullptr;
     return std::exchange(transaction_.change, std::nullopt);
   });
 }
@@ -152,6 +154,7 @@ void TurnLease::release() {
   if (!is_active()) return;
   with_ledger([this](Ledger& ledger) { ledger.close(std::exchange(ticket_, 0)); });
   transaction_.seen = {};
+  transaction_.base = nullptr;
   transaction_.change.reset();
   transaction_.responses.clear();
 }

@@ -2,6 +2,7 @@
 // for its key's turn, and ends with the commit result of its response.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -46,6 +47,8 @@ struct Seen {
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
   bool joins_turn = false;       // the request shares a turn that another one has already
   OutboxPtr outbox{};            // Row::outbox
+  // For a call in a turn: earlier versions that the app was given. The commit checks that their value is the same.
+  std::array<Version, 2> given{};
 
   [[nodiscard]] bool has_message(RepeatId id) const {
     return id == alarm_id(alarm) || find_message(outbox, id);
@@ -56,6 +59,7 @@ struct Seen {
 // - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change.
 // - The lifetime, but no value: an unrelated request has changed the value while this request ran.
 // - Only messages, the alarm or the stored response: another member has changed the key while this request ran.
+// - The removal of a message: it has been delivered, cancelled or replaced meanwhile.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged

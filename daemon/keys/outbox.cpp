@@ -168,6 +168,16 @@ bool has_room(const OutboxPtr& outbox, const Message& message) {
          outbox->bytes + message.bytes() <= limits::outbox_bytes + (replaced ? replaced->bytes() : 0);
 }
 
+bool has_all_removed(const OutboxPtr& outbox, std::span<const MessageChange> changes) {
+  return std::ranges::all_of(changes, [&](const MessageChange& change) {
+    const auto is_it = [&change](const auto& message) {
+      return message && message->is_repetition_of(change.id);
+    };
+    return change.message || std::ranges::any_of(messages_of(outbox), is_it) ||
+           std::ranges::any_of(changes, is_it, &MessageChange::message);
+  });
+}
+
 std::vector<MessagePtr> only_in(const OutboxPtr& some, const OutboxPtr& others) {
   std::vector<MessagePtr> found;
   if (some == others) return found;

@@ -82,6 +82,8 @@ void for_each_ready(const OutboxPtr&, const std::function<void(const MessagePtr&
 [[nodiscard]] WallTime next_due(const OutboxPtr&);
 // Whether the message, which may replace one of its name, fits limits::outbox_messages and limits::outbox_bytes.
 [[nodiscard]] bool has_room(const OutboxPtr&, const Message&);
+// Whether each message that the changes remove is in the outbox, or is added by them.
+[[nodiscard]] bool has_all_removed(const OutboxPtr&, std::span<const MessageChange>);
 // Returns the messages of `some` that `others` does not have in the same form.
 [[nodiscard]] std::vector<MessagePtr> only_in(const OutboxPtr& some, const OutboxPtr& others);
 

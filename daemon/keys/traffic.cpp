@@ -12,7 +12,9 @@ bool Traffic::Running::is_among(std::string_view callers) const {
 
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
-  if (is_erased && (change.alarm || !change.messages.empty())) return true;  // it would recreate the key
+  // Both would recreate an erased key. But a request that has erased its key itself may report that.
+  if (is_erased && (change.alarm || (!change.messages.empty() && changed != Changed::by_own_call)))
+    return true;
   if (may_share && is_outdated()) return true;
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
   if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response

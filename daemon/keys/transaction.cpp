@@ -3,10 +3,19 @@
 #include <algorithm>
 #include <cassert>
 #include <charconv>
+#include <utility>
 
 #include "daemon/base/limits.hpp"
 
 namespace ringside::keys {
+
+void Transaction::refresh(const Row& row, WallTime now) {
+  if (!change || !change->alarm) seen.alarm = row.alarm;
+  if (!change || !change->value)
+    std::tie(seen.version, seen.value) = std::pair(row.version, row.value_at(now));
+  if (std::exchange(base, row.outbox) != row.outbox)
+    seen.outbox = change ? Outbox::with(base, change->messages, now) : base;
+}
 
 bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   assert(state == State::open);
@@ -20,6 +29,7 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   if (call->value) {
     all.value = seen.value = *call->value;
     all.lifetime = call->lifetime;
+    seen.given.fill({++seen.version.number});
     if (seen.value == nullptr && !call->alarm)
       call->alarm = WallTime{};  // a later PUT must not keep the alarm
   }

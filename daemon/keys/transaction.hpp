@@ -18,11 +18,13 @@ struct Transaction {
 
   State state = State::open;
   std::string key{};
-  Seen seen{};                     // the key's state when the turn began, with the changes of its calls
-  Version shown{};                 // the last version that a GET of the turn has returned
-  std::optional<Change> change{};  // of the calls; nullopt: none has changed anything
+  Seen
+      seen{};  // the key's state, with the changes of the turn's calls. A changed value has a provisional version
+  OutboxPtr base{};                            // seen.outbox without these changes
+  std::optional<Change> change{};              // of the calls; nullopt: none has changed anything
   std::vector<StoredResponsePtr> responses{};  // to calls with an Idempotency-Key
 
+  void refresh(const Row&, WallTime now);  // call before add(), with the key's present row
   // Runs one call. `edit` gets Seen::response if the turn has had a call with this `repeat`. Returns false, and
   // changes nothing, if the turn would exceed limits::turn_messages.
   [[nodiscard]] bool add(const Edit& edit, RepeatId repeat, WallTime now);

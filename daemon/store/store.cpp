@@ -131,7 +131,7 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
   std::map<keys::RepeatId, keys::StoredResponsePtr> there;
   auto done = select_answers(wanted, [&there](const ResultRow& row) {
     const auto answer = response_of(row).answer;
-    if (!answer->response.empty()) there[answer->id] = answer;
+    if (answer->expires != WallTime{}) there[answer->id] = answer;
   });
   if (!done) return std::move(done).error();
   std::vector<keys::RepeatId> late;

@@ -106,8 +106,8 @@ class Store {
   virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
   // Returns up to `most` receipts and unexpired stored responses after `after`, ordered by id.
   virtual Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) = 0;
-  // Stores responses without checking their keys' rows. Each replaces any earlier response to its request. An
-  // empty one counts as none.
+  // Stores responses without checking their keys' rows. Each replaces any earlier response to its request. One that
+  // expires at the epoch counts as none, even as a receipt.
   virtual Answer<void> add_answers(std::span<const KeyedResponse>) = 0;
   // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses, except receipts of stored
   // messages, and rows that have had no value or message for a day.

@@ -369,6 +369,39 @@ class Faults(OwnMembers):
         self.wait_states(key)
         self.assertEqual((self.value(receiver), self.bodies(receiver)), (b"1", [b"1"]))
 
+    def test_a_restored_backup_delivers_its_messages_again(self):
+        self.start()
+        key, receiver = self.key(), self.key(handler=lambda _: 503)
+        self.send_from(key, receiver, b"1")
+        self.wait_states(key, "failing")
+        backup = f"file:{self.folder}/backup.db"
+        self.assertEqual(run("state", "copy", store_of(self.folder), backup)[0], 0)
+        self.apps.handlers[receiver] = append
+        self.wait_states(key)
+        self.a.kill()
+        self.assertEqual(run("state", "copy", "--replace", backup, store_of(self.folder))[0], 0)
+        self.restart(self.a)
+        self.wait_states(key)
+        self.assertEqual(self.value(receiver), b"1")
+
+    def test_a_burst_of_messages_does_not_overload_an_app_with_few_slots(self):
+        self.start("a", "--app-max-concurrency", "1", "--app-queue", "1")
+        key, receivers = self.key(), [self.key() for _ in range(16)]
+        self.assertEqual(self.turn(key, lambda request: [self.sent(request.send(each)) for each in receivers] and 200).status, 200)
+        self.wait_states(key)
+        self.assertEqual([metric(self.a, f'ringside_messages_total{{result="{each}"}}') for each in ("delivered", "failed")], [16, 0])
+
+    def test_an_app_that_hangs_with_hundreds_of_keys_does_not_block_the_messages_of_another_member(self):
+        a, b = self.start("ab", *PATIENT)
+        hold = Hold(self)
+        for _ in range(13):
+            receivers = [self.key(b, hold) for _ in range(16)]
+            self.turn(self.key(a), lambda request, receivers=receivers: [self.sent(request.send(each)) for each in receivers] and 200)
+        self.wait(lambda: len(hold.requests) == 128, "the limit for one member is reached")
+        self.sent(send(a, key := self.key(a)))
+        self.wait_value(key, b"m")
+        self.assertEqual(len(hold.requests), 128)
+
     def test_a_message_is_dead_after_a_day_of_failures_which_are_counted_and_logged(self):
         self.start()
         key, receiver = self.key(), self.key(handler=lambda request: 503 if request.body == b"1" else append(request))

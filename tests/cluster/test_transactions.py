@@ -234,11 +234,61 @@ class Calls(Core, SharedMembers):
     def test_a_turn_that_only_sends_does_not_bring_back_an_erased_key(self):
         def handler(request):
             self.sent(request.send(receiver))
-            self.assertEqual(call(request.host, "POST", f"/v1/state/{key}?erase=true", **request.chain).status, 204)
-            self.assertEqual(self.value(key), None)  # the erasure has joined no turn
+            self.assertEqual(call(request.host, "POST", f"/v1/state/{key}?erase=true").status, 204)
 
         key, receiver = self.key(), self.key()
         state(self.a, key, "PUT", b"old")
+        self.assertEqual(outcome(self.turn(key, handler)), CHANGED)
+        self.assert_nothing_sent(key, receiver)
+
+    def test_a_turn_that_erases_its_own_key_can_report_that(self):
+        def handler(request):
+            self.assertEqual(call(request.host, "POST", f"/v1/state/{key}?erase=true", **request.chain).status, 204)
+            self.assertEqual(self.value(key), None)  # the erasure has joined no turn
+            self.sent(request.send(receiver, b"erased"))
+
+        key, receiver = self.key(), self.key()
+        state(self.a, key, "PUT", b"old")
+        self.assertEqual(self.turn(key, handler).status, 200)
+        self.wait_value(receiver, b"erased")
+
+    def test_a_delete_of_a_value_that_was_made_during_the_turn_is_not_lost_silently(self):
+        def handler(request):
+            state(self.a, key, "PUT", b"outside")
+            self.assertEqual((outcome(request.state("DELETE")), request.state().status), (ACCEPTED, 404))
+
+        key = self.key()
+        self.assertEqual((outcome(self.turn(key, handler)), self.value(key)), (CHANGED, b"outside"))
+
+    def test_if_match_knows_the_present_version_and_the_puts_of_the_turn(self):
+        def handler(request):
+            self.sent(send(self.a, key, b"", Ringside_Delay="1h"))
+            present = state(self.a, key)["ETag"]
+            first = request.state("PUT", b"1", If_Match=present)
+            self.assertEqual((first.status, request.state()["ETag"]), (202, first["ETag"]))
+            self.assertEqual([request.state("PUT", b"2", If_Match=tag).status for tag in (old, present, first["ETag"])], [412, 412, 202])
+
+        key = self.key()
+        old = state(self.a, key, "PUT", b"0")["ETag"]
+        self.assertEqual((self.turn(key, handler).status, self.value(key)), (200, b"2"))
+
+    def test_a_cancel_takes_the_present_message_of_its_name(self):
+        def handler(request):
+            self.sent(send(self.a, key, b"second", Ringside_Delay="1h", Ringside_Name="due"))
+            self.assertEqual(outcome(cancel(request.host, key, "due", **request.chain)), ACCEPTED)
+
+        key = self.key()
+        self.sent(send(self.a, key, b"first", Ringside_Delay="1h", Ringside_Name="due"))
+        self.assertEqual((self.turn(key, handler).status, self.listed(key)), (200, []))
+
+    def test_a_turn_conflicts_if_the_message_that_it_cancels_is_gone_at_its_commit(self):
+        def handler(request):
+            self.assertEqual(outcome(cancel(request.host, key, "due", **request.chain)), ACCEPTED)
+            self.sent(request.send(receiver, b"refund"))
+            self.assertEqual(outcome(cancel(self.a, key, "due")), STORED)
+
+        key, receiver = self.key(), self.key()
+        self.sent(send(self.a, key, b"", Ringside_Delay="1h", Ringside_Name="due"))
         self.assertEqual(outcome(self.turn(key, handler)), CHANGED)
         self.assert_nothing_sent(key, receiver)
 

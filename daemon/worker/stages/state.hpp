@@ -8,8 +8,10 @@ namespace ringside::worker {
 
 [[nodiscard]] inline api::Problem value_changed_twice() {
   return {.code = api::Code::state_changed,
-          .detail = "the response sets the value, which a call of the same request has changed",
-          .remedy = "Let the app change the value either by its call or by Ringside-State."};
+          .detail = "the turn sets the value, which a call of the same request has changed as well",
+          .remedy =
+              "Let the app change the value in one way: by Ringside-State, by PUT with Ringside-Call-Chain, "
+              "or by a request for the key."};
 }
 
 class StateStage final : public Stage {

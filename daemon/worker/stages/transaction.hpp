@@ -29,13 +29,20 @@ class TransactionStage final : public Stage {
     const GateStage::Turn& turn = gate_.turn;
     // Each attempt has its own ticket, or the calls of a handler that has lost its connection would count twice.
     if (gate_.transaction.is_active()) gate_.renew_ticket();
-    if (turn.seen && turn.has_state_fields && !request_.metadata.held)
-      gate_.transaction.open(turn.ticket, request_.key, *turn.seen);
+    if (turn.seen && turn.has_state_fields) gate_.transaction.open(turn.ticket, request_.key, *turn.seen);
+    if (request_.metadata.held)
+      gate_.transaction.confirm();  // it has no turn, so its calls are stored on their own
     chain_ = request_.metadata.callers;
     if (!chain_.empty()) chain_ += ' ';
     // A chain's shared ticket is among the callers already, and no ledger knows it.
     append_hex(chain_, turn.chain_ticket != 0 ? gate_.transaction.new_ticket() : turn.ticket, 16);
     head.add("Ringside-Call-Chain", chain_);
+  }
+
+  Next on_response(Response& response) override {
+    if (gate_.turn.message && (response.end || response.head.framing.kind == http::BodyKind::length))
+      exchange_.downstream().app_is_done();
+    return Next::go;
   }
 
  private:

@@ -66,13 +66,12 @@ std::optional<api::Problem> MessageCall::read_message(std::string_view target) {
   if (!request().metadata.alarm.empty() || !request().metadata.state_ttl.empty())
     return bad_call("a message takes Ringside-Delay, and neither Ringside-Alarm nor Ringside-State-TTL");
 
-  message_ = {
-      .id = {},
-      .receiver = request().key,
-      .name = std::string(http::find(head.fields, "ringside-name").value_or("")),
-      .target = (target.starts_with('/') ? "" : "/") + std::string(target),
-      .trace = caller_span(head) ? std::string(*http::find(head.fields, http::Name::traceparent)) : "",
-      .has_sender = request().turn.ticket != 0};
+  message_ = {.id = {},
+              .receiver = request().key,
+              .name = std::string(http::find(head.fields, "ringside-name").value_or("")),
+              .target = (target.starts_with('/') ? "" : "/") + std::string(target),
+              .has_sender = request().turn.ticket != 0};
+  if (const auto span = caller_span(head)) trace::print_traceparent(*span, message_.trace);
   if (message_.name == keys::alarm_name)
     return bad_call("the name alarm is that of the message of Ringside-Alarm");
   if (message_.target.size() > limits::message_target_bytes)
@@ -95,6 +94,7 @@ std::optional<api::Problem> MessageCall::read_times() {
   if (!due || *due == WallTime{})
     return bad_call("Ringside-Delay: " + quote(*delay) +
                     " is neither a time from now such as 30s, nor one with a zone such as " + rfc3339(now));
+  if (*due >= now + duration_max) return bad_call("Ringside-Delay is less than 200 years");
   const auto period = every ? parse_duration(*every) : Millis::zero();
   if (!period) return bad_call("Ringside-Every: " + period.error());
   if (every && *period < limits::message_every_min)
@@ -155,6 +155,7 @@ std::optional<keys::Change> MessageCall::add(const keys::Seen& seen, keys::Repea
 
 void MessageCall::change(std::string_view rest) {
   const std::string_view method = request().http().method;
+  rest = rest.substr(0, rest.find('?'));
   const bool retries = method == "POST" && rest.ends_with("/retry");
   if (retries) rest.remove_suffix(std::string_view("/retry").size());
   const auto which = take_prefix(rest, "/") ? http::percent_decode(rest) : std::nullopt;

@@ -19,8 +19,12 @@ void RowEdit::join_turn() {
   bool fits = true;
   keys::Version version;
   const auto state = service.with_turn(options_.turn, [&](keys::Transaction& turn) {
-    if (turn.state == keys::Transaction::State::open)
-      fits = turn.add(edit_, options_.repeat, service.now().wall);
+    if (turn.state != keys::Transaction::State::open) return;
+    const WallTime now = service.now().wall;
+    turn.refresh(
+        service.with_key(turn.key, [&turn](const keys::Table& table) { return table.find(turn.key)->row; }),
+        now);
+    fits = turn.add(edit_, options_.repeat, now);
     version = turn.seen.version;
   });
   if (state != keys::Transaction::State::open) return end(turn_aborted(state));

@@ -55,6 +55,12 @@ OwnResult result_of(const http::ResponseHead& head) {
   return failure;
 }
 
+// More than the app takes would only wait in its queue, in front of its clients.
+std::size_t deliveries_at_once(const config::Config& config) {
+  const auto most = static_cast<std::size_t>(config.app.max_concurrency);
+  return most == 0 ? limits::alarms_at_once : std::min(most, limits::alarms_at_once);
+}
+
 }  // namespace
 
 // --- Delivery: sends the request for one due timer
@@ -74,6 +80,14 @@ void Delivery::send(OwnRequest request, std::function<void(const OwnResult&)> th
   result_ = {};
   exchange_->start_from_node(request);
   more_body();
+}
+
+// The app would otherwise be idle during each commit, and the commits would be small.
+void Delivery::app_is_done() {
+  if (!slot_ || scheduler_.committing_ == limits::deliveries_committing) return;
+  is_committing_ = true;
+  ++scheduler_.committing_;
+  leave_window();
 }
 
 void Delivery::send_reply(const http::ResponseHead& head, bool end) {
@@ -111,6 +125,7 @@ void Delivery::leave_window() {
 void Delivery::release() {
   seen = {};
   due.message.reset();
+  scheduler_.committing_ -= std::exchange(is_committing_, false);
   scheduler_.spare_.push_back(this);
   leave_window();
 }
@@ -120,7 +135,7 @@ void Delivery::release() {
 Scheduler::Scheduler(Context& context)
     : context_(context),
       service_(*context.key_service),
-      windows_{{keys::SendWindow(limits::alarms_at_once, limits::alarms_slow),
+      windows_{{keys::SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
                 keys::SendWindow(limits::alarms_at_once, 0)}},
       next_poll_(context.timers, [this] { poll(); }),
       next_due_(context.timers, [this] { run(); }) {
@@ -325,13 +340,16 @@ void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
   }
   if (!serves(due.key)) return delivery.finish(DueEnd::elsewhere);
 
-  keys::Change change;
-  if (is_done)
-    change.delivered = due.message->id;
-  else
-    change.messages = {
-        {due.message->id, due.message->failed(result.cause.substr(0, limits::message_field_bytes),
-                                              result.is_final, service_.now().wall)}};
+  keys::Change change{.delivered = is_done ? due.message->id : keys::RepeatId()};
+  if (!is_done) {
+    const WallTime now = service_.now().wall;
+    keys::Message next =
+        due.message->failed(result.cause.substr(0, limits::message_field_bytes), result.is_final, now);
+    // With growing pauses an overloaded app would be idle between bursts of retries.
+    if (result.cause == api::row(api::Code::overloaded).name && !next.is_dead())
+      next.due = now + keys::pause_after(1) + Millis(context_.rng.next() % 1000);
+    change.messages = {{next.id, next}};
+  }
   report(due, result, !is_done && change.messages.front().message->is_dead());
   delivery.row.start(
       due.key, RowEdit::Kind::change, [change](const keys::Seen&) { return change; },

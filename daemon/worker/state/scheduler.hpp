@@ -54,6 +54,7 @@ class Delivery final : Downstream {
  private:
   friend class Scheduler;
 
+  void app_is_done() override;
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override { report(); }
@@ -64,7 +65,9 @@ class Delivery final : Downstream {
 
   Scheduler& scheduler_;
   keys::Lane lane_{};
-  std::optional<keys::SendWindow::Slot> slot_;  // nullopt: the request is for another member
+  std::optional<keys::SendWindow::Slot>
+      slot_;  // nullopt: the request is not for this node's app, or not any more
+  bool is_committing_ = false;
   std::string_view unsent_, field_;
   std::function<void(const OwnResult&)> then_;
   OwnResult result_;
@@ -109,6 +112,7 @@ class Scheduler {
   keys::PerLane<keys::SendWindow> windows_;
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
   std::vector<Delivery*> spare_;
+  std::size_t committing_ = 0;  // deliveries that have left their window to wait for the store
   bool runs_soon_ = false;
   std::function<void()> on_idle_;  // null: not draining
   obs::LogPace failures_, deaths_, slow_;

@@ -126,22 +126,19 @@ void StateCall::send_end(const http::Trailers&) {
   if (is_active() && !is_replying()) run();
 }
 
-// Returns true if the call is a read, and an earlier call of its turn has changed the value.
+// Answers a read if an earlier call of its turn has changed the value, and returns whether it has.
 bool StateCall::reply_from_turn() {
   bool has_changed = false;
   context_.key_service->with_turn(turn_, [&](keys::Transaction& turn) {
-    shown_ = turn.shown;
-    has_changed = !writes() && turn.change && turn.change->value;
-    if (has_changed) seen_.value = turn.seen.value;
+    has_changed = turn.change && turn.change->value;
+    if (has_changed) seen_ = turn.seen;
   });
-  if (!has_changed) return false;
-  if (if_none_match_ != "*") if_none_match_.clear();  // the value has no version yet
-  reply_settled({});
-  return true;
+  if (has_changed) reply_settled(seen_.version);
+  return has_changed;
 }
 
 void StateCall::run() {
-  if (turn_ != 0 && reply_from_turn()) return;
+  if (turn_ != 0 && !writes() && reply_from_turn()) return;
   row_.start(
       key_, writes() ? RowEdit::Kind::change : RowEdit::Kind::read,
       [this](const keys::Seen& seen) { return edit(seen); },
@@ -149,9 +146,10 @@ void StateCall::run() {
       {.turn = writes() ? turn_ : 0});
 }
 
-// The deliveries of a key's messages raise its version during a turn. The commit finds a change of the value.
+// The deliveries of a key's messages raise its version during a turn.
 bool StateCall::allowed(const keys::Seen& seen) const {
-  const bool matches = names(if_match_, seen) || (turn_ != 0 && names(if_match_, {shown_, seen.value}));
+  const auto is_named = [&](Version given) { return names(if_match_, {given, seen.value}); };
+  const bool matches = is_named(seen.version) || (turn_ != 0 && std::ranges::any_of(seen.given, is_named));
   return (if_match_.empty() || matches) && (if_none_match_.empty() || !names(if_none_match_, seen));
 }
 
@@ -164,7 +162,8 @@ std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   const auto is_outdated = [this](const keys::Table& table) {
     return table.has_outdated_caller(key_, callers_);
   };
-  if (method_ == Method::remove && !has_any && !context_.key_service->with_key(key_, is_outdated))
+  if (method_ == Method::remove && !has_any && turn_ == 0 &&
+      !context_.key_service->with_key(key_, is_outdated))
     return std::nullopt;
 
   if (method_ == Method::put && !value_) value_ = keys::Value::make(std::exchange(body_, {}), type_);
@@ -182,13 +181,15 @@ void StateCall::reply_settled(Version version) {
   if (differs_)
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state has the version " + to_string(version)});
-  if (writes() && turn_ != 0) return reply_with(202, {}, {}, {});
+  if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
   if (method_ == Method::erase && seen_.outbox)
     return reply_with(200, "{\"messages\":" + std::to_string(seen_.outbox->messages.size()) + "}\n",
                       "application/json", version);
   if (writes()) return reply_with(204, {}, {}, version);
-  if (turn_ != 0 && version.number != 0)
-    context_.key_service->with_turn(turn_, [version](keys::Transaction& turn) { turn.shown = version; });
+  if (turn_ != 0)
+    context_.key_service->with_turn(turn_, [version](keys::Transaction& turn) {
+      if (!turn.change || !turn.change->value) turn.seen.given.back() = version;
+    });
   if (seen_.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});

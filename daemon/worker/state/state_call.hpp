@@ -50,7 +50,6 @@ class StateCall final : public KeyCall {
   bool differs_ = false;  // the state fails If-Match or If-None-Match
   std::string etag_;
   std::uint64_t turn_ = 0;  // the ticket of the turn that the call is part of; 0: none
-  keys::Version shown_;     // Transaction::shown of that turn
   keys::Seen seen_;
   RowEdit row_;
   std::shared_ptr<OnPage> page_;

@@ -322,9 +322,7 @@ TEST_CASE("a later message is left to the polls, except while an earlier one hid
   CHECK(node.size() == 0);
   node.table.add_alarm({"k", wall + 1min}, after(59s));
   CHECK(node.fire_all(1min) == "a1");
-  CHECK(node.next_due() == start + 2min);
-  node.succeed("a1", 1min);
-  CHECK(node.size() == 0);
+  CHECK(node.fire_all(2min) == "b1");
 }
 
 TEST_CASE("a poll that lists a time which the cached row lacks makes the look read the row") {

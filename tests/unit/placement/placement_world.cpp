@@ -1168,6 +1168,8 @@ class World {
       if (&other == &x.node) continue;
       if (!is_confused_ && stays_at(key, other))
         violate(key.name, " runs at ", x.node.name, " while it stays at ", other.name);
+      if (stays_at(key, other) && stay_use(x) != StayUse::request && !stays_at(key, x.node))
+        x.has_lost = true;
       for (const Exchange* earlier : other.open)
         if (runs(*earlier, key) && !earlier->has_lost) check_overlap(*earlier, x);
     }

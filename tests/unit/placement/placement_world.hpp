@@ -20,7 +20,7 @@
 //
 // Invariants:
 // 1. While the members agree, no key begins to run at one member while it runs at another. A request of a claim
-//    that has lost does not count.
+//    that has lost does not count, nor does a visit that began away from the key's stay while 2 was suspended.
 // 2. While a key stays at a member, it begins to run at no other, even if the members do not agree. This is
 //    suspended only from a round that timed out on a living member until the next agreement. Only a kill that the
 //    members detect at different times causes such a round; a join or a drain never does. Otherwise a stay loses

@@ -57,10 +57,10 @@ TEST_CASE("a seed gives the same placements each time", "[placement]") {
   CHECK(trace == play(7, {.has_offers = true, .is_traced = true}).trace);
 }
 
-// During a round a claimed stay ends, and another begins. 83547: the round waits for a killed member, and the new
+// During a round a claimed stay ends, and another begins. 184793: the claiming member begins to drain, and the new
 // stay is the owner's. 106539: the claiming member ends its drain, and the new stay is at the former owner.
 TEST_CASE("the members agree again after an outdated claim has displaced a holder", "[placement]") {
-  const Played played = play(GENERATE(83547U, 106539U));
+  const Played played = GENERATE(true, false) ? play(184793, {.has_offers = true}) : play(106539);
   CHECK(played.situations[static_cast<std::size_t>(Situation::outdated_claim_wins)] > 0);
   CHECK(played.violation == "");
 }

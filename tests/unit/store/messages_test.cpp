@@ -223,6 +223,16 @@ TEST_CASE("a receipt outlives its expiry for as long as its message is stored") 
   CHECK(receipts() == 0);
 }
 
+TEST_CASE("a receipt that expires at the epoch cancels an earlier one") {
+  Outboxes at(GENERATE(from_range(test::engines())));
+  const keys::RepeatId id = at.send("k", "a").id;
+  for (const WallTime expires : {now, WallTime{}}) {
+    const store::KeyedResponse receipt{"r", keys::erased({.id = id, .expires = expires})};
+    REQUIRE(at.store->add_answers(std::array{receipt}).has_value());
+    CHECK((at.response(id, now + 1h) != nullptr) == (expires == now));
+  }
+}
+
 TEST_CASE("a receipt is made up only for a message that is late and no longer stored") {
   Outboxes at(GENERATE(from_range(test::engines())));
   const Message stored = at.send("k", "a"), gone = at.message("k", "b");
