@@ -401,7 +401,7 @@ inline constexpr std::size_t message_bytes = 256 * 1024;  // of a body
 inline constexpr std::size_t message_target_bytes = 2048;
 inline constexpr std::size_t message_field_bytes =
     256;                                            // of a name, a Content-Type, or the cause of a failure
-inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends or cancels
+inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
 // Most messages of one key, dead ones included, and their memory. Each change of an outbox copies its list.
 inline constexpr std::size_t outbox_messages = 2000;
 inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
@@ -417,11 +417,11 @@ inline constexpr auto message_retry_time = 24h;  // a message that has failed th
 inline constexpr auto receipt_time = 2min;  // a receipt is kept this long, and while its message is stored
 inline constexpr std::size_t aborted_turns = 50'000;       // remembered by each worker, for late calls
 inline constexpr auto commit_check_pause = 2ms;            // a late call checks its turn's commit this often
-inline constexpr std::size_t alarms_at_once = 64;          // most deliveries in flight at a member
+inline constexpr std::size_t alarms_at_once = 64;          // most deliveries of a member to its own app
 inline constexpr std::size_t deliveries_committing = 192;  // most further ones that wait only for the store
 // A delivery that is unanswered this long is slow: it no longer counts against alarms_at_once.
 inline constexpr auto alarm_slow_time = 5s;
-// Most deliveries older than alarm_slow_time. Adding alarms_at_once gives half of forward.in_flight.
+// Most deliveries older than alarm_slow_time. All deliveries together stay below forward.in_flight.
 inline constexpr std::size_t alarms_slow = 448;
 inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms
 inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within this time

@@ -7,9 +7,12 @@
 #include <utility>
 
 #include "daemon/dapr/fields.hpp"
+#include "daemon/keys/outbox.hpp"
 
 namespace ringside::dapr {
 namespace {
+
+constexpr int quick_retries = 3;  // so many more pauses last one second, as in Dapr
 
 enum ActorField : protozero::pbf_tag_type { stamp_field = 1, state_field = 2, reminder_field = 3 };
 
@@ -62,14 +65,6 @@ bool is_over(WallTime expires, WallTime now) {
   return expires != WallTime{} && expires <= now;
 }
 
-// Returns the retry delay: one second after each of the first failures, as in Dapr, then doubling.
-Millis pause_after(std::int64_t failures) {
-  constexpr int quick_retries = 4;
-  constexpr Millis longest = std::chrono::minutes(5);
-  return std::min<Millis>(
-      std::chrono::seconds(1 << std::clamp<std::int64_t>(failures - quick_retries, 0, 10)), longest);
-}
-
 }  // namespace
 
 void Document::apply(std::span<const Operation> operations, WallTime now, std::uint64_t new_stamp) {
@@ -112,7 +107,8 @@ bool Document::called(const Reminder& sent, bool succeeded, WallTime now) {
   if (at == reminders.end()) return false;
   if (!succeeded && ++at->failures != at->policy.attempts) {
     const Millis interval = at->policy.interval;
-    at->retry = now + (interval == Millis::zero() ? pause_after(at->failures) : interval);
+    at->retry =
+        now + (interval == Millis::zero() ? keys::pause_after(at->failures - quick_retries) : interval);
     if (is_over(at->schedule.ends, at->retry)) reminders.erase(at);
     return true;
   }

@@ -139,7 +139,7 @@ void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& see
 std::optional<Change> TurnLease::seal() {
   if (!is_active()) return std::nullopt;
   return with_ledger([this](Ledger&) {
-    transaction_.state = Transaction::State::committing;
+    if (transaction_.state == Transaction::State::open) transaction_.state = Transaction::State::committing;
     transaction_.seen = {};
     transaction_.base = nullptr;
     return std::exchange(transaction_.change, std::nullopt);

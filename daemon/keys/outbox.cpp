@@ -124,7 +124,7 @@ OutboxPtr Outbox::with(const OutboxPtr& before, std::span<const MessageChange> c
         std::erase_if(all, [&name](const MessagePtr& each) { return each->name == name; });
       all.push_back(std::make_shared<const Message>(std::move(*message)));
     } else if (!message) {
-      std::erase_if(all, [id = id](const MessagePtr& each) { return each->is_repetition_of(id); });
+      std::erase_if(all, [gone = id](const MessagePtr& each) { return each->is_repetition_of(gone); });
     } else if (const auto at = std::ranges::find(all, id, &Message::id); at != all.end()) {
       message->number = (*at)->number;
       *at = std::make_shared<const Message>(std::move(*message));
@@ -174,7 +174,8 @@ bool has_all_removed(const OutboxPtr& outbox, std::span<const MessageChange> cha
       return message && message->is_repetition_of(change.id);
     };
     return change.message || std::ranges::any_of(messages_of(outbox), is_it) ||
-           std::ranges::any_of(changes, is_it, &MessageChange::message);
+           std::ranges::any_of(changes,
+                               [&](const MessageChange& each) { return !each.id && is_it(each.message); });
   });
 }
 

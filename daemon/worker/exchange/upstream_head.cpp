@@ -46,7 +46,9 @@ void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequ
     add("Ringside-Message-Key", key_);
   else if (!request.key.empty() && (to_ringside || !metadata.keyless))
     fields.push_back({"Ringside-Key", key_, http::Name::ringside_key});
-  if (!metadata.message.empty()) add("Ringside-Message-Id", metadata.message);
+  // The id of an alarm is only its time, which other keys may share.
+  if (request.is_delivery() && !http::find(from.fields, http::Name::ringside_alarm))
+    add("Ringside-Message-Id", metadata.message);
   if (!metadata.sender.empty()) add("Ringside-Sender", metadata.sender);
   if (to_ringside) {
     add_metadata(request, context, state, hops, detour);

@@ -226,6 +226,14 @@ void Scheduler::run_soon() {
   });
 }
 
+// Resumed deliveries and due timers alternate, so that a backlog of either does not starve the other.
+std::optional<keys::Due> Scheduler::take_next(Lane lane, Now now) {
+  if (lane != Lane::stored || !destinations_.can_resume()) return service_.take_due(lane, now);
+  auto due = has_resumed_ ? service_.take_due(lane, now) : std::nullopt;
+  has_resumed_ = !due;
+  return due ? std::move(due) : destinations_.resume();
+}
+
 void Scheduler::run() {
   if (on_idle_ && idle()) on_idle_();
   if (on_idle_) return;
@@ -233,11 +241,10 @@ void Scheduler::run() {
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
     const keys::SendWindow& window = windows_.of(lane);
-    const auto can_resume = [&] { return lane == Lane::stored && destinations_.can_resume(); };
-    while (can_resume() && window.opens_at() <= now.steady) deliver(lane, destinations_.resume(), now.steady);
-    while (auto due = window.opens_at() <= now.steady ? service_.take_due(lane, now) : std::nullopt)
+    while (auto due = window.opens_at() <= now.steady ? take_next(lane, now) : std::nullopt)
       deliver(lane, std::move(*due), now.steady);
-    const Instant next = can_resume() ? now.steady : service_.next_due(lane);
+    const Instant next =
+        lane == Lane::stored && destinations_.can_resume() ? now.steady : service_.next_due(lane);
     wake_at = std::min(wake_at, std::max(next, window.opens_at()));
   }
   if (wake_at != never) next_due_.at(wake_at);
@@ -293,8 +300,9 @@ void Scheduler::take_permits(Delivery& delivery) {
   const std::string& receiver = delivery.due.message->receiver;
   const std::string member(place_of(context_, receiver).member.address);
   const bool is_local = member == context_.self_address;
+  const std::size_t half = std::max<std::size_t>(deliveries_at_once(context_.config) / 2, 1);
   const keys::Destinations::Limit permits[] = {
-      {"k" + receiver, limits::receiver_in_flight, limits::receiver_waiting},
+      {"k" + receiver, std::min(limits::receiver_in_flight, half), limits::receiver_waiting},
       {"m" + member, limits::member_in_flight, limits::member_waiting},
       {"", limits::members_in_flight, limits::member_waiting}};
   using enum keys::Destinations::Taken;

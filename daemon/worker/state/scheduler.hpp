@@ -95,6 +95,7 @@ class Scheduler {
   void add(std::span<const keys::Alarm>);
   void run_soon();
   void run();
+  [[nodiscard]] std::optional<keys::Due> take_next(keys::Lane, Now);
   void deliver(keys::Lane, keys::Due, Instant now);
   void look(Delivery&);
   void take_permits(Delivery&);
@@ -113,7 +114,7 @@ class Scheduler {
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
   std::vector<Delivery*> spare_;
   std::size_t committing_ = 0;  // deliveries that have left their window to wait for the store
-  bool runs_soon_ = false;
+  bool runs_soon_ = false, has_resumed_ = false;
   std::function<void()> on_idle_;  // null: not draining
   obs::LogPace failures_, deaths_, slow_;
   net::Timer next_poll_, next_due_;
