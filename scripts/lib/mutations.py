@@ -176,7 +176,7 @@ MESSAGE_MUTATIONS = [
     ("a repeating message drifts", "outbox.cpp", "const WallTime last = time_of(id);", "const WallTime last = now;"),
     ("every missed time is made up", "outbox.cpp", "(std::max(now - last, Millis::zero()) / every + 1) * every", "every + 0 * (now - last)"),
     ("a name replaces nothing", "outbox.cpp", "return each->name == name;", "return each->name == name && false;"),
-    ("a cancel misses the next repetition", "outbox.cpp", "each->is_repetition_of(id)", "each->id == id"),
+    ("a cancel misses the next repetition", "outbox.cpp", "each->is_repetition_of(gone)", "each->id == gone"),
     ("a message is late only after its receipt has expired", "outbox.cpp", "limits::receipt_time / 2", "limits::receipt_time * 2"),
     ("a late message is not looked up", "table.cpp", "slice_of(lookup.key->hash), lookup.is_message}", "slice_of(lookup.key->hash), false}"),
     ("a key forgets the receipts that it has stored", "key.cpp",
