@@ -33,10 +33,8 @@ void RestartQueue::hold() {
 bool RestartQueue::enter(AppWaiter& waiter, std::size_t bytes) {
   // A waiter that was released but has to wait again gets its former position in the queue.
   const bool again = waiter.restart_place.where_ == RestartPlace::Where::released;
-  if (again && releasing_) {
-    --out_;
-    next_.at(Clock::now());
-  }
+  out_ -= again;
+  if (again && releasing_) next_.at(Clock::now());
   waiter.restart_place.where_ = RestartPlace::Where::outside;
   if (!context_.waiting_limit.take(bytes)) {
     context_.metrics.app_wait_refused.add();
@@ -57,7 +55,7 @@ void RestartQueue::give_up_place(AppWaiter& waiter) {
     waiting_.erase(waiter.restart_place.ticket_);
     context_.waiting_limit.give_back(waiter.restart_place.bytes_);
     context_.metrics.app_waiting.set(static_cast<std::int64_t>(waiting_.size()));
-  } else if (releasing_) {
+  } else {
     --out_;
     ++out_max_;
   }
@@ -96,8 +94,7 @@ void RestartQueue::on_view(bool ring_moved) {
     case AppState::up:
       if (!holding_ || releasing_ || app.answers == answers_seen_) break;
       releasing_ = true;
-      out_ = 0;
-      out_max_ = first_out;
+      out_max_ = out_ + first_out;  // requests that an earlier restart has released may still be open
       release();
       break;
     case AppState::restarting:

@@ -268,6 +268,28 @@ TEST_CASE("the restart queue is limited in number and bytes, and resumes request
   REQUIRE(out.size() == limits::waiting);
   for (std::size_t i = 0; i < out.size(); ++i) REQUIRE(out[i] == &guests[i]);
   CHECK(!room.must_wait(guests.back()));
+
+  // Requests of one restart may end during the next. They must not keep the others waiting for ever.
+  const auto restart = [&](std::size_t from, std::uint64_t answers) {
+    REQUIRE(room.may_wait(guests[from], true));
+    for (std::size_t i = from; i < from + first + 1; ++i) REQUIRE(room.enter(guests[i], 1));
+    show(AppState::up, answers);
+    room.on_view(false);
+  };
+  const auto all_resume = [&] {
+    io.restart();
+    while (own.app_waiting.value() > 0 && io.run_one_for(5s) > 0) {
+    }
+    return own.app_waiting.value() == 0;
+  };
+  for (const std::size_t round : {0U, 1U}) {
+    restart(round * 100, 3 + round);
+    room.leave(guests[round * 100]);
+    REQUIRE(all_resume());
+  }
+  restart(200, 5);
+  for (std::size_t i = 0; i < 200; ++i) room.leave(guests[i]);
+  CHECK(all_resume());
 }
 
 TEST_CASE("no request waits for the app if app.grace is zero") {
