@@ -399,18 +399,19 @@ inline constexpr std::int64_t state_value_max = 64 << 20;
 // Messages, among them alarms and reminders
 inline constexpr std::size_t message_bytes = 256 * 1024;  // of a body
 inline constexpr std::size_t message_target_bytes = 2048;
-inline constexpr std::size_t message_field_bytes =
-    256;                                            // of a name, a Content-Type, or the cause of a failure
+inline constexpr std::size_t message_field_bytes = 256;  // of a name, a Content-Type, or a failure's cause
 inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
 // Most messages of one key, dead ones included, and their memory. Each change of an outbox copies its list.
 inline constexpr std::size_t outbox_messages = 2000;
 inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
-inline constexpr std::size_t outbox_in_flight = 16;    // most deliveries of one key; one for each receiver
+// The turn of a message may exceed both by this factor. Otherwise full outboxes whose handlers send would deadlock.
+inline constexpr std::size_t outbox_reserve_factor = 2;
+inline constexpr std::size_t outbox_in_flight = 16;    // most deliveries of one key to others; one for each
 inline constexpr std::size_t receiver_in_flight = 8;   // most deliveries of one member to one key
 inline constexpr std::size_t receiver_waiting = 1000;  // most that wait for these; others count as failed
 // Most deliveries to one other member, and to all of them. They do not count against alarms_at_once.
 inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;
-inline constexpr std::size_t member_waiting = 100'000;  // most that wait for each of these two
+inline constexpr std::size_t deliveries_waiting = 100'000;  // most that wait for any permit
 inline constexpr auto message_every_min = 100ms;
 inline constexpr auto message_pause_max = 5min;  // between two attempts
 inline constexpr auto message_retry_time = 24h;  // a message that has failed this long is dead
@@ -421,6 +422,7 @@ inline constexpr std::size_t alarms_at_once = 64;          // most deliveries of
 inline constexpr std::size_t deliveries_committing = 192;  // most further ones that wait only for the store
 // A delivery that is unanswered this long is slow: it no longer counts against alarms_at_once.
 inline constexpr auto alarm_slow_time = 5s;
+inline constexpr auto alarm_queued_time = 1s;  // a delivery that took this long may have queued in the app
 // Most deliveries older than alarm_slow_time. All deliveries together stay below forward.in_flight.
 inline constexpr std::size_t alarms_slow = 448;
 inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms

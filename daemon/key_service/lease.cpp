@@ -124,11 +124,12 @@ std::uint64_t TurnLease::new_ticket() {
   return with_ledger([](Ledger& ledger) { return ledger.issue(); });
 }
 
-void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& seen) {
+void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& seen, bool is_delivery) {
   release();
   ticket_ = ticket;
   transaction_.state = Transaction::State::open;
   transaction_.key = key;
+  transaction_.is_delivery = is_delivery;
   transaction_.seen = seen;
   transaction_.seen.given.fill(seen.version);
   transaction_.base = seen.outbox;

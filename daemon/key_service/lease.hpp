@@ -98,7 +98,8 @@ class TurnLease {
   TurnLease& operator=(const TurnLease&) = delete;
 
   [[nodiscard]] std::uint64_t new_ticket();
-  void open(std::uint64_t ticket, std::string_view key, const Seen&);  // aborts any earlier transaction
+  // Aborts any earlier transaction.
+  void open(std::uint64_t ticket, std::string_view key, const Seen&, bool is_delivery);
   [[nodiscard]] bool is_active() const { return ticket_ != 0; }
   // The next three have no effect unless is_active().
   [[nodiscard]] std::optional<Change>

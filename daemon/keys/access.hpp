@@ -56,10 +56,12 @@ struct Seen {
 };
 
 // A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
-// - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change.
+// - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change, and
+//   for a deletion after the request's own erasure.
 // - The lifetime, but no value: an unrelated request has changed the value while this request ran.
 // - Only messages, the alarm or the stored response: another member has changed the key while this request ran.
 // - The removal of a message: it has been delivered, cancelled or replaced meanwhile.
+// - Messages of a read in a shared turn: other requests have filled the outbox meanwhile.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged

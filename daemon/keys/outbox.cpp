@@ -143,8 +143,9 @@ MessagePtr find_message(const OutboxPtr& outbox, RepeatId id) {
 }
 
 MessagePtr find_message(const OutboxPtr& outbox, std::string_view name) {
+  if (name.empty()) return nullptr;
   const auto found = std::ranges::find(messages_of(outbox), name, &Message::name);
-  return name.empty() || found == messages_of(outbox).end() ? nullptr : *found;
+  return found == messages_of(outbox).end() ? nullptr : *found;
 }
 
 void for_each_ready(const OutboxPtr& outbox, const std::function<void(const MessagePtr&)>& visit) {
@@ -161,11 +162,11 @@ WallTime next_due(const OutboxPtr& outbox) {
   return first;
 }
 
-bool has_room(const OutboxPtr& outbox, const Message& message) {
-  if (!outbox) return true;
-  const MessagePtr replaced = message.name.empty() ? nullptr : find_message(outbox, message.name);
-  return (replaced || outbox->messages.size() < limits::outbox_messages) &&
-         outbox->bytes + message.bytes() <= limits::outbox_bytes + (replaced ? replaced->bytes() : 0);
+bool has_room(const OutboxPtr& outbox, std::span<const MessageChange> changes, std::size_t factor) {
+  const OutboxPtr after = changes.empty() ? nullptr : Outbox::with(outbox, changes, {});
+  return !after ||
+         (after->messages.size() <= std::max(messages_of(outbox).size(), factor * limits::outbox_messages) &&
+          after->bytes <= std::max(outbox ? outbox->bytes : 0, factor * limits::outbox_bytes));
 }
 
 bool has_all_removed(const OutboxPtr& outbox, std::span<const MessageChange> changes) {

@@ -29,7 +29,7 @@ inline constexpr std::string_view alarm_name = "alarm";
 struct Message {
   RepeatId id;
   std::string receiver{}, name{};  // an empty name: the message has none
-  std::string target{};            // path and query of the POST
+  std::string target{};            // path and query of the POST; empty: an alarm, or an adapter sends it
   ValuePtr body{};                 // with its Content-Type; null only for an alarm
   std::string trace{};             // the span that has sent it, as a W3C traceparent; empty: none
   bool has_sender = false;         // a turn of the outbox's key has sent it
@@ -80,8 +80,8 @@ class Outbox : public boost::intrusive_ref_counter<Outbox> {
 void for_each_ready(const OutboxPtr&, const std::function<void(const MessagePtr&)>&);
 // When the first of those is due. The epoch: the outbox is empty. WallTime::max(): all its messages are dead.
 [[nodiscard]] WallTime next_due(const OutboxPtr&);
-// Whether the message, which may replace one of its name, fits limits::outbox_messages and limits::outbox_bytes.
-[[nodiscard]] bool has_room(const OutboxPtr&, const Message&);
+// False if the changes grow the outbox beyond `factor` times limits::outbox_messages or limits::outbox_bytes.
+[[nodiscard]] bool has_room(const OutboxPtr&, std::span<const MessageChange>, std::size_t factor = 1);
 // Whether each message that the changes remove is in the outbox, or is added by them.
 [[nodiscard]] bool has_all_removed(const OutboxPtr&, std::span<const MessageChange>);
 // Returns the messages of `some` that `others` does not have in the same form.

@@ -37,8 +37,8 @@ void OutboxTimer::stored(Now now) {
 // cancel, and therefore a cancelled message holds back its successors until that is stored.
 OutboxTimer::Next OutboxTimer::next(Now now) const {
   const Key& record = key();
-  const auto is_free = [this](const std::string& receiver) {
-    return in_flight_.size() < limits::outbox_in_flight &&
+  const auto is_free = [&](const std::string& receiver) {
+    return (in_flight_.size() < limits::outbox_in_flight || receiver == record.name) &&
            std::ranges::find(in_flight_, receiver, &Message::receiver) == in_flight_.end();
   };
   const auto time_of = [now](WallTime due) {
@@ -52,12 +52,16 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
                     std::ranges::count(record.traffic->delivered, earlier->id) == 0;
            });
   };
+  const auto is_stored = [stored = messages_of(record.stored_outbox())](const Message& message) {
+    const auto at = std::ranges::lower_bound(stored, message.number, {}, &Message::number);
+    return at != stored.end() && (*at)->id == message.id;
+  };
   Next first;
   if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && is_free(record.name))
     first.at = std::max(time_of(alarm), pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
   for_each_ready(record.row.outbox, [&](const MessagePtr& message) {
     if (time_of(message->due) < first.at && is_free(message->receiver) && !is_held(*message) &&
-        find_message(record.stored_outbox(), message->id))
+        is_stored(*message))
       first = {time_of(message->due), message};
   });
   return first;
@@ -110,18 +114,26 @@ void OutboxTimer::ended(const MessagePtr& message, DueEnd end, Now now) {
 
 // --- Destinations, SendWindow and AlarmPolls
 
+bool Destinations::grant(const std::string& name, Destination& destination, Due& due) {
+  const bool is_extra = due.permits.empty() && destination.in_flight > 0;
+  if (destination.in_flight == destination.most || (is_extra && extra_left_ == 0)) return false;
+  ++destination.in_flight;
+  extra_left_ -= is_extra;
+  due.permits.push_back(name);
+  return true;
+}
+
 Destinations::Taken Destinations::take(Due& due, std::span<const Limit> limits) {
   while (due.permits.size() < limits.size()) {
     const Limit& limit = limits[due.permits.size()];
     Destination& destination = all_[limit.name];
-    if (destination.in_flight == limit.in_flight) {
-      if (destination.waiting.size() == limit.waiting) return Taken::too_many_wait;
-      waiting_for_first_ += due.permits.empty();
-      destination.waiting.push_back(due);
-      return Taken::waits;
-    }
-    ++destination.in_flight;
-    due.permits.push_back(limit.name);
+    destination.most = limit.in_flight;
+    if (grant(limit.name, destination, due)) continue;
+    if (destination.waiting.size() == limit.waiting || waiting_ == limits::deliveries_waiting)
+      return Taken::too_many_wait;
+    ++waiting_;
+    destination.waiting.push_back(due);
+    return Taken::waits;
   }
   return Taken::all;
 }
@@ -129,14 +141,23 @@ Destinations::Taken Destinations::take(Due& due, std::span<const Limit> limits) 
 void Destinations::release(const Due& due) {
   for (const std::string& name : due.permits) {
     const auto at = all_.find(name);
-    if (auto& waiting = at->second.waiting; !waiting.empty()) {
-      waiting_for_first_ -= waiting.front().permits.empty();
-      waiting.front().permits.push_back(name);
-      resumed_.splice(resumed_.end(), waiting, waiting.begin());
-    } else if (--at->second.in_flight == 0) {
-      all_.erase(at);
+    Destination& destination = at->second;
+    ++destination.released;
+    if (--destination.in_flight > 0 && name == due.permits.front()) ++extra_left_;
+    while (!destination.waiting.empty() && grant(name, destination, destination.waiting.front())) {
+      --waiting_;
+      resumed_.splice(resumed_.end(), destination.waiting, destination.waiting.begin());
     }
+    if (destination.in_flight == 0) all_.erase(at);
   }
+}
+
+std::size_t Destinations::count_stalled() {
+  constexpr std::size_t polls = std::chrono::minutes(1) / limits::alarm_poll;
+  std::size_t count = 0;
+  for (auto& [name, each] : all_)
+    count += each.waiting.size() - std::min(each.waiting.size(), polls * std::exchange(each.released, 0));
+  return count;
 }
 
 Due Destinations::resume() {
@@ -147,7 +168,8 @@ Due Destinations::resume() {
 
 Instant SendWindow::opens_at() const {
   if (recent_.size() < slots_) return Instant::min();
-  return slow() == slow_max_ ? never : recent_.begin()->first + limits::alarm_slow_time;
+  return slow() == slow_max_ ? never
+                             : std::max(recent_.begin()->first, queue_moved_) + limits::alarm_slow_time;
 }
 
 SendWindow::Slot SendWindow::begin(Instant now) {
@@ -157,7 +179,9 @@ SendWindow::Slot SendWindow::begin(Instant now) {
   return *recent_.emplace(now, ++last_).first;
 }
 
-void SendWindow::end(Slot slot) {
+void SendWindow::end(Slot slot, Instant now) {
+  const bool is_oldest = slow() == 0 && slot == *recent_.begin();
+  if (is_oldest && now - slot.first >= limits::alarm_queued_time) queue_moved_ = now;
   --in_flight_;
   recent_.erase(slot);
 }

@@ -111,7 +111,8 @@ class OutboxTimer final : public Timer {
 };
 
 // Limits the requests in flight of one lane. A request without a response after limits::alarm_slow_time is
-// slow: it frees its slot, so that hanging handlers do not block the timers of other keys.
+// slow: it frees its slot, so that hanging handlers do not block the timers of other keys. That does not happen
+// while the app works through a queue, because more requests would only time out in it.
 class SendWindow {
  public:
   using Slot = std::pair<Instant, std::uint64_t>;
@@ -121,7 +122,7 @@ class SendWindow {
   // Returns when the next request may begin. `never`: not until end() has been called.
   [[nodiscard]] Instant opens_at() const;
   [[nodiscard]] Slot begin(Instant now);  // requires opens_at() <= now
-  void end(Slot);
+  void end(Slot, Instant now);
 
   [[nodiscard]] std::size_t in_flight() const { return in_flight_; }
   [[nodiscard]] std::size_t slow() const { return in_flight_ - recent_.size(); }
@@ -129,11 +130,15 @@ class SendWindow {
  private:
   std::size_t slots_, slow_max_, in_flight_ = 0;
   std::uint64_t last_ = 0;
-  std::set<Slot> recent_;  // the requests that are in flight and not slow yet
+  Instant queue_moved_ = Instant::min();  // when the oldest request last ended after a long wait
+  std::set<Slot> recent_;                 // the requests that are in flight and not slow yet
 };
 
 // Limits the deliveries to one key and to one member. A delivery that waits here has no slot of a SendWindow, so a
 // destination that hangs delays only its own messages.
+//
+// The first permit of a delivery is that of its receiver. A receiver handles one message at a time. Its *extra*
+// deliveries let it share commits, but mostly wait for its turn. So all receivers together have only a few of them.
 class Destinations {
  public:
   struct Limit {
@@ -142,22 +147,28 @@ class Destinations {
   };
   enum class Taken : std::uint8_t { all, waits, too_many_wait };
 
+  explicit Destinations(std::size_t extra) : extra_left_(extra) {}
+
   // Takes the permits that `due` lacks, in order. If it `waits`, resume() later returns a copy with one more.
   [[nodiscard]] Taken take(Due& due, std::span<const Limit>);
   void release(const Due&);
   [[nodiscard]] bool can_resume() const { return !resumed_.empty(); }
   [[nodiscard]] Due resume();
-  [[nodiscard]] std::size_t waiting_for_first() const { return waiting_for_first_; }  // of their permits
+  // Call once per limits::alarm_poll. Counts the deliveries that would wait over a minute at the present rates.
+  [[nodiscard]] std::size_t count_stalled();
 
  private:
   struct Destination {
-    std::size_t in_flight = 0;
+    std::size_t in_flight = 0, most = 0;
+    std::size_t released = 0;  // permits, since count_stalled()
     std::list<Due> waiting;
   };
 
+  [[nodiscard]] bool grant(const std::string& name, Destination&, Due&);
+
   std::map<std::string, Destination> all_;
   std::list<Due> resumed_;
-  std::size_t waiting_for_first_ = 0;
+  std::size_t extra_left_, waiting_ = 0;
 };
 
 // Decides which page of alarms is read from one server of the store next; one query is in flight at a time. The

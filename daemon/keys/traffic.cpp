@@ -16,6 +16,8 @@ bool Traffic::Running::comes_too_late(const Change& change, Version latest) cons
   if (is_erased && (change.alarm || (!change.messages.empty() && changed != Changed::by_own_call)))
     return true;
   if (may_share && is_outdated()) return true;
+  // A deletion agrees with the request's own erasure.
+  if (is_erased && changed == Changed::by_own_call && change.value == ValuePtr()) return false;
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
   if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
   return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);

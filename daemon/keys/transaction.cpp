@@ -25,6 +25,10 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   if (!call) return true;
   Change& all = change ? *change : change.emplace();
   if (all.messages.size() + call->messages.size() > limits::turn_messages) return false;
+  std::size_t bytes = 0;  // a message that the turn has replaced or cancelled is still in memory
+  for (const Change* each : {&all, &*call})
+    for (const auto& [id, message] : each->messages) bytes += id ? 0 : message->bytes();
+  if (bytes > limits::outbox_bytes) return false;
 
   if (call->value) {
     all.value = seen.value = *call->value;

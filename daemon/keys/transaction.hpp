@@ -18,15 +18,16 @@ struct Transaction {
 
   State state = State::open;
   std::string key{};
-  Seen
-      seen{};  // the key's state, with the changes of the turn's calls. A changed value has a provisional version
+  bool is_delivery = false;  // the turn's request is a message
+  // The key's state, with the changes of the turn's calls. A changed value has a provisional version.
+  Seen seen{};
   OutboxPtr base{};                            // seen.outbox without these changes
   std::optional<Change> change{};              // of the calls; nullopt: none has changed anything
   std::vector<StoredResponsePtr> responses{};  // to calls with an Idempotency-Key
 
   void refresh(const Row&, WallTime now);  // call before add(), with the key's present row
   // Runs one call. `edit` gets Seen::response if the turn has had a call with this `repeat`. Returns false, and
-  // changes nothing, if the turn would exceed limits::turn_messages.
+  // changes nothing, if the turn would exceed limits::turn_messages or limits::outbox_bytes.
   [[nodiscard]] bool add(const Edit& edit, RepeatId repeat, WallTime now);
 };
 
@@ -51,8 +52,8 @@ class Ledger {
   Transaction::State find(std::uint64_t ticket, const std::function<void(Transaction&)>& use) const;
 
  private:
-  std::uint64_t
-      first_;  // earlier tickets are unknown: another process's, or older than the oldest in `aborted_`
+  // Earlier tickets are unknown: another process's, or older than the oldest in `aborted_`.
+  std::uint64_t first_;
   std::uint64_t next_;
   boost::unordered_flat_map<std::uint64_t, Transaction*> open_;
   std::set<std::uint64_t> aborted_;

@@ -165,12 +165,12 @@ PLACEMENT_MUTATIONS = [
 
 # Faults in messages, also in daemon/keys. The simulator in tests/unit/messages has to find them.
 MESSAGE_MUTATIONS = [
-    ("a message is sent before it is stored", "timers.cpp", "find_message(record.stored_outbox(), message->id)", "true"),
+    ("a message is sent before it is stored", "timers.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
     ("a message is sent before it is due", "timers.cpp", "due > now.steady ? nullptr", "due == never ? nullptr"),
     ("a key has any number of deliveries in flight", "timers.cpp", "in_flight_.size() < limits::outbox_in_flight", "true"),
     ("a poll does not correct a stale row", "timers.cpp", "  record.doubt();\n", ""),
     ("a receiver gets one delivery too many", "timers.cpp",
-     "destination.in_flight == limit.in_flight", "destination.in_flight > limit.in_flight"),
+     "destination.in_flight == destination.most", "destination.in_flight > destination.most"),
     ("a message overtakes one that has failed", "outbox.cpp", "(!message->keeps_order || ", "(!message->keeps_order || message->failures > 0 || "),
     ("a dead message is sent", "outbox.cpp", "if (!message->is_dead() && (", "if (("),
     ("a repeating message drifts", "outbox.cpp", "const WallTime last = time_of(id);", "const WallTime last = now;"),

@@ -307,6 +307,16 @@ class Reminders(Sidecar):
         self.assertEqual(self.host.get("/v1/messages/dapr%2FT%2Fx/reminder:r", method="DELETE").status, 204)
         self.assertEqual(self.ask("GET", "x/reminders/r").body, b"{}")
 
+    def test_a_member_without_listen_dapr_keeps_a_reminder_and_says_why(self):
+        self.start()
+        self.assertEqual(self.ask("PUT", "x/reminders/r", {"period": "1s"}).status, 204)
+        self.host.kill()
+        plain = self.cluster.add("b", flags=["--state-store", store_of(self.folder), "--app-address", self.app.address])
+        self.cluster.hosts.remove(self.host)
+        self.cluster.start([plain])
+        self.assert_logs(plain.daemon, "it is the reminder of an actor")
+        self.assertEqual([each["state"] for each in plain.get("/v1/messages").json()["messages"]], ["waiting"])
+
     def test_a_message_of_an_actor_joins_no_turn(self):
         def answer(request):
             chain = {"Ringside-Call-Chain": request.headers.get("Ringside-Call-Chain", ""), "Ringside-Delay": "1h"}

@@ -123,6 +123,8 @@ class Core:
         self.wait_states(key)
         self.assertEqual(set(ids), {self.sent(send(self.a, key, Idempotency_Key="1"))})
         self.assertEqual(outcome(send(self.a, key, b"other", Idempotency_Key="1")), (422, "idempotency_mismatch"))
+        for other in ({"Ringside_Name": "n"}, {"Ringside_Every": "1h"}):
+            self.assertEqual(outcome(send(self.a, key, Idempotency_Key="1", **other)), (422, "idempotency_mismatch"))
         self.assertEqual((self.listed(key), self.value(key)), ([], b"m"))
         call(self.a, "POST", f"/v1/state/{key}?erase=true")
         self.assertEqual(send(self.a, key, Idempotency_Key="1")["Ringside-Error"], "answer_not_kept")
@@ -272,6 +274,25 @@ class Sends(Core, SharedMembers):
             self.sent(send(self.a, key, body, **LATER))
             self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": most})
 
+    def test_a_full_outbox_empties_although_its_handler_sends(self):
+        def pass_on(request):
+            self.sent(request.send(receiver, request.body))
+
+        hold, body, most = Hold(self, after=pass_on), b"x" * MESSAGE_BYTES, OUTBOX_BYTES // MESSAGE_BYTES - 1
+        key, receiver = self.key(handler=hold), self.key(handler=lambda _: 200)
+        self.assertEqual([send(self.a, key, body).status for _ in range(most + 1)], [202] * most + [429])
+        hold.release()
+        self.wait_states(key)
+        self.assertEqual(len(self.bodies(receiver)), most)
+
+    def test_receivers_that_hang_do_not_block_the_alarm_of_their_sender(self):
+        hold, key = Hold(self), self.key(self.a)
+        for _ in range(OUTBOX_IN_FLIGHT):
+            self.send_from(key, self.key(handler=hold), b"m")
+        self.wait(lambda: len(hold.requests) == OUTBOX_IN_FLIGHT, "the key has as many deliveries as it may have")
+        state(self.a, key, "PUT", b"1", Ringside_Alarm="0s")
+        self.wait(lambda: self.apps.requests[key][-1].path == "/alarm", "the alarm has come")
+
     def test_a_key_that_floods_receivers_that_hang_does_not_block_another_key(self):
         hold, key = Hold(self), self.key(self.a)
         receivers = [self.key(handler=hold) for _ in range(100)]
@@ -401,6 +422,15 @@ class Faults(OwnMembers):
         self.sent(send(a, key := self.key(a)))
         self.wait_value(key, b"m")
         self.assertEqual(len(hold.requests), 128)
+
+    def test_a_few_receivers_that_hang_with_many_senders_do_not_block_their_member(self):
+        a, b = self.start("ab", *PATIENT)
+        hold = Hold(self)
+        receivers = [self.key(b, hold) for _ in range(OUTBOX_IN_FLIGHT)]
+        for _ in range(RECEIVER_IN_FLIGHT + 1):
+            self.turn(self.key(a), lambda request: [self.sent(request.send(each)) for each in receivers] and 200)
+        self.send_from(self.key(a), other := self.key(b), b"m")
+        self.wait_value(other, b"m")
 
     def test_a_message_is_dead_after_a_day_of_failures_which_are_counted_and_logged(self):
         self.start()

@@ -13,6 +13,7 @@ from test_shared_turns import at_once
 from test_turns import status_of
 
 pytestmark = pytest.mark.keyed
+LARGEST_MESSAGE = b"x" * 256 * 1024
 LARGE = bytes(range(250)) * 2000
 ACCEPTED, STORED, ABORTED, CHANGED = (202, None), (204, None), (409, "turn_aborted"), (409, "state_changed")
 TURN_MESSAGES = 1000
@@ -252,6 +253,20 @@ class Calls(Core, SharedMembers):
         self.assertEqual(self.turn(key, handler).status, 200)
         self.wait_value(receiver, b"erased")
 
+    def test_a_message_that_erases_its_key_and_deletes_the_value_runs_once(self):
+        def handler(request):
+            call(request.host, "POST", f"/v1/state/{request.key}?erase=true", **request.chain)
+            self.sent(request.send(receiver, b"."))
+            return 200, {"Ringside-State": ""}
+
+        receiver, keys = self.key(), [self.key(handler=handler) for _ in range(2)]
+        for key in keys:
+            state(self.a, key, "PUT", b"old")
+        self.send_from(keys[0], keys[0], b"m")
+        self.send_from(self.key(), keys[1], b"m")
+        self.wait_value(receiver, b"..")
+        self.assertEqual([(self.bodies(key), self.value(key)) for key in keys], [([b"m"], None)] * 2)
+
     def test_a_delete_of_a_value_that_was_made_during_the_turn_is_not_lost_silently(self):
         def handler(request):
             state(self.a, key, "PUT", b"outside")
@@ -362,6 +377,27 @@ class Calls(Core, SharedMembers):
         self.assertEqual(at_once(lambda _: call(self.a, "GET", route(key)).status, range(4)), [200] * 4)
         self.wait_states(key)
         self.assertEqual(self.value(receiver), b"....")
+
+    def test_reads_that_run_together_cannot_overfill_the_outbox(self):
+        both_inside = threading.Barrier(2, timeout=WAIT_SECONDS)
+
+        def handler(request):
+            if {request.send(key, LARGEST_MESSAGE, Ringside_Delay="1h").status for _ in range(20)} != {202}:
+                return 507
+            both_inside.wait()
+            return 200
+
+        key = self.key(handler=handler)
+        self.assertEqual(sorted(at_once(lambda _: call(self.a, "GET", route(key)).status, range(2))), [200, 507])
+        self.assertEqual(len(self.listed(key)), 20)
+
+    def test_the_messages_that_a_turn_replaces_count_for_its_limit_of_bytes(self):
+        def handler(request):
+            statuses = [request.send(key, LARGEST_MESSAGE, Ringside_Name="n", Ringside_Delay="1h").status for _ in range(32)]
+            self.assertEqual(statuses, [202] * 31 + [429])
+
+        key = self.key()
+        self.assertEqual((self.turn(key, handler).status, self.listed(key, "name")), (200, ["n"]))
 
     def test_each_attempt_of_a_request_has_its_own_transaction(self):
         def handler(request):

@@ -112,6 +112,7 @@ struct IncomingRequest {
   struct Turn {
     std::uint64_t ticket = 0;  // 0: the call is stored on its own
     std::string key;
+    bool is_delivery = false;
   } turn;                   // the turn whose transaction this call joins
   std::uint64_t timer = 0;  // the adapter's id of the timer that is due; 0: none
   std::string span;         // the request's span at this node, as a traceparent; empty: it has none

@@ -25,8 +25,10 @@ class StateApiStage final : public Stage {
         context_.store == nullptr || !request_.http().target.starts_with("/v1/"))
       return Next::go;
     const std::uint64_t ticket = keys::last_ticket(request_.metadata.callers);
-    const State state = context_.key_service->with_turn(
-        ticket, [this](keys::Transaction& turn) { request_.turn.key = turn.key; });
+    const State state = context_.key_service->with_turn(ticket, [this](keys::Transaction& turn) {
+      request_.turn.key = turn.key;
+      request_.turn.is_delivery = turn.is_delivery;
+    });
     if (state == State::aborted || state == State::unknown)
       return request_.is_read() ? Next::go : answer(turn_aborted(state));
     if (state == State::committed || (!request_.is_send() && request_.turn.key != request_.key))

@@ -29,7 +29,8 @@ class TransactionStage final : public Stage {
     const GateStage::Turn& turn = gate_.turn;
     // Each attempt has its own ticket, or the calls of a handler that has lost its connection would count twice.
     if (gate_.transaction.is_active()) gate_.renew_ticket();
-    if (turn.seen && turn.has_state_fields) gate_.transaction.open(turn.ticket, request_.key, *turn.seen);
+    if (turn.seen && turn.has_state_fields)
+      gate_.transaction.open(turn.ticket, request_.key, *turn.seen, static_cast<bool>(turn.message));
     if (request_.metadata.held)
       gate_.transaction.confirm();  // it has no turn, so its calls are stored on their own
     chain_ = request_.metadata.callers;

@@ -94,11 +94,11 @@ std::optional<api::Problem> MessageCall::read_times() {
   if (!due || *due == WallTime{})
     return bad_call("Ringside-Delay: " + quote(*delay) +
                     " is neither a time from now such as 30s, nor one with a zone such as " + rfc3339(now));
-  if (*due >= now + duration_max) return bad_call("Ringside-Delay is less than 200 years");
+  if (*due >= now + duration_max) return bad_call("Ringside-Delay must be less than 200 years");
   const auto period = every ? parse_duration(*every) : Millis::zero();
   if (!period) return bad_call("Ringside-Every: " + period.error());
   if (every && *period < limits::message_every_min)
-    return bad_call("Ringside-Every is at least " + print_duration(limits::message_every_min));
+    return bad_call("Ringside-Every must be at least " + print_duration(limits::message_every_min));
   message_.due = *due;
   message_.every = *period;
   message_.keeps_order = !delay && !every;
@@ -119,11 +119,14 @@ void MessageCall::send() {
       {.rereads = false, .repeat = repeat, .turn = request().turn.ticket});
 }
 
-// The stored response of an Idempotency-Key is a digest of the body, and the id of the first message.
+// The stored response of an Idempotency-Key is a digest and the id of the first message. The digest omits the delay,
+// which a caller may compute anew for each try.
 std::optional<keys::Change> MessageCall::add(const keys::Seen& seen, keys::RepeatId repeat) {
   refusal_.reset();
   const std::string digest =
-      repeat ? security::hex(security::sha256(to_string(repeat).append(message_.body->bytes()))) : "";
+      repeat ? security::hex(security::sha256(to_string(repeat) + print_duration(message_.every) + "\n" +
+                                              message_.name + "\n" + std::string(message_.body->bytes())))
+             : "";
   if (seen.response) {
     const std::string_view stored = seen.response->response;
     if (const auto id =
@@ -134,16 +137,19 @@ std::optional<keys::Change> MessageCall::add(const keys::Seen& seen, keys::Repea
                   "the message was sent, and has been erased with the key's state"};
     else
       refusal_ = {api::Code::idempotency_mismatch,
-                  "a message with this Idempotency-Key and another body was sent"};
-    return std::nullopt;
-  }
-  if (!keys::has_room(seen.outbox, message_)) {
-    refusal_ = {api::Code::outbox_full, "the key " + quote(outbox_key()) + " can have " +
-                                            std::to_string(limits::outbox_messages) + " messages with " +
-                                            print_size(limits::outbox_bytes) + " in all"};
+                  "a message with this Idempotency-Key and another body, name or period was sent"};
     return std::nullopt;
   }
   keys::Change change{.messages = {{.message = message_}}};
+  const std::size_t factor =
+      message_.has_sender && request().turn.is_delivery ? limits::outbox_reserve_factor : 1;
+  if (!keys::has_room(seen.outbox, change.messages, factor)) {
+    refusal_ = {api::Code::outbox_full, "the key " + quote(outbox_key()) + " can have " +
+                                            std::to_string(factor * limits::outbox_messages) +
+                                            " messages with " + print_size(factor * limits::outbox_bytes) +
+                                            " in all"};
+    return std::nullopt;
+  }
   if (repeat)
     change.response = std::make_shared<const keys::StoredResponse>(
         keys::StoredResponse{repeat, digest + to_string(message_.id),

@@ -1,5 +1,6 @@
 #include "daemon/worker/state/row_edit.hpp"
 
+#include "daemon/base/text.hpp"
 #include "daemon/key_service/store_threads.hpp"
 
 namespace ringside::worker {
@@ -30,7 +31,8 @@ void RowEdit::join_turn() {
   if (state != keys::Transaction::State::open) return end(turn_aborted(state));
   if (fits) return end(version);
   end(api::Problem{.code = api::Code::outbox_full,
-                   .detail = "a turn can send " + std::to_string(limits::turn_messages) + " messages",
+                   .detail = "a turn can send " + std::to_string(limits::turn_messages) + " messages with " +
+                             print_size(limits::outbox_bytes) + " in all",
                    .remedy = "Let the key send itself a message, and send the others in that turn."});
 }
 

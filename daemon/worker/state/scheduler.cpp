@@ -34,7 +34,10 @@ OwnResult result_of(const http::ResponseHead& head) {
     return {.end = OwnResult::End::moved, .cause = std::string(*error)};
   if (error)
     return {.cause = std::string(*error),
-            .remedy = "config/reference.md explains this error of ringside",
+            .remedy = problem != nullptr && problem->code == api::Code::state_changed
+                          ? "if this repeats, the handler changes the value both by a call and by its "
+                            "response; do only one"
+                          : "config/reference.md explains this error of ringside",
             .was_not_run = problem != nullptr && !problem->executed_maybe};
   if (head.status / 100 == 2) return result_of_grpc(http::find(head.fields, "grpc-status").value_or("0"));
 
@@ -118,7 +121,7 @@ void Delivery::finish(DueEnd end) {
 }
 
 void Delivery::leave_window() {
-  if (slot_) scheduler_.windows_.of(lane_).end(*std::exchange(slot_, std::nullopt));
+  if (slot_) scheduler_.windows_.of(lane_).end(*std::exchange(slot_, std::nullopt), Clock::now());
   scheduler_.run_soon();
 }
 
@@ -135,6 +138,7 @@ void Delivery::release() {
 Scheduler::Scheduler(Context& context)
     : context_(context),
       service_(*context.key_service),
+      destinations_(deliveries_at_once(context.config) / 4),
       windows_{{keys::SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
                 keys::SendWindow(limits::alarms_at_once, 0)}},
       next_poll_(context.timers, [this] { poll(); }),
@@ -171,6 +175,7 @@ keys::Slices Scheduler::own_slices() const {
 
 void Scheduler::poll() {
   next_poll_.after(limits::alarm_poll);
+  stalled_ = destinations_.count_stalled();
   if (context_.view->app.state == api::AppState::up) {
     const keys::Slices own = own_slices();
     std::map<keys::ServerId, keys::Slices> slices;
@@ -184,11 +189,11 @@ void Scheduler::poll() {
   read_pages();
 }
 
-// Keys that wait for a receiver which hangs must not stop the polls.
+// Keys that wait for a receiver or a member which hangs must not stop the polls.
 void Scheduler::read_pages() {
   const std::size_t untried = service_.untried_alarms();
   for (auto& [source, polls] : polls_) {
-    auto scan = polls.next(untried - std::min(untried, destinations_.waiting_for_first()));
+    auto scan = polls.next(untried - std::min(untried, stalled_));
     if (!scan) continue;
     scan->of_messages = source.second;
     context_.store->scan_alarms(
@@ -251,11 +256,13 @@ void Scheduler::run() {
   read_pages();
 
   if (const std::size_t slow = windows_.of(Lane::stored).slow(); slow > 0 && slow_.due(now.steady))
-    obs::log(obs::Level::warn, "alarms_slow",
-             {{"count", std::uint64_t{slow}},
-              {"cause", "the app has not answered these within " + print_duration(limits::alarm_slow_time) +
-                            ", so other alarms and messages are late"},
-              {"remedy", "let the handler answer sooner, and set another alarm for what is left"}});
+    obs::log(
+        obs::Level::warn, "alarms_slow",
+        {{"count", std::uint64_t{slow}},
+         {"cause", "the app has not answered these within " + print_duration(limits::alarm_slow_time) +
+                       ", so other alarms and messages are late"},
+         {"remedy",
+          "let the handler answer sooner; if the app takes few requests at once, set app.max_concurrency"}});
 }
 
 void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
@@ -290,6 +297,13 @@ void Scheduler::look(Delivery& delivery) {
     if (!due.permits.empty() && !delivery.seen.has_message(due.message->id)) return delivery.finish();
     if (context_.adapter != nullptr && context_.adapter->owns(due.key))
       return context_.adapter->deliver(delivery);
+    if (!due.message->is_alarm() && due.message->target.empty()) {
+      report(
+          due,
+          {.cause = "it is the reminder of an actor", .remedy = "enable actors at this member, or cancel it"},
+          false);
+      return delivery.finish(DueEnd::failed);
+    }
     due.message->receiver == due.key ? send_message(delivery) : take_permits(delivery);
   };
   delivery.row.start(due.key, RowEdit::Kind::change, claim, then, {.awaits_store = false, .rereads = false});
@@ -300,11 +314,10 @@ void Scheduler::take_permits(Delivery& delivery) {
   const std::string& receiver = delivery.due.message->receiver;
   const std::string member(place_of(context_, receiver).member.address);
   const bool is_local = member == context_.self_address;
-  const std::size_t half = std::max<std::size_t>(deliveries_at_once(context_.config) / 2, 1);
   const keys::Destinations::Limit permits[] = {
-      {"k" + receiver, std::min(limits::receiver_in_flight, half), limits::receiver_waiting},
-      {"m" + member, limits::member_in_flight, limits::member_waiting},
-      {"", limits::members_in_flight, limits::member_waiting}};
+      {"k" + receiver, limits::receiver_in_flight, limits::receiver_waiting},
+      {"m" + member, limits::member_in_flight, limits::deliveries_waiting},
+      {"", limits::members_in_flight, limits::deliveries_waiting}};
   using enum keys::Destinations::Taken;
   const auto taken = destinations_.take(delivery.due, std::span(permits).first(is_local ? 1 : 3));
   if (taken == waits) return delivery.release();

@@ -114,6 +114,7 @@ class Scheduler {
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
   std::vector<Delivery*> spare_;
   std::size_t committing_ = 0;  // deliveries that have left their window to wait for the store
+  std::size_t stalled_ = 0;     // Destinations::count_stalled() at the last poll
   bool runs_soon_ = false, has_resumed_ = false;
   std::function<void()> on_idle_;  // null: not draining
   obs::LogPace failures_, deaths_, slow_;

@@ -312,7 +312,7 @@ TEST_CASE("the number of timers and deactivations in flight is limited") {
   const auto slot = window.begin(host.now.steady);
   CHECK(window.opens_at() == never);
   host.actors.ended(*first, Actors::End::over, host.now);
-  window.end(slot);
+  window.end(slot, host.now.steady);
   CHECK(window.opens_at() <= host.now.steady);
   CHECK(host.next());
 }

@@ -167,12 +167,15 @@ TEST_CASE("a message is ready unless it is dead, or keeps order behind another o
 }
 
 TEST_CASE("an outbox is limited in messages and bytes, and a replaced message does not count") {
+  const auto fits = [](const OutboxPtr& outbox, const Message& one) {
+    return has_room(outbox, std::array{MessageChange{.message = one}});
+  };
   std::vector<Message> all(limits::outbox_messages - 1, message('a'));
-  CHECK(has_room(outbox_of(all), message('b')));
+  CHECK(fits(outbox_of(all), message('b')));
   all.push_back(named('a', "rent"));
-  CHECK_FALSE(has_room(outbox_of(all), message('b')));
-  CHECK_FALSE(has_room(outbox_of(all), named('b', "other")));
-  CHECK(has_room(outbox_of(all), named('b', "rent")));
+  CHECK_FALSE(fits(outbox_of(all), message('b')));
+  CHECK_FALSE(fits(outbox_of(all), named('b', "other")));
+  CHECK(fits(outbox_of(all), named('b', "rent")));
 
   const auto of_size = [](std::size_t bytes, const std::string& name) {
     Message made = named('a', name);
@@ -180,10 +183,10 @@ TEST_CASE("an outbox is limited in messages and bytes, and a replaced message do
     return made;
   };
   const OutboxPtr large = outbox_of({of_size(limits::outbox_bytes - 1000, "rent")});
-  CHECK(has_room(large, of_size(1000, "")));
-  CHECK_FALSE(has_room(large, of_size(1001, "")));
-  CHECK(has_room(large, of_size(limits::outbox_bytes, "rent")));
-  CHECK(has_room(nullptr, message('a')));
+  CHECK(fits(large, of_size(1000, "")));
+  CHECK_FALSE(fits(large, of_size(1001, "")));
+  CHECK(fits(large, of_size(limits::outbox_bytes, "rent")));
+  CHECK(fits(nullptr, message('a')));
 }
 
 }  // namespace ringside::outbox_test

@@ -345,7 +345,7 @@ TEST_CASE("an alarm whose handler sets the same time again is not repeated at on
 
 TEST_CASE("a delivery takes its permits in order, and keeps them while it waits for the next one") {
   using enum Destinations::Taken;
-  Destinations destinations;
+  Destinations destinations(0);
   const auto take = [&destinations](Due& due) {
     return destinations.take(due, std::array<Destinations::Limit, 2>{{{due.key, 1, 1}, {"member", 1, 9}}});
   };
@@ -354,15 +354,16 @@ TEST_CASE("a delivery takes its permits in order, and keeps them while it waits 
   CHECK(take(second) == waits);
   CHECK(take(third) == too_many_wait);
   CHECK(take(other) == waits);
-  CHECK(destinations.waiting_for_first() == 1);
+  CHECK(destinations.count_stalled() == 2);
   CHECK_FALSE(destinations.can_resume());
 
   destinations.release(first);
-  CHECK(destinations.waiting_for_first() == 0);
   second = destinations.resume();
   other = destinations.resume();
   CHECK((second.key == "a" && other.key == "b"));
   CHECK(take(second) == waits);
+  CHECK(destinations.count_stalled() == 0);
+  CHECK(destinations.count_stalled() == 1);  // the member has released no permit meanwhile
   CHECK(take(other) == all);
   destinations.release(other);
   second = destinations.resume();
@@ -372,6 +373,53 @@ TEST_CASE("a delivery takes its permits in order, and keeps them while it waits 
   CHECK(take(third) == all);
 }
 
+TEST_CASE("receivers share a few extra deliveries, and each can have its first one") {
+  using enum Destinations::Taken;
+  Destinations destinations(1);
+  const auto take = [&destinations](Due& due) {
+    return destinations.take(due, std::array<Destinations::Limit, 2>{{{due.key, 8, 8}, {"member", 9, 9}}});
+  };
+  std::vector<Due> a(2, Due{"a"}), b(4, Due{"b"});
+  CHECK((take(a[0]) == all && take(a[1]) == all));
+  CHECK((take(b[0]) == all && take(b[1]) == waits && take(b[2]) == waits && take(b[3]) == waits));
+  destinations.release(a[0]);
+  destinations.release(a[1]);
+  destinations.release(b[0]);
+  std::string resumed;
+  while (destinations.can_resume()) resumed += destinations.resume().key;
+  CHECK(resumed == "bb");
+}
+
+TEST_CASE("the deliveries that wait for all receivers together are limited") {
+  Destinations destinations(0);
+  std::map<Destinations::Taken, std::size_t> counts;
+  for (std::size_t i = 0; i < limits::deliveries_waiting + 3; ++i) {
+    Due due{i % 2 == 0 ? "a" : "b"};
+    ++counts[destinations.take(due, std::array{Destinations::Limit{due.key, 1, limits::deliveries_waiting}})];
+  }
+  CHECK(counts[Destinations::Taken::waits] == limits::deliveries_waiting);
+  CHECK(counts[Destinations::Taken::too_many_wait] == 1);
+}
+
+TEST_CASE("an app that answers one request after the other gets no more than the window") {
+  SendWindow window(limits::alarms_at_once, limits::alarms_slow);
+  std::list<SendWindow::Slot> in_app;
+  for (Instant now = start; now < start + 2min; now += 400ms) {
+    while (window.opens_at() <= now) in_app.push_back(window.begin(now));
+    REQUIRE(in_app.size() == limits::alarms_at_once);
+    window.end(in_app.front(), now + 400ms);
+    in_app.pop_front();
+  }
+}
+
+TEST_CASE("a request that hangs frees its slot although later ones are answered") {
+  SendWindow window(2, limits::alarms_slow);
+  (void)window.begin(start);
+  window.end(window.begin(start + 1s), start + 4s);
+  (void)window.begin(start + 4s);
+  CHECK(window.opens_at() == start + limits::alarm_slow_time);
+}
+
 TEST_CASE("the number of alarms in flight is limited") {
   SendWindow window(2, limits::alarms_slow);
   const auto first = window.begin(start);
@@ -379,7 +427,7 @@ TEST_CASE("the number of alarms in flight is limited") {
   (void)window.begin(start);
   CHECK(window.in_flight() == 2);
   CHECK(window.opens_at() == start + limits::alarm_slow_time);
-  window.end(first);
+  window.end(first, start);
   CHECK(window.in_flight() == 1);
   CHECK(window.opens_at() <= start);
 }
@@ -395,7 +443,7 @@ TEST_CASE("a slow alarm frees its slot for the next one, and the number of slow 
     REQUIRE(window.slow() == i);
   }
   CHECK(window.opens_at() == never);
-  window.end(first);
+  window.end(first, start + 24h);
   CHECK(window.slow() == limits::alarms_slow - 1);
   CHECK(window.opens_at() <= start + 24h);
 }

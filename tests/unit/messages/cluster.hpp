@@ -19,7 +19,7 @@ struct Member {
   keys::Table table;
   keys::Ledger ledger;
   keys::SendWindow window;
-  keys::Destinations destinations;
+  keys::Destinations destinations{limits::alarms_at_once / 4};
   std::array<keys::AlarmPolls, 2> polls{};  // by AlarmScan::of_messages
 
   std::vector<std::size_t> owners{};    // by Account: the place of its owner, as this member believes

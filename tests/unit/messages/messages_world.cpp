@@ -417,12 +417,12 @@ class World final : Cluster {
   }
 
   void check_limits(const Member& member, Account sender, Account receiver) {
-    std::size_t of_pair = 0, to_receiver = 0;
+    std::size_t of_pair = 0, of_sender = 0, to_receiver = 0;
     for (const auto& [from, to] : member.in_flight) {
       of_pair += from == sender && to == receiver;
+      of_sender += from == sender && to != sender;
       to_receiver += from != to && to == receiver;
     }
-    const std::size_t of_sender = member.in_flight.count(sender);
     auditor_.require(of_pair == 1, "a key has two deliveries to one receiver in flight");
     auditor_.require(to_receiver <= permits_, "a member has too many deliveries to one key in flight");
     auditor_.require(of_sender <= limits::outbox_in_flight, "a key has too many deliveries in flight");
@@ -478,8 +478,8 @@ class World final : Cluster {
              {delivery->account, [change](const keys::Seen&, Intent&) { return change; }, then, !is_done});
   }
 
-  static void leave_window(Member& member, Delivery& delivery) {
-    if (const auto slot = std::exchange(delivery.slot, std::nullopt)) member.window.end(*slot);
+  void leave_window(Member& member, Delivery& delivery) {
+    if (const auto slot = std::exchange(delivery.slot, std::nullopt)) member.window.end(*slot, now_);
   }
 
   void finish(Member& member, Delivery& delivery, DueEnd end) {
