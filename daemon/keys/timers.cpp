@@ -37,8 +37,10 @@ void OutboxTimer::stored(Now now) {
 // cancel, and therefore a cancelled message holds back its successors until that is stored.
 OutboxTimer::Next OutboxTimer::next(Now now) const {
   const Key& record = key();
+  const auto to_others =
+      std::ssize(in_flight_) - std::ranges::count(in_flight_, record.name, &Message::receiver);
   const auto is_free = [&](const std::string& receiver) {
-    return (in_flight_.size() < limits::outbox_in_flight || receiver == record.name) &&
+    return (std::cmp_less(to_others, limits::outbox_in_flight) || receiver == record.name) &&
            std::ranges::find(in_flight_, receiver, &Message::receiver) == in_flight_.end();
   };
   const auto time_of = [now](WallTime due) {

@@ -167,7 +167,7 @@ PLACEMENT_MUTATIONS = [
 MESSAGE_MUTATIONS = [
     ("a message is sent before it is stored", "timers.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
     ("a message is sent before it is due", "timers.cpp", "due > now.steady ? nullptr", "due == never ? nullptr"),
-    ("a key has any number of deliveries in flight", "timers.cpp", "in_flight_.size() < limits::outbox_in_flight", "true"),
+    ("a key has any number of deliveries in flight", "timers.cpp", "std::cmp_less(to_others, limits::outbox_in_flight)", "to_others >= 0"),
     ("a poll does not correct a stale row", "timers.cpp", "  record.doubt();\n", ""),
     ("a receiver gets one delivery too many", "timers.cpp",
      "destination.in_flight == destination.most", "destination.in_flight > destination.most"),
