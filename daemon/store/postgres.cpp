@@ -50,27 +50,33 @@ class Postgres final : public SqlStore {
   }
 
   // The ids are read after the rows, so they include those of all responses up to each row's version. A key with
-  // many responses may use up the limit of that statement; the keys that it has displaced need another one.
+  // many responses may use up the limit of that statement; each key that it has displaced gets one of its own.
   Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
     const KeyArrays wanted(keys);
-    std::vector<Row> rows;
+    const bool reads_ids = session_.has_key_index() && !keys.empty();
+    const std::size_t most_of_key = limits::response_ids_read + 1;
+    const std::size_t most = std::min<std::size_t>(keys.size(), 100) * most_of_key;
+    const auto results = session_.run([&](PgConnection&) {
+      send_read(wanted);
+      if (reads_ids) send_ids(wanted, most);
+    });
+    if (!results) return failure();
     std::unordered_map<std::string, keys::ResponseList> lists;
-    std::vector<std::string_view> rest(keys.begin(), session_.has_key_index() ? keys.end() : keys.begin());
-    do {
-      const KeyArrays listed(rest);
-      const std::size_t most = std::min<std::size_t>(rest.size(), 100) * (limits::response_ids_read + 1);
-      const auto results = session_.run([&](PgConnection&) {
-        if (rows.empty()) send_read(wanted);
-        if (!rest.empty()) send_ids(listed, most);
+    if (reads_ids) take_ids((*results)[1], wanted, most, lists);
+
+    std::vector<KeyArrays> displaced;
+    for (std::size_t i = 0; reads_ids && i < keys.size(); ++i)
+      if (!lists.contains(wanted.texts[i])) displaced.emplace_back(keys.subspan(i, 1));
+    if (!displaced.empty()) {
+      const auto more = session_.run([&](PgConnection&) {
+        for (const KeyArrays& key : displaced) send_ids(key, most_of_key);
       });
-      if (!results) return failure();
-      const std::size_t at = rows.empty() ? 1 : 0;
-      if (rows.empty()) rows = rows_in(results->front(), wanted);
-      if (!rest.empty()) take_ids((*results)[at], listed, most, lists);
-      std::erase_if(rest, [&](std::string_view key) { return lists.contains(key_text(key)); });
-    } while (!rest.empty());
-    auto whole = add_outboxes(keys, std::move(rows));
+      if (!more) return failure();
+      for (std::size_t i = 0; i < displaced.size(); ++i)
+        take_ids((*more)[i], displaced[i], most_of_key, lists);
+    }
+    auto whole = add_outboxes(keys, rows_in(results->front(), wanted));
     if (!whole) return std::move(whole).error();
     std::vector<keys::Loaded> loaded;
     for (std::size_t i = 0; i < keys.size(); ++i)

@@ -90,6 +90,26 @@ TEST_CASE("keys with many responses do not displace the ids of other keys in a b
   }
 }
 
+// Each key that gets many messages has many receipts, and a new owner loads many such keys at once.
+TEST_CASE("PostgreSQL reads only a few responses of each key that has too many") {
+  if (test::is_without_postgres()) return;
+  test::PostgresSchema schema;
+  auto store = test::open_store(schema.url());
+  std::vector<std::string> names;
+  for (std::uint64_t i = 0; i < 20; ++i)
+    write_key(*store, names.emplace_back(std::to_string(i)), i * 1000, 10 * most);
+  REQUIRE(store->load(Keys(names.begin(), names.end())).has_value());
+  store.reset();  // a session reports its counts when it ends
+
+  const auto needed = static_cast<std::int64_t>(names.size() * (most + 1));
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  std::int64_t read = 0;
+  while (read < needed && std::chrono::steady_clock::now() < deadline)
+    read = schema.ask("SELECT pg_stat_get_tuples_returned('ringside_answers_key'::regclass)").number(0, 0);
+  CHECK(read >= needed);
+  CHECK(read <= 2 * needed);
+}
+
 TEST_CASE("the ids of responses are loaded even if their key's row has been removed") {
   const test::StorePlace place(GENERATE(from_range(test::engines())));
   const auto store = test::open_store(place.where());
