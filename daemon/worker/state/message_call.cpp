@@ -144,10 +144,10 @@ std::optional<keys::Change> MessageCall::add(const keys::Seen& seen, keys::Repea
   const std::size_t factor =
       message_.has_sender && request().turn.is_delivery ? limits::outbox_reserve_factor : 1;
   if (!keys::has_room(seen.outbox, change.messages, factor)) {
-    refusal_ = {api::Code::outbox_full, "the key " + quote(outbox_key()) + " can have " +
-                                            std::to_string(factor * limits::outbox_messages) +
-                                            " messages with " + print_size(factor * limits::outbox_bytes) +
-                                            " in all"};
+    refusal_ = {api::Code::outbox_full,
+                "the key " + quote(outbox_key()) + " can have " +
+                    std::to_string(factor * limits::outbox_messages) + " messages with " +
+                    print_size(static_cast<std::int64_t>(factor * limits::outbox_bytes)) + " in all"};
     return std::nullopt;
   }
   if (repeat)
