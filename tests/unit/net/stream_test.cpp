@@ -197,7 +197,10 @@ TEST_CASE("bytes that are only passed on need not be read, however slow the rece
     const auto count = ::write(from[1], input.data() + written, input.size() - written);
     if (count > 0) written += static_cast<std::size_t>(count);
     const auto more = ::read(to[1], chunk.data(), std::min(most, chunk.size()));
-    if (more > 0) std::remove_copy(chunk.data(), chunk.data() + more, std::back_inserter(got), '|');
+    // A copy byte by byte would take most of run_until()'s time under ThreadSanitizer.
+    const std::size_t before = got.size();
+    if (more > 0) got.append(chunk.data(), static_cast<std::size_t>(more));
+    for (auto at = got.find('|', before); at != got.npos; at = got.find('|', at)) got.erase(at, 1);
     return got.size() == sent.size();
   };
   std::size_t turn = 0;

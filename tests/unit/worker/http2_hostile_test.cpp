@@ -124,7 +124,8 @@ std::vector<Row> rows() {
           "streams cancelled as soon as they are opened (CVE-2023-44487)",
           [] {
             std::string flood;
-            for (std::uint32_t id = 1; id < 2400; id += 2)
+            // The allowance grows by 100 a second while a slow machine reads these 2,000.
+            for (std::uint32_t id = 1; id < 4000; id += 2)
               flood += headers(id, opened(), end_headers) + frame(Frame::rst_stream, 0, id, number(8));
             return flood;
           }(),
