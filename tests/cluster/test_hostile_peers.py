@@ -309,13 +309,10 @@ class FakeMembers(Hostile, ClusterTest):
 
     def test_10_000_in_a_join_answer_are_refused_whole_and_other_seeds_are_asked(self):
         hosts = self.three()
-
-        def tell_stories(call):
-            body = {"app": "ringside", "coordinator": liar.address, "membershipChecksum": 1, "membership": claims(10_000)}
-            return tchannel.Answer(arg3=json.dumps(body).encode())
-
-        liar = tchannel.Peer({JOIN: tell_stories})
+        liar = tchannel.Peer({JOIN: lambda _: tchannel.Answer(arg3=body)})
         self.addCleanup(liar.stop)
+        # It is encoded in advance, because an answer that comes after the join's timeout is not read.
+        body = json.dumps({"app": "ringside", "coordinator": liar.address, "membershipChecksum": 1, "membership": claims(10_000)}).encode()
         newcomer = self.cluster.add("d", app_command=ECHO)
         newcomer.start_app()
         newcomer.seeds = [liar.address, *(h.peer for h in hosts)]
