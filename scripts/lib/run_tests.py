@@ -147,6 +147,13 @@ def sanitized_build(preset, fuzz_seconds):
     return configure(preset, f"-DRINGSIDE_FUZZ_SECONDS={fuzz_seconds}") and build(preset, SANITIZED[preset], PATIENT)
 
 
+def sanitized_units(built):
+    """With a warm compiler cache these run while the release build's tests wait. They also try the second compiler: above all,
+    the simulator's trace hashes must be those of g++."""
+    if built.result():
+        ctest("asan", "unit", "-LE", "threads")
+
+
 def sanitized_tests(built, peers):
     """The tests with real processes under AddressSanitizer take as long as all the others, which therefore run beside them.
     Only the unit tests with threads run before: under that sanitizer they fill both cores, and their workers have real clocks."""
@@ -154,8 +161,7 @@ def sanitized_tests(built, peers):
         ctest("asan", "threads")
     with ThreadPoolExecutor(1) as beside:
         longest = beside.submit(pytest, "asan", "not release_only", peers) if "asan" in built else None
-        if "asan" in built:  # also the second compiler: above all, the simulator's trace hashes are those of g++
-            ctest("asan", "unit", "-LE", "threads")
+        if "asan" in built:
             ctest("asan", "fuzzing")
         if "tsan" in built:
             ctest("tsan", "threads")
@@ -175,6 +181,8 @@ def run_steps(everything, fuzz_seconds):
         elif released:
             others.append(beside.submit(plain_units))
         builds = {preset: beside.submit(sanitized_build, preset, fuzz_seconds) for preset in SANITIZED if everything}
+        if everything:
+            others.append(beside.submit(sanitized_units, builds["asan"]))
         if released and everything:
             pytest("release", "not data_plane", peers.result())
             pytest("release", "data_plane", peers.result(), on_epoll=True)

@@ -192,7 +192,7 @@ TEST_CASE("messages are listed by key and number, in pages") {
 
 TEST_CASE("a row without a value is listed and is not swept while it has a message, even a dead one") {
   Outboxes at(GENERATE(from_range(test::engines())));
-  const Message a = at.send("k", "a", GENERATE(now, WallTime{}));
+  const Message a = at.send("k", "a", GENERATE(true, false) ? now : WallTime{});
   at.sweep(now + 25h);
   CHECK(targets(at.read("k").outbox) == "a");
   CHECK(at.store->list("", "", 10, now)->size() == 1);
