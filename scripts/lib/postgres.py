@@ -4,7 +4,10 @@
   scripts/lib/postgres.py COMMAND...   runs COMMAND with the server's URL in RINGSIDE_TEST_POSTGRES; without it if no server
                                        is installed (`scripts/bootstrap test` does that)
 """
+import base64
 import contextlib
+import hashlib
+import hmac
 import os
 import pathlib
 import secrets
@@ -36,6 +39,16 @@ def children(pid):
     return found
 
 
+def quick_verifier(password, iterations=64):
+    """The stored form of a password for SCRAM (RFC 5803). With PostgreSQL's 4,096 iterations, a few logins of a sanitized
+    daemon on a busy machine take longer than the second after which a store counts as unreachable."""
+    salt = secrets.token_bytes(16)
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
+    client, server = (hmac.digest(salted, name, "sha256") for name in (b"Client Key", b"Server Key"))
+    parts = (base64.b64encode(part).decode() for part in (salt, hashlib.sha256(client).digest(), server))
+    return "SCRAM-SHA-256${}:{}${}:{}".format(iterations, *parts)
+
+
 class Postgres:
     """Runs from `with` to its end. `url` stays the same when it is stopped and started again."""
 
@@ -53,7 +66,7 @@ class Postgres:
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="ringside-postgres-"))
         try:
             password = self.folder / "password"
-            password.write_text(self.password, encoding="ascii")
+            password.write_text(quick_verifier(self.password) if "TSAN_OPTIONS" in os.environ else self.password, encoding="ascii")
             if self.user:
                 for path in (self.folder, password):
                     shutil.chown(path, self.user, self.user)
