@@ -265,8 +265,8 @@ class Sends(Core, SharedMembers):
         for body, most in ((b"", OUTBOX_MESSAGES), (b"x" * MESSAGE_BYTES, OUTBOX_BYTES // MESSAGE_BYTES - 1)):
             key = self.key(self.a)
             self.sent(send(self.a, key, body, Ringside_Name="n", **LATER))
-            for first in range(1, most, 1000):
-                self.send_from(key, key, *[body] * min(1000, most - first), **LATER)
+            for first in range(1, most, 100):
+                self.send_from(key, key, *[body] * min(100, most - first), **LATER)
             self.assertEqual(outcome(send(self.b, key, body)), (429, "outbox_full"))
             self.turn(key, lambda request: self.assertEqual(outcome(request.send("other", body)), (429, "outbox_full")))
             self.sent(send(self.a, key, body, Ringside_Name="n", **LATER))
@@ -282,6 +282,8 @@ class Sends(Core, SharedMembers):
         key, receiver = self.key(handler=hold), self.key(handler=lambda _: 200)
         self.assertEqual([send(self.a, key, body).status for _ in range(most + 1)], [202] * most + [429])
         hold.release()
+        for count in range(most):  # not by listing the outbox, which reads all its megabytes each time
+            self.wait(lambda count=count: len(self.bodies(receiver)) > count, "the next message has been passed on")
         self.wait_states(key)
         self.assertEqual(len(self.bodies(receiver)), most)
 
