@@ -15,6 +15,7 @@ from support import ClusterTest, SharedClusterTest, route, serve, wait_until
 
 CRASH = "crash"  # as the result of a handler: the app closes the connection without a response
 PATIENT = ["--forward-timeout", "2m"]  # a turn must not end because the test is slow
+ROOMY = ["--state-memory", "2GiB"]  # a full outbox that does not fit its share of the cache is read again for each message
 NUMBERS = itertools.count()
 LOCK = "UPDATE ringside_state SET type = type WHERE key = '{}'"
 
@@ -224,7 +225,7 @@ class SharedMembers(Steps, SharedClusterTest):
             addCleanup = cls.addClassCleanup
 
         cls.apps, store = Apps(), cls.store()
-        cls.a, cls.b = (cls.apps.add(Cleaner, cluster, name, "--state-store", store, "--workers", "3", *PATIENT) for name in "ab")
+        cls.a, cls.b = (cls.apps.add(Cleaner, cluster, name, "--state-store", store, "--workers", "3", *PATIENT, *ROOMY) for name in "ab")
 
     def sql(self, statement):
         return sql(self.shared_folder, statement)
