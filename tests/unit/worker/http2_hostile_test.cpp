@@ -125,6 +125,7 @@ std::vector<Row> rows() {
           [] {
             std::string flood;
             // The allowance grows by 100 a second while a slow machine reads these 2,000.
+            static_assert(limits::client_resets_burst <= 1000 && limits::client_resets_per_second <= 100);
             for (std::uint32_t id = 1; id < 4000; id += 2)
               flood += headers(id, opened(), end_headers) + frame(Frame::rst_stream, 0, id, number(8));
             return flood;
