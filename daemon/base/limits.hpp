@@ -39,6 +39,9 @@ inline constexpr auto accept_queue_pause = 5ms;       // retry delay if a unix s
 inline constexpr auto silent_peer_time = 20s;         // longest wait for a TCP ACK on a dialled connection
 inline constexpr auto out_of_descriptors_pause = 100ms;  // delay of accept() when out of file descriptors
 inline constexpr std::size_t host_name_bytes = 253;      // longest name in ingress.hosts, as in DNS
+// A thread accepts one more connection at once for each such time that its other work has taken meanwhile.
+inline constexpr auto work_per_accept = 250us;
+inline constexpr int accepts_at_once = 64;
 
 // Keys
 inline constexpr std::size_t key_bytes = 4096;

@@ -9,14 +9,17 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/basic_socket_acceptor.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/base/time.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::net {
@@ -199,18 +202,33 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
   // async_accept, stopping the Acceptor would reset a connection whose handler has not run yet.
   void accept() {
     acceptor.async_wait(Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
-      if (!self->on_accept || error == boost::asio::error::operation_aborted) return;
-      if (!error) error = self->take_one();
-      const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
-                             error.value() == ENOBUFS || error.value() == ENOMEM ||
-                             error.value() == ENOSPC;  // fs.epoll.max_user_watches is reached
-      if (!exhausted) return self->accept();           // other errors are harmless, e.g. the client has left
-      obs::log(obs::Level::warn, "accept_paused",
-               {{"listener", self->address.to_string()}, {"cause", error.message()}});
-      self->pause.expires_after(limits::out_of_descriptors_pause);
-      self->pause.async_wait([self](boost::system::error_code aborted) {
-        if (!aborted && self->on_accept) self->accept();
+      if (error != boost::asio::error::operation_aborted) self->take_some({});
+    });
+  }
+
+  // An idle thread takes one connection at a time, so that the threads share a burst. A busy thread comes here
+  // seldom, so it takes more. Otherwise new clients and probes would wait for seconds in the kernel's queue.
+  void take_some(Duration other_work) {
+    boost::system::error_code error;
+    const auto most =
+        std::min<Duration::rep>(1 + other_work / limits::work_per_accept, limits::accepts_at_once);
+    for (int taken = 0; taken < most && !error && on_accept; ++taken) error = take_one();
+    if (!on_accept) return;
+    if (!error)
+      return boost::asio::post(acceptor.get_executor(), [self = shared_from_this(), since = Clock::now()] {
+        self->take_some(Clock::now() - since);
       });
+
+    const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
+                           error.value() == ENOBUFS || error.value() == ENOMEM ||
+                           error.value() == ENOSPC;  // fs.epoll.max_user_watches is reached
+    if (!exhausted)
+      return accept();  // the queue is empty, or the error is harmless, e.g. the client has left
+    obs::log(obs::Level::warn, "accept_paused",
+             {{"listener", address.to_string()}, {"cause", error.message()}});
+    pause.expires_after(limits::out_of_descriptors_pause);
+    pause.async_wait([self = shared_from_this()](boost::system::error_code aborted) {
+      if (!aborted && self->on_accept) self->accept();
     });
   }
 

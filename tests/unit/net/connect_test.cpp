@@ -248,6 +248,27 @@ TEST_CASE("an acceptor that stops hands over every established connection, whene
   }
 }
 
+TEST_CASE("a busy thread accepts many connections between two pieces of its work, but not all") {
+  constexpr int clients = 100;
+  boost::asio::io_context io;
+  const auto listening = listen_on("127.0.0.1");
+  for (int i = 0; i < clients; ++i)
+    REQUIRE(dial({{"127.0.0.1", listening.address().port, {}}}).result->has_value());
+  int taken = 0, most = 0, pieces = 0;
+  const Acceptor acceptor(io, listening, [&](Socket, const std::string&) { ++taken; });
+  const std::function<void(int)> work = [&](int taken_before) {
+    most = std::max(most, taken - taken_before);
+    if (taken == clients) return io.stop();
+    ++pieces;
+    for (const Instant until = Clock::now() + Millis(20); Clock::now() < until;) continue;
+    boost::asio::post(io, [&work, taken] { work(taken); });
+  };
+  work(0);
+  io.run();
+  CHECK(pieces < clients / 10);
+  CHECK(most < clients * 3 / 4);
+}
+
 TEST_CASE("only sockets for the loopback get another congestion control than the host's") {
   const auto congestion_control = [](int fd) {
     std::array<char, 32> name{};
