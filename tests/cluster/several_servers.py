@@ -5,13 +5,13 @@ import sys
 
 from keyed import WAIT_SECONDS, App, state
 from stores import slice_of
-from support import ROOT, ClusterTest, metric, route, wait_until
+from support import ROOT, ClusterTest, metric, route, sanitized, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 import counts  # noqa: E402
 from open_load import OpenLoad  # noqa: E402
 
-RATE = 150  # requests a second
+RATE = 50 if sanitized() else 150  # requests a second. An overloaded member would count its servers as failed
 KEYS = [f"counter:{number}" for number in range(100)]
 MAP = """SELECT slice, nodeport FROM generate_series(0, 4095) slice
          JOIN pg_dist_placement ON shardid = get_shard_id_for_distribution_column('ringside_state', slice) JOIN pg_dist_node USING (groupid)"""
