@@ -56,6 +56,3 @@ if(RINGSIDE_SANITIZE)
     endif()
   endif()
 endif()
-if(RINGSIDE_FUZZ)
-  add_compile_options(-fsanitize=fuzzer-no-link) # counts coverage, in every library
-endif()
