@@ -38,7 +38,7 @@ import bank_hosts  # noqa: E402
 import measure  # noqa: E402
 import peers  # noqa: E402
 from cluster import Cluster, fetch  # noqa: E402
-from due_alarms import FIRST_VERSION, write_alarms  # noqa: E402
+from due_alarms import FIRST_VERSION  # noqa: E402
 from keys import alarm_app  # noqa: E402
 from overload import metrics  # noqa: E402
 from postgres import Postgres  # noqa: E402
@@ -189,6 +189,12 @@ def senders(count):
     return [(number, key := f"key-{number:08}", fingerprint32(key) >> 20) for number in range(count)]
 
 
+def insert_keys(column, due):
+    """The rows have their slices, as those that a member writes. Alarms without one are in one place of the index, and so are faster."""
+    return f"""INSERT INTO ringside_state (key, version, was, type, expires, changed, slice, {column})
+               SELECT key, {FIRST_VERSION}, 0, '', 0, 0, slice, {due} FROM senders"""
+
+
 def inserts(each, due, receiver, in_postgres=False):
     """The statements that give each of `senders` this many messages. `due` and `receiver` are expressions of SQL.
     daemon/store/schema.hpp describes the columns, and daemon/keys/outbox.hpp the id."""
@@ -197,8 +203,7 @@ def inserts(each, due, receiver, in_postgres=False):
     digits = " || ".join(f"lpad(to_hex({value}), {width}, '0')" if in_postgres else f"printf('%0{width}x', {value})"
                          for value, width in fields)
     request = "CAST('s\n/due\n\n\n' AS " + ("bytea)" if in_postgres else "BLOB)")
-    return [f"""INSERT INTO ringside_state (key, version, was, type, expires, changed, slice, next_message)
-                SELECT key, {FIRST_VERSION}, 0, '', 0, 0, slice, {due} FROM senders""",
+    return [insert_keys("next_message", due),
             f"""INSERT INTO ringside_messages (key, slice, number, id, name, receiver, request, due, every, failures, failing_since, cause)
                 SELECT key, slice, column1, {digits}, '', {receiver}, {request}, {due}, 0, 0, 0, ''
                 FROM senders CROSS JOIN (VALUES {numbers}) AS numbers"""]
@@ -285,11 +290,9 @@ def one_burst(options, binary, rows, receiver=None):
         cluster.start()
         cluster.wait_agreed()
         file, column = cluster.folder / "state.db", "next_message" if receiver else "alarm"
-        if receiver:
-            first = time.time() + options.lead
-            write_to_file(file, rows, inserts(1, f"{int(first * 1000)} + n * 1000 / {len(rows)}", receiver))
-        else:
-            first = write_alarms(file, [key for _, key, _ in rows], options.lead)
+        first = time.time() + options.lead
+        due = f"{int(first * 1000)} + n * 1000 / {len(rows)}"
+        write_to_file(file, rows, inserts(1, due, receiver) if receiver else [insert_keys(column, due)])
         with contextlib.closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as store:
             wait_until(lambda: not store.execute(f"SELECT 1 FROM ringside_state WHERE {column} > 0 LIMIT 1").fetchall(),
                        120 + options.lead, "all are delivered", cluster.processes())
