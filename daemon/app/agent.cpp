@@ -282,8 +282,9 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
   void read_alarm(const std::string& key, std::function<void(control::Alarm)> answer) override {
     if (!shared_->store) return answer(WallTime{});
-    shared_->store->read(
-        key, [answer = std::move(answer)](const store::Answer<std::vector<keys::Row>>& rows) {
+    shared_->store->query(
+        [key](store::Store& store) { return store.read(std::array{std::string_view(key)}); },
+        [answer = std::move(answer)](const store::Answer<std::vector<keys::Row>>& rows) {
           answer(rows ? control::Alarm(rows->front().alarm) : control::Alarm(rows.error().text));
         });
   }

@@ -74,11 +74,6 @@ void StoreThreads::watch_time() {
   }
 }
 
-void StoreThreads::read(std::string key, std::function<void(store::Answer<std::vector<Row>>)> answer) {
-  servers_[0]->query([key](store::Store& store) { return store.read(std::array{std::string_view(key)}); },
-                     std::move(answer), false);
-}
-
 void StoreThreads::scan_alarms(ServerId server, AlarmScan scan,
                                std::function<void(store::Answer<AlarmPage>)> answer) {
   servers_[server]->query([scan](store::Store& store) { return store.scan_alarms(scan, limits::alarm_page); },

@@ -27,8 +27,6 @@ class StoreThreads {
 
   // Queues `run` for server 0, as ServerThreads::query() does. It fails if limits::state_lists are queued.
   void query(auto run, auto on_result) { servers_[0]->query(std::move(run), std::move(on_result), false); }
-  // Queues a read of the key's row in the same way, which bypasses the key's record.
-  void read(std::string key, std::function<void(store::Answer<std::vector<Row>>)>);
   // Jumps the queue, so listings do not delay alarms. The server must have occurred in StoreStatus::map.
   void scan_alarms(ServerId, AlarmScan, std::function<void(store::Answer<AlarmPage>)>);
 

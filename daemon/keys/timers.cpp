@@ -118,7 +118,8 @@ void OutboxTimer::ended(const MessagePtr& message, DueEnd end, Now now) {
 
 bool Destinations::grant(const std::string& name, Destination& destination, Due& due) {
   const bool is_extra = due.permits.empty() && destination.in_flight > 0;
-  if (destination.in_flight == destination.most || (is_extra && extra_left_ == 0)) return false;
+  if (destination.in_flight == destination.most || (is_extra && (extra_left_ == 0 || destination.is_slow)))
+    return false;
   ++destination.in_flight;
   extra_left_ -= is_extra;
   due.permits.push_back(name);
@@ -157,8 +158,10 @@ void Destinations::release(const Due& due) {
 std::size_t Destinations::count_stalled() {
   constexpr std::size_t polls = std::chrono::minutes(1) / limits::alarm_poll;
   std::size_t count = 0;
-  for (auto& [name, each] : all_)
+  for (auto& [name, each] : all_) {
+    each.is_slow = each.released <= (each.is_slow ? each.most : 0);  // all in flight may time out together
     count += each.waiting.size() - std::min(each.waiting.size(), polls * std::exchange(each.released, 0));
+  }
   return count;
 }
 

@@ -12,9 +12,9 @@ bool Traffic::Running::is_among(std::string_view callers) const {
 
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
+  const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};
   // Both would recreate an erased key. But a request that has erased its key itself may report that.
-  if (is_erased && (change.alarm || (!change.messages.empty() && changed != Changed::by_own_call)))
-    return true;
+  if (is_erased && (sets_alarm || (!change.messages.empty() && changed != Changed::by_own_call))) return true;
   if (may_share && is_outdated()) return true;
   // A deletion agrees with the request's own erasure.
   if (is_erased && changed == Changed::by_own_call && change.value == ValuePtr()) return false;

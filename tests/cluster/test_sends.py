@@ -238,7 +238,8 @@ class Sends(Core, SharedMembers):
         key = self.key(self.b)
         for fields in ({"Ringside-Delay": "soon"}, {"Ringside-Delay": "off"}, {"Ringside-Every": "99ms"},
                        {"Ringside-Every": "0s"}, {"Ringside-Name": "alarm"}, {"Ringside-Name": ""}, {"Ringside-Name": "n" * 257},
-                       {"Content-Type": "t" * 257}, {"Content-Encoding": "gzip"}, {"Ringside-Alarm": "1h"}):
+                       {"Content-Type": "t" * 257}, {"Content-Encoding": "gzip"}, {"Ringside-Alarm": "1h"},
+                       {"If-Match": "*"}, {"If-None-Match": "*"}):
             self.assertEqual(outcome(send(self.a, key, **fields)), (400, "bad_request"), fields)
         self.assertEqual(outcome(send(self.a, key, path="/" + "p" * 2048)), (400, "bad_request"))
         for path in ("/alarm", "/alarm?x", "/x/../alarm", "/%61larm", "//alarm"):
@@ -286,6 +287,16 @@ class Sends(Core, SharedMembers):
             self.wait(lambda count=count: len(self.bodies(receiver)) > count, "the next message has been passed on")
         self.wait_states(key)
         self.assertEqual(len(self.bodies(receiver)), most)
+
+    def test_the_turns_of_messages_fill_an_outbox_to_twice_its_limit(self):
+        def fill(request):
+            statuses.extend(request.send("other", b"x" * MESSAGE_BYTES, **LATER).status for _ in range(most // 3 + 1))
+
+        statuses, most = [], 2 * OUTBOX_BYTES // MESSAGE_BYTES - 1
+        key = self.key(self.a, handler=fill)
+        self.send_from(self.key(self.a), key, b"1", b"2", b"3")
+        self.wait(lambda: len(statuses) >= most + 3, "three handlers have sent")
+        self.assertEqual(statuses, [202] * most + [429] * 3)
 
     def test_receivers_that_hang_do_not_block_the_alarm_of_their_sender(self):
         hold, key = Hold(self), self.key(self.a)
@@ -414,6 +425,17 @@ class Faults(OwnMembers):
         self.wait_states(key)
         self.assertEqual([metric(self.a, f'ringside_messages_total{{result="{each}"}}') for each in ("delivered", "failed")], [16, 0])
 
+    def test_overloads_do_not_lengthen_the_pause_after_a_later_failure(self):
+        self.start("a", "--app-max-concurrency", "1", "--app-queue", "0", *PATIENT)
+        hold, key = Hold(self), self.key()
+        self.in_background(self.turn, self.key(), hold)
+        hold.arrived()
+        self.sent(send(self.a, key))
+        self.wait(lambda: metric(self.a, 'ringside_messages_total{result="failed"}') >= 3, "three attempts have failed")
+        self.assertEqual((self.listed(key, "cause"), self.listed(key, "failures")), (["overloaded"], [1]))
+        hold.release()
+        self.wait_value(key, b"m")
+
     def test_an_app_that_hangs_with_hundreds_of_keys_does_not_block_the_messages_of_another_member(self):
         a, b = self.start("ab", *PATIENT)
         hold = Hold(self)
@@ -459,7 +481,7 @@ class Faults(OwnMembers):
         self.wait_value(other, b"m")
         self.assertEqual(len(self.steps(receiver)), RECEIVER_IN_FLIGHT)
         failing = self.wait(lambda: call(self.a, "GET", "/v1/messages?failing=true").json()["messages"], "one message finds no room")
-        self.assertEqual([each["cause"] for each in failing], ["too many messages wait for the receiver"])
+        self.assertEqual([each["cause"] for each in failing], ["too many messages wait for this or other receivers"])
         self.assertEqual(cancel(self.a, senders[500], self.listed(senders[500], "id")[0]).status, 204)
         hold.release()
         self.wait(lambda: not call(self.a, "GET", "/v1/messages?limit=1").json()["messages"], "all messages are delivered")
@@ -516,6 +538,23 @@ class Surroundings(OwnMembers):
                          [("CONSUMER", sender, []), ("CONSUMER", "", [(trace, sender)])])
         self.assertEqual(spans.flaws(), [])
 
+    def test_a_member_without_traces_passes_on_the_trace_of_a_message(self):
+        spans = self.enterContext(Receiver()).start()
+        a, b = self.add("a", environment={"OTEL_EXPORTER_OTLP_ENDPOINT": spans.url}), self.add("b")
+        self.a = a
+        self.restart(a, b)
+        key, trace = self.key(b), new_trace()
+        receiver = self.key(a, handler=lambda _: 503)
+        self.turn(key, lambda request: self.sent(request.send(receiver)) and None, **traceparent(trace))
+        [sender] = self.wait(lambda: [each for each in spans.of_trace(trace) if each.is_request], "the span of the sender")
+
+        # The message now looks as if `a` had run the turn, and `b` had then taken over the key.
+        b.kill()
+        self.sql(f"UPDATE ringside_messages SET request = 'so\n/moved\n\n00-{trace}-{sender.id}-01\n'")
+        self.restart(b)
+        self.wait(lambda: [each for each in spans.children(sender) if each.kind == "SERVER"], "the receiver's span below the sender's")
+        self.assertEqual(spans.flaws(), [])
+
     def test_a_message_of_grpc_is_a_call_whose_status_decides(self):
         self.a = self.cluster.add("a", app_command=GRPC_PROGRAM, flags=["--state-store", store_of(self.folder), "--app-protocol", "h2c",
                                                                         "--app-health-check", "connection"])
@@ -528,6 +567,12 @@ class Surroundings(OwnMembers):
         for key, states in expected.items():
             self.wait_states(key, *states)
             self.assertEqual(self.value(key), None if states else b"new")
+        for status, states, value in ((9, ["dead"], None), (0, [], b"new")):
+            wish = json.dumps({"head": {"ringside-state": "new"}, "bytes": 5 << 20, "trailers": {"grpc-status": status}}).encode()
+            key = f"large-{status}"
+            self.sent(send(self.a, key, len(wish).to_bytes(5, "big") + wish, "/shop.Cart/Add", Content_Type="application/grpc"))
+            self.wait_states(key, *states)
+            self.assertEqual(self.value(key), value)
         wish = {"metadata": {":path": "/v1/send/k/shop.Cart/Add"}, "message": {"head": {"ringside-state": "called"}}}
         result = json.loads(subprocess.run([*GRPC_PROGRAM, "call", str(self.a.api_port), json.dumps(wish)], capture_output=True,
                                            timeout=WAIT_SECONDS, check=True).stdout)

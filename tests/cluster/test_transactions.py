@@ -267,6 +267,20 @@ class Calls(Core, SharedMembers):
         self.wait_value(receiver, b"..")
         self.assertEqual([(self.bodies(key), self.value(key)) for key in keys], [([b"m"], None)] * 2)
 
+    def test_a_turn_that_erases_its_key_may_delete_the_value_or_the_alarm_by_any_means(self):
+        for deletes, fields in ((True, {}), (False, {"Ringside-Alarm": "off"})):
+            def handler(request):
+                call(request.host, "POST", f"/v1/state/{key}?erase=true", **request.chain)
+                if deletes:
+                    self.assertEqual(outcome(request.state("DELETE")), ACCEPTED)
+                self.sent(request.send(receiver, b"erased"))
+                return 200, fields
+
+            key, receiver = self.key(), self.key()
+            state(self.a, key, "PUT", b"old")
+            self.assertEqual(self.turn(key, handler).status, 200, fields)
+            self.wait_value(receiver, b"erased")
+
     def test_a_delete_of_a_value_that_was_made_during_the_turn_is_not_lost_silently(self):
         def handler(request):
             state(self.a, key, "PUT", b"outside")

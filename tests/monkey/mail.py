@@ -32,7 +32,7 @@ ODD_NAMES = ["n{}", "a b/{}?", "{}%2F", "reminder{}", "{:n<256}"]
 INVALID = [*(({"extra_fields": fields}, "bad_request") for fields in (
                [("Ringside-Delay", "soon")], [("Ringside-Delay", "1s"), ("Ringside-Delay", "2s")], [("Ringside-Every", "99ms")],
                [("Ringside-Every", "0s")], [("Ringside-Name", "alarm")], [("Ringside-Name", "n" * 257)], [("Ringside-Alarm", "1s")],
-               [("Content-Encoding", "gzip")])),
+               [("Content-Encoding", "gzip")], [("If-Match", "*")])),
            ({"method": "put"}, "method_not_allowed"), ({"content": b"x" * (MOST_BYTES + 1)}, "body_too_large"),
            ({"target": ALARM_PATH}, "reserved_path"), ({"target": "/" + "p" * 2048}, "bad_request")]
 STATUSES = {"fails": [500, 503, 599], "refuses": [302, 400, 404, 410]}

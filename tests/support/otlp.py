@@ -168,7 +168,7 @@ class Receiver:
         spans, found = list(self.spans), list(self.undecodable)
         children = collections.defaultdict(list)
         for span in spans:
-            if span.kind != "CONSUMER":  # the delivery of a message is no step of the request that has sent it
+            if "messaging.message.id" not in span.attributes:  # a delivery is no step of the request that has sent it
                 children[span.parent].append(span)
             if (len(span.trace), len(span.id), len(span.parent)) not in ((32, 16, 16), (32, 16, 0)) or "0" * 16 in (span.id, span.parent):
                 found.append(f"a span has an invalid id: {span}")

@@ -52,6 +52,7 @@ class CommitStage final : public Stage {
   }
 
   Next on_response_body(std::string_view data) override {
+    if (gathers() && request_.is_delivery()) return Next::stop;  // only its final status is needed
     pending_->body.append(data);
     if (!gathers()) return Next::stop;
     auto most = static_cast<std::size_t>(context_.config.state.answer_max);
@@ -130,6 +131,8 @@ class CommitStage final : public Stage {
     keep_pending({OwnedReply(head)}, end);
     gate_.turn.lasts_for_body = true;
     if (end) return gathered_all();
+    // The body of a delivery's response is dropped, so its head must not announce a length.
+    if (request_.is_delivery()) pending_->head.get().framing = {http::BodyKind::chunked};
     const auto type = http::find(head.fields, http::Name::content_type).value_or("");
     if (type.starts_with("text/event-stream") || head.status == 101) return end_gathering(Replayable::stream);
     const auto most = static_cast<std::uint64_t>(context_.config.state.answer_max);

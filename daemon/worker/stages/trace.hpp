@@ -124,6 +124,7 @@ class TraceStage final : public Stage, TimingStage::Observer {
         {"url.path", shown(target.substr(0, target.find('?')))},
         {"http.response.status_code", std::int64_t{whole.status}},
         {"error.type", std::string_view(whole.error)},
+        {"messaging.message.id", std::string_view(request_.metadata.message)},
         {"ringside.key", shown(request_.has_key() ? std::string_view(request_.key) : "")},
         {"ringside.request_id", std::string_view(request_.metadata.request_id)}};
     const bool delivers = request_.is_own() && request_.is_delivery(),

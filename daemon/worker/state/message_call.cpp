@@ -63,6 +63,8 @@ std::optional<api::Problem> MessageCall::read_message(std::string_view target) {
   }
   if (http::find(head.fields, "content-encoding").value_or("identity") != "identity")
     return bad_call("a message keeps only its Content-Type; send it without Content-Encoding");
+  if (http::find(head.fields, "if-match") || http::find(head.fields, "if-none-match"))
+    return bad_call("a message takes neither If-Match nor If-None-Match; let its handler check the state");
   if (!request().metadata.alarm.empty() || !request().metadata.state_ttl.empty())
     return bad_call("a message takes Ringside-Delay, and neither Ringside-Alarm nor Ringside-State-TTL");
 

@@ -322,7 +322,7 @@ void Scheduler::take_permits(Delivery& delivery) {
   const auto taken = destinations_.take(delivery.due, std::span(permits).first(is_local ? 1 : 3));
   if (taken == waits) return delivery.release();
   if (taken == too_many_wait)
-    return message_ended(delivery, {.cause = "too many messages wait for the receiver"});
+    return message_ended(delivery, {.cause = "too many messages wait for this or other receivers"});
   if (!is_local) delivery.leave_window();
   send_message(delivery);
 }
@@ -367,8 +367,10 @@ void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
     keys::Message next =
         due.message->failed(result.cause.substr(0, limits::message_field_bytes), result.is_final, now);
     // With growing pauses an overloaded app would be idle between bursts of retries.
-    if (result.cause == api::row(api::Code::overloaded).name && !next.is_dead())
+    if (result.cause == api::row(api::Code::overloaded).name && !next.is_dead()) {
       next.due = now + keys::pause_after(1) + Millis(context_.rng.next() % 1000);
+      next.failures = std::max<std::int64_t>(due.message->failures, 1);
+    }
     change.messages = {{next.id, next}};
   }
   report(due, result, !is_done && change.messages.front().message->is_dead());

@@ -343,6 +343,32 @@ TEST_CASE("an alarm whose handler sets the same time again is not repeated at on
   CHECK(node.next_due() == start + limits::alarm_poll);
 }
 
+TEST_CASE("a receiver that hangs gets no extra delivery until it is fast again") {
+  using enum Destinations::Taken;
+  Destinations destinations(1);
+  const auto take = [&destinations](Due& due) {
+    return destinations.take(due, std::array<Destinations::Limit, 1>{{{due.key, 2, 9}}});
+  };
+  std::vector<Due> slow(9, Due{"slow"}), fast(2, Due{"fast"});
+  for (std::size_t i = 0; i < slow.size(); ++i) REQUIRE(take(slow[i]) == (i < 2 ? all : waits));
+  REQUIRE(destinations.count_stalled() == 7);
+  destinations.release(slow[0]);
+  destinations.release(slow[1]);
+  REQUIRE(destinations.count_stalled() == 0);
+  for (Due& each : fast) CHECK(take(each) == all);
+  for (const Due& each : fast) destinations.release(each);
+
+  for (int i = 0; i < 3; ++i) {
+    const Due only = destinations.resume();
+    CHECK_FALSE(destinations.can_resume());
+    destinations.release(only);
+  }
+  REQUIRE(destinations.count_stalled() == 0);
+  destinations.release(destinations.resume());
+  CHECK(destinations.resume().key == "slow");
+  CHECK(destinations.can_resume());
+}
+
 TEST_CASE("a delivery takes its permits in order, and keeps them while it waits for the next one") {
   using enum Destinations::Taken;
   Destinations destinations(0);
