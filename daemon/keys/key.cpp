@@ -135,7 +135,7 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   } else if (change != nullptr && run.comes_too_late(*change, row.version)) {
     const bool by_own_call = run.changed == Traffic::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
-  } else if (change != nullptr && (!has_all_removed(row.outbox, change->messages) ||
+  } else if (change != nullptr && ((!run.has_erased() && !has_all_removed(row.outbox, change->messages)) ||
                                    (run.may_share && !has_room(row.outbox, change->messages)))) {
     committed = Committed::changed;
   } else if (change != nullptr) {

@@ -159,7 +159,9 @@ std::size_t Destinations::count_stalled() {
   constexpr std::size_t polls = std::chrono::minutes(1) / limits::alarm_poll;
   std::size_t count = 0;
   for (auto& [name, each] : all_) {
-    each.is_slow = each.released <= (each.is_slow ? each.most : 0);  // all in flight may time out together
+    // A slow one must end more than it had in flight, because those may have timed out.
+    each.is_slow = each.polled > 0 && each.released <= (each.is_slow ? each.polled : 0);
+    each.polled = each.in_flight;
     count += each.waiting.size() - std::min(each.waiting.size(), polls * std::exchange(each.released, 0));
   }
   return count;

@@ -161,6 +161,7 @@ class Destinations {
   struct Destination {
     std::size_t in_flight = 0, most = 0;
     std::size_t released = 0;  // permits, since count_stalled()
+    std::size_t polled = 0;    // `in_flight` at that time
     bool is_slow = false;      // it gets no extra deliveries, which it would keep from the other receivers
     std::list<Due> waiting;
   };

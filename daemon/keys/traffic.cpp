@@ -14,10 +14,10 @@ bool Traffic::Running::is_among(std::string_view callers) const {
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
   const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};
   // Both would recreate an erased key. But a request that has erased its key itself may report that.
-  if (is_erased && (sets_alarm || (!change.messages.empty() && changed != Changed::by_own_call))) return true;
+  if (is_erased && (sets_alarm || (!change.messages.empty() && !has_erased()))) return true;
   if (may_share && is_outdated()) return true;
   // A deletion agrees with the request's own erasure.
-  if (is_erased && changed == Changed::by_own_call && change.value == ValuePtr()) return false;
+  if (has_erased() && change.value == ValuePtr()) return false;
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
   if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
   return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);

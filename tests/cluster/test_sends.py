@@ -3,6 +3,7 @@ import datetime
 import json
 import subprocess
 import sys
+import threading
 import time
 import unittest
 
@@ -425,6 +426,25 @@ class Faults(OwnMembers):
         self.wait_states(key)
         self.assertEqual([metric(self.a, f'ringside_messages_total{{result="{each}"}}') for each in ("delivered", "failed")], [16, 0])
 
+    def test_a_message_that_is_gone_counts_as_failed_only_if_it_has_run(self):
+        def erase_and_set(request):
+            call(self.a, "POST", f"/v1/state/{request.key}?erase=true", **request.chain)
+            return 200, {"Ringside-State": "new"}
+
+        self.start()
+        hold = Hold(self)
+        key = self.key(handler=hold)
+        self.in_background(self.post, key)
+        hold.arrived()
+        first, _ = (self.sent(send(self.a, key)) for _ in range(2))
+        self.wait(lambda: "turn" in self.steps(key), "the message waits for its turn")
+        cancel(self.a, key, first)
+        hold.release()
+        self.wait_states(key)
+        self.sent(send(self.a, erased := self.key(handler=erase_and_set)))
+        self.assert_logs(self.a.daemon, f'message_failed key={erased} receiver={erased} path=/in cause="an attempt stored nothing')
+        self.assertEqual(metric(self.a, 'ringside_messages_total{result="failed"}'), 1)
+
     def test_overloads_do_not_lengthen_the_pause_after_a_later_failure(self):
         self.start("a", "--app-max-concurrency", "1", "--app-queue", "0", *PATIENT)
         hold, key = Hold(self), self.key()
@@ -476,7 +496,10 @@ class Faults(OwnMembers):
         hold = Hold(self)
         receiver, other = self.key(handler=hold), self.key()
         senders = [self.key() for _ in range(RECEIVER_IN_FLIGHT + RECEIVER_WAITING + 1)]
-        at_once(lambda part: [self.send_from(key, receiver, b".") for key in senders[part::4]], range(4))
+        together = threading.Barrier(RECEIVER_IN_FLIGHT)  # after a second the receiver would get no further delivery
+        at_once(lambda key: self.turn(key, lambda request: (self.sent(request.send(receiver, b".")), together.wait(WAIT_SECONDS)) and 200),
+                senders[:RECEIVER_IN_FLIGHT])
+        at_once(lambda part: [self.send_from(key, receiver, b".") for key in senders[RECEIVER_IN_FLIGHT + part::4]], range(4))
         self.send_from(self.key(), other, b"m")
         self.wait_value(other, b"m")
         self.assertEqual(len(self.steps(receiver)), RECEIVER_IN_FLIGHT)

@@ -281,6 +281,17 @@ class Calls(Core, SharedMembers):
             self.assertEqual(self.turn(key, handler).status, 200, fields)
             self.wait_value(receiver, b"erased")
 
+    def test_a_message_may_cancel_another_and_then_erase_its_key(self):
+        def handler(request):
+            self.assertEqual(cancel(request.host, key, "rent", **request.chain).status, 202)
+            call(request.host, "POST", f"/v1/state/{key}?erase=true", **request.chain)
+            self.sent(request.send(receiver, b"closed"))
+
+        key, receiver = self.key(handler=handler), self.key()
+        self.sent(send(self.a, key, Ringside_Name="rent", Ringside_Delay="1h"))
+        self.sent(send(self.a, key))
+        self.wait_value(receiver, b"closed")
+
     def test_a_delete_of_a_value_that_was_made_during_the_turn_is_not_lost_silently(self):
         def handler(request):
             state(self.a, key, "PUT", b"outside")

@@ -167,8 +167,9 @@ class Receiver:
         """What is wrong with all that has been received, as a list of sentences."""
         spans, found = list(self.spans), list(self.undecodable)
         children = collections.defaultdict(list)
+        messages = {span.id: span.attributes.get("messaging.message.id") for span in spans}
         for span in spans:
-            if "messaging.message.id" not in span.attributes:  # a delivery is no step of the request that has sent it
+            if messages[span.id] in (None, messages.get(span.parent)):  # a delivery is no step of the request that has sent it
                 children[span.parent].append(span)
             if (len(span.trace), len(span.id), len(span.parent)) not in ((32, 16, 16), (32, 16, 0)) or "0" * 16 in (span.id, span.parent):
                 found.append(f"a span has an invalid id: {span}")

@@ -344,7 +344,9 @@ void Scheduler::send_message(Delivery& delivery) {
       request.field = {"traceparent", message.trace, http::Name::traceparent};
   }
   delivery.seen = {};
-  delivery.send(request, [this, &delivery](const OwnResult& result) { message_ended(delivery, result); });
+  delivery.send(
+      request, [this, &delivery](const OwnResult& result) { message_ended(delivery, result); },
+      "ringside-attempts");
 }
 
 // Records the result in the outbox. The next message need not wait until a success is stored, because the receipt
@@ -353,7 +355,15 @@ void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
   using End = OwnResult::End;
   const keys::Due& due = delivery.due;
   const bool is_own = due.message->receiver == due.key, is_done = result.end == End::done;
-  if (is_own && result.end == End::stale) return delivery.finish();
+  if (is_own && result.end == End::stale) {
+    const bool was_tried = result.field != "1";  // Ringside-Attempts
+    if (was_tried && !due.message->is_alarm())
+      report(due,
+             {.cause = "an attempt stored nothing, and the message was cancelled or erased meanwhile",
+              .remedy = "a handler that erases its own key must set neither a value nor an alarm"},
+             false);
+    return delivery.finish();
+  }
   if (is_own && result.end == End::moved) return delivery.finish(DueEnd::elsewhere);
   if (due.message->is_alarm() || (is_own && is_done)) {
     report(due, result, false);

@@ -350,7 +350,9 @@ TEST_CASE("a receiver that hangs gets no extra delivery until it is fast again")
     return destinations.take(due, std::array<Destinations::Limit, 1>{{{due.key, 2, 9}}});
   };
   std::vector<Due> slow(9, Due{"slow"}), fast(2, Due{"fast"});
-  for (std::size_t i = 0; i < slow.size(); ++i) REQUIRE(take(slow[i]) == (i < 2 ? all : waits));
+  REQUIRE(take(slow[0]) == all);
+  REQUIRE(destinations.count_stalled() == 0);  // this poll may have come at once
+  for (std::size_t i = 1; i < slow.size(); ++i) REQUIRE(take(slow[i]) == (i < 2 ? all : waits));
   REQUIRE(destinations.count_stalled() == 7);
   destinations.release(slow[0]);
   destinations.release(slow[1]);
@@ -358,7 +360,7 @@ TEST_CASE("a receiver that hangs gets no extra delivery until it is fast again")
   for (Due& each : fast) CHECK(take(each) == all);
   for (const Due& each : fast) destinations.release(each);
 
-  for (int i = 0; i < 3; ++i) {
+  for (int i = 0; i < 2; ++i) {
     const Due only = destinations.resume();
     CHECK_FALSE(destinations.can_resume());
     destinations.release(only);
