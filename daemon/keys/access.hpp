@@ -60,8 +60,8 @@ struct Seen {
 //   for a deletion after the request's own erasure.
 // - The lifetime, but no value: an unrelated request has changed the value while this request ran.
 // - Only messages, the alarm or the stored response: another member has changed the key while this request ran.
-// - The removal of a message: it has been delivered, cancelled or replaced meanwhile, unless the request has
-//   erased its key itself.
+// - The removal of a message: it has been delivered, cancelled or replaced meanwhile. The request's own
+//   erasure of the message does not count.
 // - Messages of a read in a shared turn: other requests have filled the outbox meanwhile.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {

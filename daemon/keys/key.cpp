@@ -129,13 +129,14 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   if (run.may_share && !run.shares && !sets_value && run.changed == Traffic::Changed::no)
     reads_change = false;
 
+  const OutboxPtr& cancellable = run.has_erased() ? run.erased_outbox : row.outbox;
   Committed committed = Committed::stored;
   if (change != nullptr && traffic->mark_stale_callers(*change)) {
     committed = Committed::caller_is_stale;
   } else if (change != nullptr && run.comes_too_late(*change, row.version)) {
     const bool by_own_call = run.changed == Traffic::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
-  } else if (change != nullptr && ((!run.has_erased() && !has_all_removed(row.outbox, change->messages)) ||
+  } else if (change != nullptr && (!has_all_removed(cancellable, change->messages) ||
                                    (run.may_share && !has_room(row.outbox, change->messages)))) {
     committed = Committed::changed;
   } else if (change != nullptr) {
@@ -157,6 +158,8 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
   if (!has_unstored()) traffic->stored_outbox = row.outbox;
   row.version = row.version.next(context.rng);
   if (change.erases) {
+    for (auto& each : traffic->running)
+      if (!each.is_erased) each.erased_outbox = row.outbox;
     traffic->erase_responses(row.version);
     row.outbox = nullptr;
   }

@@ -83,10 +83,11 @@ struct Traffic {
     bool takes_turn, reads_only;
     RepeatId repeat;
     WallTime began;
-    bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
-    bool replays;            // the request gets a stored response
-    bool is_stale = false;   // the request saw a change that was later refused, or an erased response
-    bool is_erased = false;  // the key was erased during the request; the response may hold erased data
+    bool may_share, shares;     // Access::may_share, and whether the turn is in fact shared
+    bool replays;               // the request gets a stored response
+    bool is_stale = false;      // the request saw a change that was later refused, or an erased response
+    bool is_erased = false;     // the key was erased during the request; the response may hold erased data
+    OutboxPtr erased_outbox{};  // with is_erased: the messages that the first erasure has removed
     Changed changed = Changed::no;
     bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
 

@@ -292,6 +292,18 @@ class Calls(Core, SharedMembers):
         self.sent(send(self.a, key))
         self.wait_value(receiver, b"closed")
 
+    def test_an_erasure_does_not_let_two_cancellations_of_a_message_succeed(self):
+        def handler(request):
+            self.assertEqual([cancel(request.host, key, "rent", **chain).status for chain in (request.chain, {})], [202, 204])
+            call(request.host, "POST", f"/v1/state/{key}?erase=true", **request.chain)
+            self.sent(request.send(receiver, b"refund"))
+
+        key, receiver = self.key(), self.key()
+        state(self.a, key, "PUT", b"old")
+        self.sent(send(self.a, key, Ringside_Name="rent", Ringside_Delay="1h"))
+        self.assertEqual(outcome(self.turn(key, handler)), CHANGED)
+        self.assert_nothing_sent(key, receiver)
+
     def test_a_delete_of_a_value_that_was_made_during_the_turn_is_not_lost_silently(self):
         def handler(request):
             state(self.a, key, "PUT", b"outside")
