@@ -89,11 +89,14 @@ TEST_CASE("a call during the commit of its turn waits for the result") {
   const bool has_conflict = GENERATE(false, true);
   if (has_conflict) rig.put("k", "theirs");
   CHECK(rig.serve_writes() == 1);
+  // The call resumes on a timer, in any poll. No event follows while its write waits.
   rig.run_until([&] {
     rig.poll();
-    rig.serve_writes();
-    return late.ended;
+    return late.ended ||
+           rig.service.with_key("r", [](keys::Table& table) { return table.counts().unstored > 0; });
   });
+  CHECK(rig.serve_writes() == (has_conflict ? 0U : 1U));
+  CHECK(late.ended);
   CHECK(late.status == (has_conflict ? 409 : 202));
   CHECK(rig.outbox("r") == (has_conflict ? "" : "/a"));
   CHECK(rig.held() == "");
