@@ -61,7 +61,8 @@ foreach(name test_proto test_service test_fuzz)
 endforeach()
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
-  cases(test_core optimised ${patient} $<TARGET_FILE:test_core> "*")  # the slow cases too
+  cases(test_core optimised ${patient} $<TARGET_FILE:test_core>)
+  cases(test_core_slow nightly ${patient} $<TARGET_FILE:test_core> "[.]")  # the hidden cases
   cases(test_allocations optimised $<TARGET_FILE:test_allocations>)  # short, and its workers have real clocks
   set(simulator ${patient} $<TARGET_FILE:ringside_sim_tool>)
   check(simulator_seeds_that_found_something optimised 600 ${simulator} --regressions tests/sim/regressions.txt)

@@ -202,7 +202,9 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
   // async_accept, stopping the Acceptor would reset a connection whose handler has not run yet.
   void accept() {
     acceptor.async_wait(Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
-      if (error != boost::asio::error::operation_aborted) self->take_some({});
+      if (error == boost::asio::error::operation_aborted || !self->on_accept) return;
+      if (error) return self->pause_after(error);
+      self->take_some({});
     });
   }
 
@@ -224,6 +226,11 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
                            error.value() == ENOSPC;  // fs.epoll.max_user_watches is reached
     if (!exhausted)
       return accept();  // the queue is empty, or the error is harmless, e.g. the client has left
+    pause_after(error);
+  }
+
+  // An immediate retry would fail again, and keep the thread busy.
+  void pause_after(boost::system::error_code error) {
     obs::log(obs::Level::warn, "accept_paused",
              {{"listener", address.to_string()}, {"cause", error.message()}});
     pause.expires_after(limits::out_of_descriptors_pause);

@@ -1,4 +1,4 @@
-"""Runs the tests that take too long for every change, the shortest first; together over five hours. Each part is a command
+"""Runs the tests that take too long for every change, the shortest first; together over six hours. Each part is a command
 that can be run alone. Continues after a failure, and lists the failed parts at the end."""
 import argparse
 import os
@@ -109,8 +109,9 @@ PARTS = {
     "message-mutations": Part("whether that simulator finds the faults planted in messages",
                               ["scripts/dev", "sim", "--mutations", "--messages"]),
     "loss": Part("1,000 simulated hours of loss without a false alarm", ["scripts/dev", "sim", "--lossy-hours", "1000"]),
+    "suite": Part("what CI runs, and the slow variants and the runs under sanitizers that it leaves out", ["scripts/test", "--nightly"]),
     "monkey": Part("random clients, apps and faults for an hour", ["scripts/dev", "monkey", "3600"]),
-    "monkey-asan": Part("the same under AddressSanitizer; `scripts/test --all` builds it", ["tests/monkey/monkey.py", "3600", "2"],
+    "monkey-asan": Part("the same under AddressSanitizer; the part `suite` builds it", ["tests/monkey/monkey.py", "3600", "2"],
                         {"RINGSIDE_BINARY": "build/asan/ringside"}),
     "planted": Part("whether the random tester finds the faults planted in the daemon", ["tests/monkey/planted.py"]),
     "fuzz": Part("every fuzz target for an hour", ["scripts/dev", "fuzz", "--seconds", "3600"]),

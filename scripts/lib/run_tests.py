@@ -28,6 +28,8 @@ MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
 ONLY_ALL = ("app servers, stateful frameworks, Dapr's SDKs, containers, Kubernetes and the browser; epoll as well as io_uring; "
             "the benchmarks, briefly; unit tests and real processes with assertions, under AddressSanitizer, UBSan and "
             "ThreadSanitizer; clang; fuzzing")
+ONLY_NIGHTLY = ("the tests with the marker `nightly`; the slow simulations; under the sanitizers, the tests without the marker "
+                "`sanitized`; unit tests under ThreadSanitizer")
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve()
@@ -36,7 +38,7 @@ UNIT_TESTS = ["test_proto", "test_state", "test_service", "test_net", "test_fuzz
 OPTIMISED = ["test_core", "test_allocations", "ringside_sim_tool"]
 BENCHMARKS = ["bench_actor_app", "bench_app", "bench_load", "bench_open_load", "bench_relay", "bench_ring", "bench_ring_change",
               "bench_tchannel_app", "bench_tchannel_load"]
-SANITIZED = {"asan": [*UNIT_TESTS, "test_core", "fuzzers", "ringside"], "tsan": ["test_net", "ringside"]}
+SANITIZED = {"asan": [*UNIT_TESTS, "test_core", "fuzzers", "ringside"], "tsan": ["ringside"]}
 PATIENT = ["nice", "-n", "19"]
 
 found = []  # the results of all steps
@@ -125,10 +127,12 @@ def missing_peers():
     return {"RINGSIDE_MISSING_PEERS": missing}
 
 
-def optimised():
+def optimised(nightly):
     """Long simulations need an optimised build; allocations are counted in what users run."""
     if build("release", OPTIMISED, PATIENT):
         ctest("release", "optimised")
+        if nightly:
+            ctest("release", "nightly")
 
 
 def plain_units():
@@ -154,43 +158,46 @@ def sanitized_units(built):
         ctest("asan", "unit", "-LE", "threads")
 
 
-def sanitized_tests(built, peers):
+def sanitized_tests(built, peers, nightly):
     """The tests with real processes under AddressSanitizer take as long as all the others, which therefore run beside them.
     Only the unit tests with threads run before: under that sanitizer they fill both cores, and their workers have real clocks."""
+    chosen = "not release_only" if nightly else "sanitized and not release_only and not nightly"
     if "asan" in built:
         ctest("asan", "threads")
     with ThreadPoolExecutor(1) as beside:
-        longest = beside.submit(pytest, "asan", "not release_only", peers) if "asan" in built else None
+        longest = beside.submit(pytest, "asan", chosen, peers) if "asan" in built else None
         if "asan" in built:
             ctest("asan", "fuzzing")
         if "tsan" in built:
-            ctest("tsan", "threads")
-            pytest("tsan", "keyed", peers)
+            if nightly and build("tsan", ["test_net"], PATIENT):
+                ctest("tsan", "threads")
+            pytest("tsan", f"keyed and {chosen}", peers)
     if longest:
         longest.result()
 
 
-def run_steps(everything, fuzz_seconds):
+def run_steps(everything, nightly, fuzz_seconds):
+    by_day = "" if nightly else " and not nightly"
     with ThreadPoolExecutor(1) as beside:
         peers = beside.submit(missing_peers)
         configured = configure("release")
         others = [beside.submit(ctest, "release", "style")] if configured else []
         released = configured and build("release", ["ringside", "ringside_pages"])
         if released and everything:  # the sanitized builds have the other unit tests
-            others += [beside.submit(optimised), beside.submit(build, "release", BENCHMARKS, PATIENT)]
+            others += [beside.submit(optimised, nightly), beside.submit(build, "release", BENCHMARKS, PATIENT)]
         elif released:
             others.append(beside.submit(plain_units))
         builds = {preset: beside.submit(sanitized_build, preset, fuzz_seconds) for preset in SANITIZED if everything}
         if everything:
             others.append(beside.submit(sanitized_units, builds["asan"]))
         if released and everything:
-            pytest("release", "not data_plane", peers.result())
-            pytest("release", "data_plane", peers.result(), on_epoll=True)
+            pytest("release", "not data_plane" + by_day, peers.result())
+            pytest("release", "data_plane" + by_day, peers.result(), on_epoll=True)
         elif released:
-            pytest("release", "not long", peers.result(), workers=SHORT_FILES_AT_ONCE)
+            pytest("release", "not long" + by_day, peers.result(), workers=SHORT_FILES_AT_ONCE)
         for other in others:
             other.result()
-    sanitized_tests([preset for preset, job in builds.items() if job.result()], peers.result())
+    sanitized_tests([preset for preset, job in builds.items() if job.result()], peers.result(), nightly)
     if released:
         ctest("release", "alone", *([] if everything else ["-R", "^demo$"]))
 
@@ -198,22 +205,26 @@ def run_steps(everything, fuzz_seconds):
 def main():
     parser = argparse.ArgumentParser(prog="scripts/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--all", action="store_true", help=f"besides: {ONLY_ALL}")
-    parser.add_argument("--fuzz-seconds", type=int, default=30, help="for each fuzz target, two at a time (default %(default)s)")
+    parser.add_argument("--nightly", action="store_true", help=f"--all, and besides: {ONLY_NIGHTLY}")
+    parser.add_argument("--fuzz-seconds", type=int, default=15, help="for each fuzz target, two at a time (default %(default)s)")
     parser.add_argument("--without-dapr", action="store_true", help="build without the adapter for Dapr, and leave out its tests")
     options = parser.parse_args()
+    options.all |= options.nightly
     if options.without_dapr:
         os.environ["RINGSIDE_WITHOUT_DAPR"] = "1"
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # an exception would wait for the steps of the other thread
     started = time.monotonic()
     shutil.rmtree(RESULTS, ignore_errors=True)
     RESULTS.mkdir(parents=True)
-    run_steps(options.all, options.fuzz_seconds)
+    run_steps(options.all, options.nightly, options.fuzz_seconds)
     if os.environ.get("CI"):
         found.extend(results.unlisted_skips(found, ROOT / "tests" / "skips.txt"))
 
     print(f"\nall of it took {time.monotonic() - started:.0f} s")
     if not options.all:
         print(f"left out, `scripts/test --all` runs it: {ONLY_ALL}")
+    elif not options.nightly:
+        print(f"left out, `scripts/test --nightly` runs it: {ONLY_NIGHTLY}")
     print(*results.summary(found), sep="\n")
     outcomes = {result.outcome for result in found}
     sys.exit(1 if "failed" in outcomes or "passed" not in outcomes else 0)

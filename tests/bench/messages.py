@@ -38,13 +38,12 @@ import bank_hosts  # noqa: E402
 import measure  # noqa: E402
 import peers  # noqa: E402
 from cluster import Cluster, fetch  # noqa: E402
-from due_alarms import FIRST_VERSION  # noqa: E402
+from due_alarms import FIRST_VERSION, slice_of, write_alarms  # noqa: E402
 from keys import alarm_app  # noqa: E402
 from overload import metrics  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from processes import Process, accepts, cpu_seconds, free_port, wait_until  # noqa: E402
 from proxies import KEYS, Scenario  # noqa: E402
-from ringpop import fingerprint32  # noqa: E402
 from state import verdict  # noqa: E402
 from writes import anonymous_bytes  # noqa: E402
 
@@ -186,13 +185,7 @@ def restate(ends, options):
 
 def senders(count):
     """Rows of the table `senders`. The keys ascend, so that each index only grows at its end."""
-    return [(number, key := f"key-{number:08}", fingerprint32(key) >> 20) for number in range(count)]
-
-
-def insert_keys(column, due):
-    """The rows have their slices, as those that a member writes. Alarms without one are in one place of the index, and so are faster."""
-    return f"""INSERT INTO ringside_state (key, version, was, type, expires, changed, slice, {column})
-               SELECT key, {FIRST_VERSION}, 0, '', 0, 0, slice, {due} FROM senders"""
+    return [(number, key := f"key-{number:08}", slice_of(key)) for number in range(count)]
 
 
 def inserts(each, due, receiver, in_postgres=False):
@@ -203,7 +196,8 @@ def inserts(each, due, receiver, in_postgres=False):
     digits = " || ".join(f"lpad(to_hex({value}), {width}, '0')" if in_postgres else f"printf('%0{width}x', {value})"
                          for value, width in fields)
     request = "CAST('s\n/due\n\n\n' AS " + ("bytea)" if in_postgres else "BLOB)")
-    return [insert_keys("next_message", due),
+    return [f"""INSERT INTO ringside_state (key, version, was, type, expires, changed, slice, next_message)
+                SELECT key, {FIRST_VERSION}, 0, '', 0, 0, slice, {due} FROM senders""",
             f"""INSERT INTO ringside_messages (key, slice, number, id, name, receiver, request, due, every, failures, failing_since, cause)
                 SELECT key, slice, column1, {digits}, '', {receiver}, {request}, {due}, 0, 0, 0, ''
                 FROM senders CROSS JOIN (VALUES {numbers}) AS numbers"""]
@@ -290,9 +284,11 @@ def one_burst(options, binary, rows, receiver=None):
         cluster.start()
         cluster.wait_agreed()
         file, column = cluster.folder / "state.db", "next_message" if receiver else "alarm"
-        first = time.time() + options.lead
-        due = f"{int(first * 1000)} + n * 1000 / {len(rows)}"
-        write_to_file(file, rows, inserts(1, due, receiver) if receiver else [insert_keys(column, due)])
+        if receiver:
+            first = time.time() + options.lead
+            write_to_file(file, rows, inserts(1, f"{int(first * 1000)} + n * 1000 / {len(rows)}", receiver))
+        else:
+            first = write_alarms(file, [key for _, key, _ in rows], options.lead)
         with contextlib.closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as store:
             wait_until(lambda: not store.execute(f"SELECT 1 FROM ringside_state WHERE {column} > 0 LIMIT 1").fetchall(),
                        120 + options.lead, "all are delivered", cluster.processes())

@@ -14,14 +14,10 @@ from postgres import Postgres
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 import due_alarms  # noqa: E402
-from ringpop import fingerprint32  # noqa: E402
+from due_alarms import slice_of  # noqa: E402
 
 ON_CITUS = os.environ.get("RINGSIDE_TEST_STORE") == "citus"
 TABLES = ("ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks")  # those with slices
-
-
-def slice_of(key):
-    return fingerprint32(key.encode()) >> 20
 
 
 def drop_tables(server):
@@ -67,7 +63,7 @@ def sql(folder, statement):
 
 
 def write_alarms(folder, keys, after):
-    """due_alarms.write_alarms for store_of(folder). Citus finds a row by its slice only."""
+    """due_alarms.write_alarms for store_of(folder)."""
     if not ON_CITUS:
         due_alarms.write_alarms(folder / "state.db", keys, after)
         return

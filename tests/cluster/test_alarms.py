@@ -16,7 +16,7 @@ import pytest
 from stores import sql, store_of, write_alarms
 from support import ClusterTest, metric, route, run, serve, wait_until
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 MANY = int(os.environ.get("RINGSIDE_ALARMS", 1000))
 

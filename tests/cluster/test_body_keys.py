@@ -17,7 +17,7 @@ import pytest
 from placed import WAIT_SECONDS, SharedHosts, ask, reply
 from support import free_port, metric, resident_bytes, run, sanitized, wait_until
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 MIB = 1 << 20
 KEYED_ROUTES = r"""
 forward: {timeout: 60s}

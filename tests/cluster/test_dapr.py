@@ -24,7 +24,7 @@ import daprd
 from postgres import Postgres, programs
 from processes import Process, accepts
 
-pytestmark = [pytest.mark.data_plane, pytest.mark.keyed, pytest.mark.dapr]
+pytestmark = [pytest.mark.data_plane, pytest.mark.keyed, pytest.mark.dapr, pytest.mark.sanitized]
 KILLS = int(os.environ.get("RINGSIDE_DAPR_KILLS", 5))
 
 

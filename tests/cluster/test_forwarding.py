@@ -10,7 +10,7 @@ import pytest
 
 from support import ECHO, ClusterTest, SharedClusterTest, fetch, route
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 KEYS = [f"user:{i}" for i in range(40)]
 
 

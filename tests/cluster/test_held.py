@@ -11,7 +11,7 @@ import pytest
 
 from support import ClusterTest, fetch, free_port, metric, wait_until
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 COUNT = int(os.environ.get("RINGSIDE_HELD", 400))
 ROUTES = """
 routes:

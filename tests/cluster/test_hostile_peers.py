@@ -16,7 +16,7 @@ import pytest
 from fake_ringpop import JOIN, PING, Row, Stage, change, tchannel
 from support import ECHO, ClusterTest, SharedClusterTest, metric, resident_bytes, route, sanitized, wait_until
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 MIB = 1024 * 1024
 YEAR_MS = 366 * 24 * 3600 * 1000
 GOSSIP_ERRORS = "ringside_gossip_errors_total"

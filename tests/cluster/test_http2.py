@@ -11,7 +11,7 @@ import pytest
 
 from support import ECHO, ROOT, SharedClusterTest, fetch, route
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 
 HTTP2_ECHO = ["node", ROOT / "tests" / "apps" / "http2_echo.js"]
 

@@ -7,7 +7,7 @@ import pytest
 
 from http_cases import GOOD, Client, HttpCaseTest, bytes_of, cases, keyed
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 
 # Fields that we add to a request or write anew: never compared byte for byte.
 OURS = {b"ringside-key", b"ringside-from", b"ringside-hops", b"ringside-owner", b"ringside-version", b"via", b"x-request-id",

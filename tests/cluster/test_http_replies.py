@@ -10,7 +10,7 @@ import pytest
 from http_cases import GOOD, KEY_LINE, OK, WAIT_SECONDS, Client, HttpCaseTest, bytes_of, cases, keyed
 from support import metric, resident_bytes, sanitized, wait_until
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 
 
 AFTER = b"GET /after HTTP/1.1\r\nHost: a\r\n" + KEY_LINE + b"\r\n"

@@ -12,7 +12,7 @@ import pytest
 from support import ECHO, free_port, metric, receiver, route, run, wait_until
 from test_certificates import CertificateTest
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 
 
 class Https(CertificateTest):

@@ -8,7 +8,7 @@ import pytest
 
 from support import ECHO, ClusterTest, SharedClusterTest, fetch, free_port, run
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 ROUTES = """
 ingress: {hosts: [shop.example]}
 routes:

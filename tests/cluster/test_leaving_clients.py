@@ -9,7 +9,7 @@ import pytest
 from support import ROOT, free_port, metric, route, wait_until
 from test_certificates import CertificateTest
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 HOLDER = [sys.executable, ROOT / "tests" / "apps" / "holder.py"]
 UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: k\r\n"
 

@@ -8,7 +8,7 @@ import pytest
 from support import ECHO, free_port, metric, wait_until
 from test_certificates import CertificateTest
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 REQUEST = b"GET /echo HTTP/1.1\r\nHost: shop\r\nRingside-Key: k\r\nX-Forwarded-For: 6.6.6.6\r\nConnection: close\r\n\r\n"
 VERSION_1 = b"PROXY TCP4 203.0.113.9 10.0.0.1 12345 443\r\n"
 START = b"\r\n\r\n\0\r\nQUIT\n"

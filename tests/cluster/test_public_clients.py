@@ -11,7 +11,7 @@ from support import ROOT, ClusterTest, fetch, free_port, route, run, wait_until
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from recorder import Recorder  # noqa: E402
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 ALL_PATHS = '[{match: "/**", key: "{header:X-User}"}]'
 USER = {"X-User": "u"}

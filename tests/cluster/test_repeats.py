@@ -16,7 +16,7 @@ import pytest
 from stores import store_of
 from support import ROOT, ClusterTest, route
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 REQUESTS = int(os.environ.get("RINGSIDE_REPEATS", 2000))
 CLIENTS = 32
 KEYS = 1000

@@ -10,7 +10,7 @@ import pytest
 
 from support import ClusterTest, free_port, route, serve
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 PAUSE = 3  # seconds; far longer than forward.idle_timeout and the interval of its check
 
 

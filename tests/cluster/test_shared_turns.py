@@ -13,7 +13,7 @@ from keyed import WAIT_SECONDS, App, TwoHosts, state
 from stores import store_of
 from support import free_port, metric, route, wait_until
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 PATIENT = ["--forward-timeout", "2m"]  # a turn must not end because the test is slow
 READERS, WRITERS = 32, 8
 

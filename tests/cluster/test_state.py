@@ -20,7 +20,7 @@ from keyed import WAIT_SECONDS, App, TwoHosts, state
 from postgres import programs
 from processes import Process, free_port
 
-pytestmark = [pytest.mark.data_plane, pytest.mark.keyed]
+pytestmark = [pytest.mark.data_plane, pytest.mark.keyed, pytest.mark.sanitized]
 PAUSE = 1  # seconds; more than limits::state_pause
 COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 

@@ -19,7 +19,7 @@ sys.path.insert(0, str(ROOT / "tests" / "support"))
 import counts  # noqa: E402
 from open_load import OpenLoad  # noqa: E402
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 300))
 KEYS = [f"counter:{number}" for number in range(50)]
 

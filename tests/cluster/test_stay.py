@@ -14,7 +14,7 @@ import pytest
 from stores import sql, store_of
 from support import ClusterTest, fetch, free_port, route, run, serve, wait_until
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 ROUTES = 'routes: [{match: "/{room}", key: "{room}", stay: true}]'
 ROOMS = [f"room-{number}" for number in range(60)]
 STATE_ROUTES = 'routes: [{match: "/plain/{room}", key: "{room}"}, {match: "/{room}", key: "{room}", stay: true}]'

@@ -13,7 +13,7 @@ from support import metric, route
 from postgres import Postgres
 from test_state import count
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 
 
 def store_of_both(primary, standby):

@@ -87,7 +87,8 @@ class Server(Tables, ServerTest):
         while time.monotonic() < end:  # requests must not cause logins either
             self.assertEqual(count(host, "k"), "store_unreachable")
             time.sleep(0.02)
-        logins = self.server.process.log().count("password authentication failed")
+        # The server's log also has the refused logins of the other tests, which use other roles.
+        logins = self.server.process.log().count('password authentication failed for user "member"')
         print(f"{logins} logins in 2 s")
         self.assertIn(logins, range(1, 11))  # pauses that double from 0.1 s allow 5, and three connections can begin at once
         self.execute(f"ALTER ROLE member PASSWORD '{self.server.password}'")

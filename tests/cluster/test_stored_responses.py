@@ -16,7 +16,7 @@ from stores import log_of, new_server, sql, store_of
 from support import free_port, route, run, serve, wait_until
 from postgres import programs
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 
 
 class Repeats(TwoHosts):

@@ -15,7 +15,7 @@ import pytest
 
 from support import ROOT, SharedClusterTest, route
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 MIB = 1024 * 1024
 SIZE = int(os.environ.get("RINGSIDE_TRANSFER_MIB", "64")) * MIB
 BLOCK = 64 * 1024

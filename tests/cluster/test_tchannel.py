@@ -14,7 +14,7 @@ sys.path.insert(0, str(ROOT / "tests" / "support"))
 from tchannel import (BAD_REQUEST, CANCELLED, CRC32, DECLINED, ERROR, NETWORK, NO_ID, TIMEOUT,  # noqa: E402
                       Call, CallError, Connection, Wire, call_frames, cancel_frame, parse_error)
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 APP = [sys.executable, ROOT / "tests" / "apps" / "tchannel_echo.py"]
 KEYS = [f"user:{i}" for i in range(40)]
 

@@ -12,7 +12,7 @@ from support import route
 from test_shared_turns import at_once
 from test_turns import status_of
 
-pytestmark = pytest.mark.keyed
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 LARGEST_MESSAGE = b"x" * 256 * 1024
 LARGE = bytes(range(250)) * 2000
 ACCEPTED, STORED, ABORTED, CHANGED = (202, None), (204, None), (409, "turn_aborted"), (409, "state_changed")

@@ -25,12 +25,14 @@ class Frameworks(unittest.TestCase):
     def test_socket_io_chats_go_on_while_hosts_come_and_go(self):
         self.check("socketio")
 
+    @pytest.mark.nightly
     def test_mcp_sessions_go_on_while_hosts_come_and_go(self):
         self.check("mcp")
 
     def test_colyseus_games_go_on_while_hosts_come_and_go(self):
         self.check("colyseus")
 
+    @pytest.mark.nightly
     def test_yjs_documents_lose_nothing_while_hosts_come_and_go(self):
         self.check("yjs")
 

@@ -380,6 +380,7 @@ class ShortForm(Nemesis):
     def test_with_a_synchronous_standby_nothing_confirmed_is_lost_or_counts_twice(self):
         self.run_with("sync")
 
+    @pytest.mark.nightly
     def test_with_an_asynchronous_standby_each_loss_that_a_member_knows_of_is_reported(self):
         self.run_with("async", faults=4)
 

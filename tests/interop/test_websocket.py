@@ -14,7 +14,7 @@ import pytest
 import peers
 from mixed import ClusterTest, wait_until
 
-pytestmark = pytest.mark.data_plane
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 MIB = 1024 * 1024
 WAIT_SECONDS = 20  # a bound, not an expectation
 

@@ -105,6 +105,7 @@ class Short(InNamespace, unittest.TestCase):
     def test_rollouts_and_scaling_lose_nothing_with_the_sidecar(self):
         self.check_rollouts("sidecar")
 
+    @pytest.mark.nightly
     def test_rollouts_and_scaling_lose_nothing_with_run(self):
         self.check_rollouts("run")
 

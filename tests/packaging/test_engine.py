@@ -140,6 +140,7 @@ class Files(EngineTest):
         self.assertEqual(code, 0, out)
         return re.search(r'"app": "([^"]+)"', out)[1]
 
+    @pytest.mark.nightly
     def test_pairs_apps_start_after_their_ringside_and_call_each_other_through_it(self):
         self.up("pairs", TWO)
         self.check_two_apps("ring-a")
@@ -152,6 +153,7 @@ class Files(EngineTest):
         self.assertIn(engine.inspect(app, ".State.ExitCode"), ("0", "143"), "the app ends with SIGTERM, and is not killed (137)")
 
     @unittest.skipUnless(programs(), "PostgreSQL is not installed")
+    @pytest.mark.nightly
     def test_postgres_the_members_log_in_with_the_password_that_was_made(self):
         """The engine reaches no registry, so this machine's server stands in for the image, with the same variables."""
         engine.must("docker", "tag", "debian:12-slim", "postgres:15")
@@ -168,6 +170,7 @@ class Files(EngineTest):
         self.assertIn(" answers, with version ", engine.must(
             "docker", "exec", self.project.containers("app")[0], "ringside", "state", "check", "postgres://shop@db/shop?passfile=/run/keys/passfile"))
 
+    @pytest.mark.nightly
     def test_socket_the_api_is_on_no_port(self):
         self.up("socket", TWO)
         self.check_two_apps("ring-b")
@@ -176,6 +179,7 @@ class Files(EngineTest):
         self.assertEqual(self.get("localhost:8080/v1/members")[0], 400)
         self.assertNotEqual(self.project.ask("ring-a", "ringside", "status", "--ready", "--addr", "127.0.0.1:7600")[0], 0)
 
+    @pytest.mark.nightly
     def test_shared_network_app_and_ringside_are_replaced_one_by_one(self):
         self.up("shared-network", TWO)
         self.check_two_apps("ring-a")
@@ -188,6 +192,7 @@ class Files(EngineTest):
         engine.must("docker", "start", *crashed)
         self.check_two_apps("ring-a")
 
+    @pytest.mark.nightly
     def test_scale_with_two_networks_every_member_reaches_every_other(self):
         two = {"networks": ["front", "back"]}
         self.up("scale", {"networks": {"front": {}, "back": {}}, "services": {"app": OFTEN | two, "gateway": OFTEN | two}})
@@ -197,6 +202,7 @@ class Files(EngineTest):
         self.check_state("app", 3)
 
     @unittest.skipUnless((NPM / "installed").exists(), "ringpop-node is not installed (scripts/dev interop does it)")
+    @pytest.mark.nightly
     def test_ringpop_one_ringside_among_two_ringpop_nodes(self):
         image = engine.folder / "ringpop"
         image.mkdir()
@@ -248,6 +254,7 @@ class Changes(EngineTest):
         self.load.go_on(REQUESTS)
         self.assertEqual(self.end()["failed"], {})
 
+    @pytest.mark.nightly
     def test_an_update_that_does_not_get_healthy_leaves_the_old_containers(self):
         self.start(2)
         old = self.project.containers("app")
@@ -258,6 +265,7 @@ class Changes(EngineTest):
         self.assertEqual(self.project.containers("app"), old)
         self.assertEqual(self.end()["failed"], {})
 
+    @pytest.mark.nightly
     def test_an_update_of_all_at_once_refuses_connections_and_no_request(self):
         self.start(4)
         self.project.up("--force-recreate", "--scale", "app=4")
@@ -279,6 +287,7 @@ class Changes(EngineTest):
         self.load.go_on(REQUESTS)
         self.assertEqual(self.end()["failed"], {})
 
+    @pytest.mark.nightly
     def test_two_containers_return_to_the_network_with_each_others_address(self):
         self.start(4)
         cut = self.project.containers("app")[:2]
