@@ -27,6 +27,8 @@ struct Scatter;  // scatter.hpp
 class Admin;     // admin.hpp
 struct Response;
 
+inline constexpr std::string_view stream_prefix = "/v1/stream/";  // a key follows; see stream_wire.hpp
+
 // Receives the response to an admin command. Called once, on the control thread.
 using Reply = std::function<void(Response)>;
 // An admin command: a request's work on the control thread. It may reply immediately or later.

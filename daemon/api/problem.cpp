@@ -74,6 +74,20 @@ constexpr CodeRow table[] = {
     {Code::outbox_full, "outbox_full", 429, "The key has too many messages",
      "Send it again when some are delivered; `ringside messages KEY` lists them, and cancels dead ones.", no,
      1},
+    {Code::no_stream, "no_stream", 404, "There is no such stream",
+     "Create it with PUT; `ringside stream ls KEY` lists the streams of a key.", no, 0},
+    {Code::bad_offset, "bad_offset", 400, "The offset is no position in the stream",
+     "Send -1, now, or an unchanged Stream-Next-Offset of this stream.", no, 0},
+    {Code::stream_gone, "stream_gone", 410, "The data at this offset is gone",
+     "Drop what was read, and read again from the offset -1.", no, 0},
+    {Code::stream_conflict, "stream_conflict", 409, "The change does not fit the stream",
+     "Correct what the detail names, or use another stream.", no, 0},
+    {Code::stale_producer, "stale_producer", 403, "A later instance of the producer has taken over",
+     "Stop this instance, or let it begin a greater Producer-Epoch.", no, 0},
+    {Code::stream_full, "stream_full", 413, "The stream or its key has reached a limit",
+     "Use another stream or key, or delete streams that are no longer needed.", no, 0},
+    {Code::not_implemented, "not_implemented", 501, "ringside does not have this part of the protocol",
+     "Copy the data instead of a fork, and send a message instead of a subscription.", no, 0},
     {Code::store_unreachable, "store_unreachable", 503, "The store of the keys' state does not answer",
      "Send it again in a moment; if it lasts, check the database that state.store names and the log "
      "of this node.",
@@ -195,7 +209,8 @@ Response render(const Problem& problem) {
   const CodeRow& r = row(problem.code);
   Response response{.status = problem.status.value_or(r.status),
                     .content_type = "application/problem+json",
-                    .body = to_json(problem)};
+                    .body = to_json(problem),
+                    .headers = problem.fields};
   response.headers.emplace_back("Ringside-Error", r.name);
   response.headers.emplace_back("Ringside-Executed", problem.executed_maybe() ? "maybe" : "no");
   if (problem.code == Code::unauthorized) response.headers.emplace_back("WWW-Authenticate", "Bearer");

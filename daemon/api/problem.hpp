@@ -32,6 +32,13 @@ enum class Code : std::uint8_t {
   idempotency_mismatch,
   turn_aborted,
   outbox_full,
+  no_stream,
+  bad_offset,
+  stream_gone,
+  stream_conflict,
+  stale_producer,
+  stream_full,
+  not_implemented,
   store_unreachable,
   state_unconfirmed,
   state_not_stored,
@@ -85,6 +92,7 @@ struct Problem {
   std::optional<int> retry_after_s{};  // overrides CodeRow::retry_after_s
   std::string_view remedy{};           // overrides CodeRow::remedy unless empty; must be a string literal
   bool has_reached_app = false;        // true forces `executed: maybe`, overriding CodeRow::executed_maybe
+  std::vector<std::pair<std::string, std::string>> fields{};  // further header fields of the response
 
   [[nodiscard]] bool executed_maybe() const { return has_reached_app || row(code).executed_maybe; }
 };

@@ -1,6 +1,7 @@
 #include "daemon/api/state_keys.hpp"
 
 #include "daemon/api/json_body.hpp"
+#include "daemon/api/stream_wire.hpp"
 #include "daemon/base/text.hpp"
 #include "proto/http/message.hpp"
 
@@ -79,6 +80,26 @@ std::string state_messages(const std::vector<store::KeyedMessage>& listed, bool 
     body["next"] = "/v1/messages?limit=" + std::to_string(limit) + (only_failing ? "&failing=true" : "") +
                    "&after=" + std::to_string(listed.back().message->number) + "-" +
                    http::percent_encode(listed.back().key);
+  return dump(body) + "\n";
+}
+
+std::string state_streams(const std::vector<store::KeyedStream>& listed, int limit) {
+  Json streams = Json::array();
+  for (const auto& [key, stream] : listed) {
+    Json& each = streams.emplace_back();
+    put_key(each, key);
+    each["name"] = stream->name;
+    each["type"] = stream->type;
+    each["bytes"] = stream->length;
+    each["offset"] = to_string({stream->id, stream->length});
+    each["state"] = stream->is_closed ? "closed" : "open";
+    if (stream->expires != WallTime::max()) each["expires"] = rfc3339(stream->expires);
+  }
+  Json body{{"streams", std::move(streams)}};
+  if (static_cast<int>(listed.size()) == limit)
+    body["next"] = "/v1/streams?limit=" + std::to_string(limit) +
+                   "&after=" + http::percent_encode(listed.back().key) +
+                   "&after_name=" + http::percent_encode(listed.back().stream->name);
   return dump(body) + "\n";
 }
 

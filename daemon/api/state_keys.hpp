@@ -1,4 +1,4 @@
-// The pages GET /v1/state, /v1/alarms and /v1/messages.
+// The pages GET /v1/state, /v1/alarms, /v1/messages and /v1/streams.
 #pragma once
 
 #include <optional>
@@ -17,6 +17,7 @@ namespace ringside::api {
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
 [[nodiscard]] std::string state_messages(const std::vector<store::KeyedMessage>&, bool only_failing,
                                          int limit);
+[[nodiscard]] std::string state_streams(const std::vector<store::KeyedStream>&, int limit);
 // Parses the `after` parameter in the URL of the next page of alarms; nullopt: invalid.
 [[nodiscard]] std::optional<keys::Alarm> parse_after(std::string_view);
 

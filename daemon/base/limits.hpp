@@ -395,9 +395,10 @@ inline constexpr std::size_t response_ids = 200'000;  // most ids of stored resp
 inline constexpr std::size_t response_ids_read = 32;  // most such ids that are read together with a key's row
 inline constexpr std::size_t state_lists = 64;        // most listings of keys or alarms waiting for the store
 inline constexpr int state_list = 1000;               // most keys on one page of GET /v1/state
-// Upper bounds of the options state.answer_max and state.value_max, in bytes.
+// Upper bounds of the options state.answer_max, state.value_max and state.stream_max, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;
+inline constexpr std::int64_t state_stream_max = std::int64_t{1} << 40;
 
 // Messages, among them alarms and reminders
 inline constexpr std::size_t message_bytes = 256 * 1024;  // of a body
@@ -433,6 +434,24 @@ inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within thi
 inline constexpr int alarm_page = 1000;  // most alarms per poll, and per page of GET /v1/alarms
 // A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
 inline constexpr std::size_t alarms_untried = 20'000;
+
+// Streams of keys
+inline constexpr std::int64_t key_streams = 1000;            // of one key; each change copies their list
+inline constexpr std::size_t stream_field_bytes = 256;       // of a name, a Content-Type, or a producer's id
+inline constexpr std::size_t stream_append_bytes = 2 << 20;  // the protocol's producers send about 1 MiB
+inline constexpr std::size_t stream_producers_bytes = 32 << 10;  // beyond this the least recent are forgotten
+inline constexpr std::size_t stream_tail_bytes = 1024;           // a longer tail becomes a chunk
+inline constexpr std::size_t streams_cached_bytes = 128 << 10;   // stored chunks of one key in memory
+inline constexpr std::size_t streams_unstored_bytes = 32 << 20;  // with more chunks a key refuses appends
+inline constexpr std::size_t turn_appends = 1000, turn_append_bytes = 8 << 20;
+inline constexpr std::int64_t stream_page_bytes = 128 << 10;  // a page ends with the chunk that reaches this
+inline constexpr std::size_t stream_page_reads = 32;          // most that wait for one server of the store
+inline constexpr std::int64_t stream_readers = 50'000;        // of one worker
+inline constexpr auto stream_poll_time = 3s;    // a client's long poll; the conformance suite allows no more
+inline constexpr auto stream_watch_time = 20s;  // the owner holds a member's request for a page this long
+inline constexpr auto stream_retry_time =
+    10s;  // a read without events fails if it gets no page for this long
+inline constexpr auto stream_pause = 10ms, stream_pause_max = 500ms;  // before a page is requested again
 
 // Actors
 inline constexpr auto actor_type_time = 5s;        // longest wait for an app that hosts a call's actor type

@@ -17,8 +17,8 @@
 namespace ringside::cli {
 
 Run run_with_app, members, lookup, ring, plan, partitions, call, send_message, ask_apps, route, state, alarms,
-    messages, status, wait, drain, leave, events, logs, labels, weight, reload, log_level, join, evict,
-    keygen, keys, token, cert, validate, config, version;
+    messages, stream, status, wait, drain, leave, events, logs, labels, weight, reload, log_level, join,
+    evict, keygen, keys, token, cert, validate, config, version;
 
 namespace {
 
@@ -198,7 +198,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
 
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
-      --all                   with rm: also erase its messages, and the answers that are stored for repeated requests
+      --all                   with rm: also erase its messages, streams, and the answers that are stored for repeated requests
       --prefix PREFIX         with rm: every key that has this prefix, one after the other
       --replace               with copy: make a target that has keys already the same as the source; with import:
                               replace actors that it has already
@@ -226,6 +226,17 @@ A message is stored under the key whose turn has sent it, and otherwise under it
       --failing               only those whose last attempt has failed, dead ones included
       --cancel ID             remove the key's message with this id or name
       --retry ID              try the key's failing or dead message with this id or name now
+)"},
+    Command{.run = stream, .text = R"(stream WHAT [KEY] [NAME]
+list the streams of keys, print one, or follow it
+
+Without NAME it is the key's own stream. A JSON stream is printed as arrays of messages, one a line.
+
+  ringside stream ls [KEY]          the streams of all keys, or of one
+  ringside stream cat KEY [NAME]    what the stream has now
+  ringside stream tail KEY [NAME]   what is appended from now on, until the stream is closed
+
+      --offset OFFSET         with cat and tail: begin at this offset; -1 is the start
 )"},
 
     Command{.run = status,

@@ -7,6 +7,7 @@
 #include <random>
 #include <set>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/http_client.hpp"
 #include "daemon/config/syntax.hpp"
@@ -204,7 +205,9 @@ struct Copy {
                  "the target has state for the key '" + std::string(key) +
                      "' already, and nothing more was copied; --replace makes it the same as the source");
     if (there.version.number != 0) row.version = std::max(there.version, row.version).next(rng);
-    writes.push_back({.key = key, .row = row, .was = there.version, .had = there.outbox});
+    writes.push_back(
+        {.key = key, .row = row, .was = there.version, .had = there.outbox, .had_streams = there.streams});
+    if (row.streams) add_chunks(writes.back());
     // The target may have delivered a message since the backup. That effect is undone, so its receipt must go.
     std::vector<store::KeyedResponse> receipts;
     for (const auto& message : replaces ? keys::messages_of(row.outbox) : std::span<const keys::MessagePtr>())
@@ -213,13 +216,44 @@ struct Copy {
     ++copied;
   }
 
+  // Stores the chunks of the write's streams a page at a time, as they may not fit in memory. Where the target knows
+  // the key, a stream gets a new id: its readers there may have seen data that the source does not have.
+  void add_chunks(keys::Write& write) {
+    const keys::StreamsPtr source = write.row.streams;
+    const bool is_known = write.was.number != 0;
+    std::vector<keys::StreamPtr> copies;
+    for (const keys::StreamPtr& stream : source->streams) {
+      if (stream->expires <= now) continue;
+      keys::Stream whole = *stream;
+      if (is_known) whole.id = keys::stream_id(now, rng);
+      copies.emplace_back();
+      for (keys::Stream part{whole.name, whole.id, whole.type}; part.length < whole.tail_start();) {
+        part.chunks = must(from.read_chunks(write.key, *stream, part.length));
+        if (part.chunks.empty())
+          throw Stop(failed, "a stream of the key " + quote(write.key) +
+                                 " was deleted during the copy, or is incomplete; "
+                                 "repeat the command with --replace");
+        part.length = part.chunks.back().end();
+        copies.back() = std::make_shared<const keys::Stream>(part);
+        write.row.streams = keys::Streams::make(copies);
+        write_all(to, {&write, 1}, now);
+        std::tie(write.was, write.had, write.had_streams) =
+            std::tie(write.row.version, write.row.outbox, write.row.streams);
+        if (is_known) write.row.version = write.row.version.next(rng);
+      }
+      copies.back() = std::make_shared<const keys::Stream>(std::move(whole));
+    }
+    write.row.streams = keys::Streams::make(copies);
+  }
+
   void remove_others(std::string_view key, keys::Row there, const keys::Row& source,
                      std::vector<keys::Write>& writes) {
     if (!has_state(source, now))
       writes.push_back({.key = key,
                         .row = {there.version.next(rng), nullptr, now},
                         .was = there.version,
-                        .had = there.outbox});
+                        .had = there.outbox,
+                        .had_streams = there.streams});
   }
 };
 
@@ -299,7 +333,8 @@ WallTime time_of(store::Store& store) {
 }
 
 bool has_state(const keys::Row& row, WallTime now) {
-  return row.value_at(now) != nullptr || row.alarm != WallTime{} || row.outbox;
+  return row.value_at(now) != nullptr || row.alarm != WallTime{} || row.outbox ||
+         (row.streams && row.streams->expires > now);
 }
 
 void write_all(store::Store& to, std::span<const keys::Write> writes, WallTime now) {
@@ -355,6 +390,40 @@ void messages(const Context& cli) {
             {"STATE", "state"},
             {"DUE", "due"},
             {"CAUSE", "cause"}});
+}
+
+void stream(const Context& cli) {
+  const auto& words = cli.words;
+  const std::string& what = words.front();
+  if (words.size() > 1 && words[1].empty()) throw Stop(usage, "the key is empty");
+  const std::string key = words.size() > 1 ? http::percent_encode(words[1]) : "";
+  if (what == "ls" && words.size() <= 2 && !cli.has("--offset"))
+    return list_all(cli, key.empty() ? "/v1/streams" : "/v1/streams?key=" + key, "streams",
+                    {{"KEY", "key"},
+                     {"NAME", "name"},
+                     {"TYPE", "type"},
+                     {"BYTES", "bytes"},
+                     {"STATE", "state"},
+                     {"EXPIRES", "expires"}});
+  if ((what != "cat" && what != "tail") || key.empty() || words.size() > 3)
+    throw Stop(usage,
+               "usage: ringside stream ls [KEY], or ringside stream cat|tail KEY [NAME] [--offset OFFSET]");
+
+  const std::string path =
+      "/v1/stream/" + key + "/" + (words.size() == 3 ? http::percent_encode(words[2]) : "");
+  const Sink sink{.head = [](const HttpResponse& head) { return head.status == 200; },
+                  .body = [&cli](std::string_view piece) { cli.out << piece; }};
+  for (std::string offset = cli.get("--offset").value_or(what == "cat" ? "-1" : "now");;) {
+    const std::string target =
+        path + "?offset=" + http::percent_encode(offset) + (what == "cat" ? "" : "&live=long-poll");
+    const HttpResponse response = fetch(api_address(cli), {target}, 3 * ask_timeout, sink);
+    body_of(response);
+    if (response.status == 200 && keys::media_type(response.field("content-type")) == "application/json")
+      cli.out << "\n";
+    if (!cli.out.flush()) throw Stop(failed, "the output cannot be written");
+    if (what == "cat" || !response.field("stream-closed").empty()) return;
+    offset = response.field("stream-next-offset");
+  }
 }
 
 void state(const Context& cli) {

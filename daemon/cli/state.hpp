@@ -22,7 +22,7 @@ void check_store_name(const std::string& where);
 [[nodiscard]] std::unique_ptr<store::Store> open_store(
     const Context&, const std::string& where, store::Options::Prepares = store::Options::Prepares::tables);
 [[nodiscard]] WallTime time_of(store::Store&);                 // by the store's clock; throws Stop on error
-[[nodiscard]] bool has_state(const keys::Row&, WallTime now);  // the row has a value, an alarm or messages
+[[nodiscard]] bool has_state(const keys::Row&, WallTime now);  // a value, an alarm, messages or streams
 // Throws Stop with the cause unless every row is stored.
 void write_all(store::Store& to, std::span<const keys::Write>, WallTime now);
 

@@ -12,10 +12,6 @@
 namespace ringside::config {
 namespace {
 
-constexpr std::int64_t second = 1000;
-constexpr std::int64_t minute = 60 * second;
-constexpr std::int64_t hour = 60 * minute;
-
 // Validates an entry of an option that needs the Dapr adapter. A build without Dapr refuses every entry.
 template <auto check>
 std::string check_with_dapr(const std::string& entry) {
@@ -413,6 +409,10 @@ const auto option_table = std::to_array<Option>({
      .help = "Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.",
      .reason = "each answer is stored for a day, and small ones are the rule.",
      .range = {0, limits::state_answer_max}},
+    {.path = RINGSIDE_OPTION(state.stream_max),
+     .help = "Maximum length of one stream. An append beyond it is refused.",
+     .reason = "far more than a conversation has, and one writer in a loop does not fill a disk.",
+     .range = {1, limits::state_stream_max}},
     {.path = RINGSIDE_OPTION(dapr.apps),
      .help = "Other apps that this one calls by Dapr's service invocation: the app.id of each, and the "
              "listen.dapr of one of its ringsides.",

@@ -17,6 +17,11 @@
 
 namespace ringside::config {
 
+// The range of a duration is in milliseconds.
+inline constexpr std::int64_t second = 1000;
+inline constexpr std::int64_t minute = 60 * second;
+inline constexpr std::int64_t hour = 60 * minute;
+
 using List = std::vector<std::string>;
 using Map = std::vector<std::pair<std::string, std::string>>;
 using Webhooks = std::vector<Webhook>;

@@ -86,6 +86,15 @@ void Lease::inherit(const Lease& running) {
   all_.in_shard(shard_, [&](Table& table) { table.add_heir(key_, running.access_, access_); });
 }
 
+void Lease::watch(std::string_view key, std::string_view stream) {
+  assert(!is_active());
+  access_ = KeyService::access_id(all_.worker_, ++all_.last_);
+  key_ = key;
+  shard_ = all_.service_.shard_of(ring::fingerprint32(key));
+  all_.in_shard(shard_, [&](Table& table) { table.watch(key, stream, access_); });
+  all_.waiting_.emplace(access_.value, this);
+}
+
 void Lease::set_ticket(std::uint64_t ticket) {
   assert(is_active());
   all_.in_shard(shard_, [&](Table& table) { table.set_ticket(key_, access_, ticket); });
@@ -133,6 +142,7 @@ void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& see
   transaction_.seen = seen;
   transaction_.seen.given.fill(seen.version);
   transaction_.base = seen.outbox;
+  transaction_.base_streams = seen.streams;
   with_ledger([this](Ledger& ledger) { ledger.open(ticket_, transaction_); });
 }
 
@@ -143,6 +153,7 @@ std::optional<Change> TurnLease::seal() {
     if (transaction_.state == Transaction::State::open) transaction_.state = Transaction::State::committing;
     transaction_.seen = {};
     transaction_.base = nullptr;
+    transaction_.base_streams = nullptr;
     return std::exchange(transaction_.change, std::nullopt);
   });
 }
@@ -156,6 +167,7 @@ void TurnLease::release() {
   with_ledger([this](Ledger& ledger) { ledger.close(std::exchange(ticket_, 0)); });
   transaction_.seen = {};
   transaction_.base = nullptr;
+  transaction_.base_streams = nullptr;
   transaction_.change.reset();
   transaction_.responses.clear();
 }

@@ -68,6 +68,7 @@ class Lease {
   [[nodiscard]] Begun acquire(std::string_view key, Access access, bool reread, Seen& seen);
   // Begins an access that keeps the turn of `running` after that lease's commit, until release().
   void inherit(const Lease& running);
+  void watch(std::string_view key, std::string_view stream);  // begins an access, as Table::watch()
   void set_ticket(std::uint64_t);  // replaces Access::ticket while the request runs
   // Ends the turn. `change` is null if the value stays as it is.
   [[nodiscard]] Committed commit(const Change* change);

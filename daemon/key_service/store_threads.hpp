@@ -29,6 +29,9 @@ class StoreThreads {
   void query(auto run, auto on_result) { servers_[0]->query(std::move(run), std::move(on_result), false); }
   // Jumps the queue, so listings do not delay alarms. The server must have occurred in StoreStatus::map.
   void scan_alarms(ServerId, AlarmScan, std::function<void(store::Answer<AlarmPage>)>);
+  // Queues Store::read_chunks() for the key's server. It fails if limits::stream_page_reads are queued there.
+  void read_chunks(const std::string& key, StreamPtr, std::int64_t from,
+                   std::function<void(store::Answer<std::vector<Chunk>>)>);
 
   // For use after a failure: why the key's row is locked, or else why its server is unavailable.
   [[nodiscard]] std::string trouble(std::string_view key) const;
@@ -40,6 +43,7 @@ class StoreThreads {
   KeyService& service_;
   StoreHealth health_;
   ServerThreads::Shared shared_;
+  std::array<std::atomic<std::size_t>, most_servers> page_reads_{};
 
   std::mutex mutex_;  // guards the three fields after has_stopped_, except entries of `servers_` that are set
   std::condition_variable has_stopped_;

@@ -12,6 +12,7 @@
 #include "daemon/base/ids.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/keys/outbox.hpp"
+#include "daemon/keys/stream.hpp"
 
 namespace ringside::keys {
 
@@ -49,6 +50,7 @@ struct Seen {
   OutboxPtr outbox{};            // Row::outbox
   // For a call in a turn: earlier versions that the app was given. The commit checks that their value is the same.
   std::array<Version, 2> given{};
+  StreamsPtr streams{};  // Row::streams
 
   [[nodiscard]] bool has_message(RepeatId id) const {
     return id == alarm_id(alarm) || find_message(outbox, id);
@@ -63,6 +65,7 @@ struct Seen {
 // - The removal of a message: it has been delivered, cancelled or replaced meanwhile. The request's own
 //   erasure of the message does not count.
 // - Messages of a read in a shared turn: other requests have filled the outbox meanwhile.
+// - Changes of streams: one of them no longer applies. Other appends are no obstacle.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
@@ -74,11 +77,13 @@ struct Change {
   RepeatId
       delivered{};  // a message of the key, or its alarm, that ends or is repeated if the key still has it
   std::string_view callers{};  // Access::callers of the request that makes the change; read by commit()
-  // If true and `value` is null, the key's messages and stored responses are erased too, including the
+  // If true and `value` is null, the key's messages, streams and stored responses are erased too, including the
   // responses that running requests have yet to store (decisions/0080).
   bool erases = false;
   std::string_view span{};  // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
   std::vector<MessageChange> messages{};
+  std::vector<StreamChange> streams{};
+  StreamsPtr* streams_after = nullptr;  // if set, commit() puts the result of `streams` there
 };
 
 enum class Begun : std::uint8_t {

@@ -78,6 +78,7 @@ bool Key::is_valid_for(const Access& access, const Settings& settings) const {
 void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
   seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
   seen.outbox = row.outbox;
+  seen.streams = row.streams;
   seen.has_expired = seen.value != row.value;
   seen.joins_turn = shares(access) && std::ranges::any_of(traffic->running, &Traffic::Running::shares);
   traffic->running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
@@ -137,7 +138,8 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
     const bool by_own_call = run.changed == Traffic::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
   } else if (change != nullptr && (!has_all_removed(cancellable, change->messages) ||
-                                   (run.may_share && !has_room(row.outbox, change->messages)))) {
+                                   (run.may_share && !has_room(row.outbox, change->messages)) ||
+                                   !apply_to_streams(*change, now.wall))) {
     committed = Committed::changed;
   } else if (change != nullptr) {
     apply(*change, run, now, context);
@@ -153,15 +155,27 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   return committed;
 }
 
+// Returns false, and changes nothing, if a change no longer applies. Otherwise apply() must follow.
+bool Key::apply_to_streams(const Change& change, WallTime now) {
+  if (!has_unstored()) traffic->stored_streams = row.streams;
+  if (change.streams.empty()) return true;
+  auto streams = Streams::with(row.streams, change.streams, now);
+  if (!streams) return false;
+  row.streams = std::move(*streams);
+  if (change.streams_after != nullptr) *change.streams_after = row.streams;
+  return true;
+}
+
 void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyContext& context) {
   assert(!change.erases || (change.value && *change.value == nullptr));
   if (!has_unstored()) traffic->stored_outbox = row.outbox;
   row.version = row.version.next(context.rng);
   if (change.erases) {
     for (auto& each : traffic->running)
-      if (!each.is_erased) each.erased_outbox = row.outbox;
+      if (!each.is_erased && each.is_among(change.callers)) each.erased_outbox = row.outbox;
     traffic->erase_responses(row.version);
     row.outbox = nullptr;
+    row.streams = nullptr;
   }
   if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now.wall);
   if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {
@@ -416,6 +430,8 @@ Write Key::start_write() {
   Write write{.key = name, .row = row, .was = stored, .erases = traffic->erasure.has_value()};
   write.had = traffic->stored_outbox;
   traffic->writing_outbox = row.outbox;
+  write.had_streams = traffic->stored_streams;
+  traffic->writing_streams = row.streams;
   for (const auto& each : traffic->recorded)
     if (each.first_lookup == 0) write.answers.push_back(each.response);
   return write;
@@ -437,6 +453,7 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
   traffic->forget_lock();
   const Version has = result.stored ? traffic->tried.back() : result.now.version;
   traffic->stored_outbox = result.stored ? traffic->writing_outbox : result.now.outbox;
+  traffic->stored_streams = result.stored ? std::move(traffic->writing_streams) : result.now.streams;
   std::erase_if(traffic->delivered,
                 [this](RepeatId id) { return !find_message(traffic->stored_outbox, id); });
   if (result.was_missing && traffic->has_tried(has)) check_for_loss({}, now.wall, context);
@@ -474,6 +491,10 @@ void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& 
 // Records that the store has `version`, and releases the responses that waited for it or an earlier version.
 void Key::confirm(Version version, WallTime now, KeyContext& context) {
   note_stored(version, now);
+  if (row.streams) {
+    row.streams = Streams::trimmed(row.streams, traffic->stored_streams);
+    if (!has_unstored()) traffic->stored_streams = nullptr;  // it may have many chunks
+  }
   traffic->tried.clear();
   traffic->in_doubt = false;
   if (traffic->erasure && traffic->erasure->count() <= version.count()) {

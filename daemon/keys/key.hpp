@@ -87,7 +87,7 @@ struct Traffic {
     bool replays;               // the request gets a stored response
     bool is_stale = false;      // the request saw a change that was later refused, or an erased response
     bool is_erased = false;     // the key was erased during the request; the response may hold erased data
-    OutboxPtr erased_outbox{};  // with is_erased: the messages that the first erasure has removed
+    OutboxPtr erased_outbox{};  // with has_erased(): the messages that the erasure has removed
     Changed changed = Changed::no;
     bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
 
@@ -150,9 +150,10 @@ struct Traffic {
   // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
   std::vector<Version> tried;
   OutboxPtr stored_outbox, writing_outbox;  // while a change is unstored: in the store, and in the last write
-  std::vector<RepeatId> delivered;          // the messages of stored_outbox that have been delivered
-  bool in_doubt = false;                    // a write got no reply, so the store may or may not have its row
-  Instant locked_since = never;             // when writes began to find the row locked; never: not locked
+  StreamsPtr stored_streams, writing_streams;  // likewise
+  std::vector<RepeatId> delivered;             // the messages of stored_outbox that have been delivered
+  bool in_doubt = false;         // a write got no reply, so the store may or may not have its row
+  Instant locked_since = never;  // when writes began to find the row locked; never: not locked
   std::string lock_cause;
 
   [[nodiscard]] bool idle() const;
@@ -219,6 +220,9 @@ struct Key {
   [[nodiscard]] const OutboxPtr& stored_outbox() const {
     return has_unstored() ? traffic->stored_outbox : row.outbox;
   }
+  [[nodiscard]] const StreamsPtr& stored_streams() const {
+    return has_unstored() ? traffic->stored_streams : row.streams;
+  }
   // Whether a new owner has to wait: a request may still change the key here, or a change is not stored yet.
   [[nodiscard]] bool is_in_use() const;
 
@@ -259,6 +263,7 @@ struct Key {
            (access.is_message && is_late(access.repeat, now));
   }
   void run(Traffic::Waiting&, Now, Seen&);
+  [[nodiscard]] bool apply_to_streams(const Change&, WallTime now);
   void apply(const Change&, const Traffic::Running&, Now, KeyContext&);
   void want_read(Traffic::Waiting&, KeyContext&);
   void want_lookup(Traffic::Waiting&, KeyContext&);

@@ -67,7 +67,12 @@ void intrusive_ptr_add_ref(const Outbox*);
 void intrusive_ptr_release(const Outbox*);
 using OutboxPtr = boost::intrusive_ptr<const Outbox>;
 
-// The store deletes a row without messages or an alarm this long after its value has expired or was deleted.
+class Streams;  // stream.hpp
+void intrusive_ptr_add_ref(const Streams*);
+void intrusive_ptr_release(const Streams*);
+using StreamsPtr = boost::intrusive_ptr<const Streams>;
+
+// The store deletes a row without messages, streams or an alarm this long after its value has expired or was deleted.
 inline constexpr auto tombstone_time = std::chrono::hours(24);
 
 struct Row {
@@ -77,6 +82,7 @@ struct Row {
   WallTime alarm{};        // when the app gets an alarm request for the key; the epoch: never
   ValuePtr alarm_trace{};  // the span that has set the alarm, as a W3C traceparent; null: none was sampled
   OutboxPtr outbox{};      // the other messages of the key
+  StreamsPtr streams{};
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;
@@ -133,8 +139,9 @@ struct Write {
   Row row;
   Version was;
   std::vector<StoredResponsePtr> answers{};
-  bool erases = false;  // also replaces the key's previously stored responses by erased_response
-  OutboxPtr had{};      // the outbox that belongs to `was`; only the difference is written
+  bool erases = false;       // also replaces the key's previously stored responses by erased_response
+  OutboxPtr had{};           // the outbox that belongs to `was`; only the difference is written
+  StreamsPtr had_streams{};  // likewise
 };
 
 // Why an available store has not written a row.

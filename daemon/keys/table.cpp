@@ -8,7 +8,7 @@
 namespace ringside::keys {
 namespace {
 
-constexpr std::size_t record_overhead = 248;  // bytes in addition to key and value: Key, Value and Entry
+constexpr std::size_t record_overhead = 256;  // bytes in addition to key and value: Key, Value and Entry
 constexpr std::size_t spare_traffic = 64;
 constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
@@ -52,7 +52,8 @@ void Table::rest(Key& key) {
   const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
                            (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
                            (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
-                           (key.row.outbox ? key.row.outbox->bytes : 0);
+                           (key.row.outbox ? key.row.outbox->bytes : 0) +
+                           (key.row.streams ? key.row.streams->bytes : 0);
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.traffic->idle()) return;
@@ -106,6 +107,8 @@ Committed Table::commit(std::string_view name, AccessId id, const Change* change
 
 // An unknown `id` is no error: the table may have ended the access by an event that is still in transit.
 void Table::end(std::string_view name, AccessId id, Now now) {
+  for (auto [at, end] = watches_.equal_range(name); at != end; ++at)
+    if (at->second.id == id) return void(watches_.erase(at));
   Key* const key = find(name);
   if (key == nullptr || !key->traffic) return;
   key->end(id, now, context_);
@@ -116,6 +119,21 @@ void Table::add_heir(std::string_view name, AccessId id, AccessId heir) {
   Key& key = open(name);
   key.add_heir(id, heir);
   rest(key);
+}
+
+void Table::end_watches(std::string_view key, const std::function<bool(const Watch&)>& has_news) {
+  for (auto [at, end] = watches_.equal_range(key); at != end;) {
+    const bool ends = has_news(at->second);
+    if (ends) context_.events.emplace_back(Settled{at->second.id, CommitResult::stored});
+    at = ends ? watches_.erase(at) : std::next(at);
+  }
+}
+
+void Table::end_watches(const Key& key, const StreamsPtr& before) {
+  end_watches(key.name, [&](const Watch& watch) {
+    return !have_same_content(find_stream(before, watch.stream),
+                              find_stream(key.stored_streams(), watch.stream));
+  });
 }
 
 void Table::set_ticket(std::string_view name, AccessId id, std::uint64_t ticket) {
@@ -201,7 +219,9 @@ void Table::read(std::span<const Loaded> rows, Now now, ServerId server) {
   context_.store.servers[server].read_failed = false;
   auto row = rows.begin();
   for (Key* key : std::exchange(queue.reading, {})) {
+    const StreamsPtr before = key->stored_streams();
     key->read(*row++, now, context_);
+    if (before) end_watches(*key, before);
     rest(*key);
   }
 }
@@ -305,7 +325,9 @@ void Table::written(std::span<const Written> results, Now now, ServerId server, 
   assert(results.size() == keys.size());
   auto result = results.begin();
   for (Key* key : keys) {
+    const StreamsPtr before = key->stored_streams();
     key->written(*result, now, context_);
+    if (before) end_watches(*key, before);
     const WallTime alarm = key->row.alarm;
     const bool may_be_due =
         key->row.outbox || (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);
@@ -329,6 +351,8 @@ void Table::use_stay(std::string_view name, Instant now, const std::function<voi
   stays_.use(name, now, [&](Stay& stay) {
     use(stay);
     if (Key* const key = find(name); key != nullptr && !stay.holder(now).member.empty()) key->doubt();
+    if (!watches_.empty() && !stay.holder(now).member.empty())
+      end_watches(name, [](const Watch&) { return true; });
   });
 }
 

@@ -13,8 +13,10 @@ bool Traffic::Running::is_among(std::string_view callers) const {
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
   const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};
-  // Both would recreate an erased key. But a request that has erased its key itself may report that.
-  if (is_erased && (sets_alarm || (!change.messages.empty() && !has_erased()))) return true;
+  // These would recreate an erased key. But a request that has erased its key itself may report that.
+  if (is_erased &&
+      (has_erased() ? sets_alarm : change.alarm || !change.messages.empty() || !change.streams.empty()))
+    return true;
   if (may_share && is_outdated()) return true;
   // A deletion agrees with the request's own erasure.
   if (has_erased() && change.value == ValuePtr()) return false;
@@ -39,6 +41,7 @@ void Traffic::clear() {
   reads_taken = reads_done = 0;
   tried.clear();
   stored_outbox = writing_outbox = nullptr;
+  stored_streams = writing_streams = nullptr;
   delivered.clear();
   in_doubt = false;
   replaced_by.reset();

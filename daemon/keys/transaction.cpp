@@ -15,6 +15,10 @@ void Transaction::refresh(const Row& row, WallTime now) {
     std::tie(seen.version, seen.value) = std::pair(row.version, row.value_at(now));
   if (std::exchange(base, row.outbox) != row.outbox)
     seen.outbox = change ? Outbox::with(base, change->messages, now) : base;
+  // If a change of the turn no longer applies, its commit will fail.
+  if (std::exchange(base_streams, row.streams) != row.streams)
+    seen.streams =
+        change ? Streams::with(row.streams, change->streams, now).value_or(seen.streams) : row.streams;
 }
 
 bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
@@ -29,6 +33,12 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   for (const Change* each : {&all, &*call})
     for (const auto& [id, message] : each->messages) bytes += id ? 0 : message->bytes();
   if (bytes > limits::outbox_bytes) return false;
+  std::size_t appended = 0;
+  for (const Change* each : {&all, &*call})
+    for (const StreamChange& stream : each->streams) appended += stream.bytes();
+  if (all.streams.size() + call->streams.size() > limits::turn_appends ||
+      appended > limits::turn_append_bytes)
+    return false;
 
   if (call->value) {
     all.value = seen.value = *call->value;
@@ -41,6 +51,8 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   if (call->response) responses.push_back(call->response);
   if (!call->messages.empty()) seen.outbox = Outbox::with(seen.outbox, call->messages, now);
   std::ranges::move(call->messages, std::back_inserter(all.messages));
+  seen.streams = Streams::with(seen.streams, call->streams, now).value_or(seen.streams);
+  std::ranges::move(call->streams, std::back_inserter(all.streams));
   return true;
 }
 
@@ -51,6 +63,7 @@ void merge(Change& response, Change calls) {
   if (!response.alarm && !(response.value && *response.value == nullptr && !calls.value))
     response.alarm = calls.alarm;
   response.messages = std::move(calls.messages);
+  response.streams = std::move(calls.streams);
 }
 
 std::uint64_t last_ticket(std::string_view callers) {

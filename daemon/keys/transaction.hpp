@@ -22,12 +22,13 @@ struct Transaction {
   // The key's state, with the changes of the turn's calls. A changed value has a provisional version.
   Seen seen{};
   OutboxPtr base{};                            // seen.outbox without these changes
+  StreamsPtr base_streams{};                   // likewise
   std::optional<Change> change{};              // of the calls; nullopt: none has changed anything
   std::vector<StoredResponsePtr> responses{};  // to calls with an Idempotency-Key
 
   void refresh(const Row&, WallTime now);  // call before add(), with the key's present row
   // Runs one call. `edit` gets Seen::response if the turn has had a call with this `repeat`. Returns false, and
-  // changes nothing, if the turn would exceed limits::turn_messages or limits::outbox_bytes.
+  // changes nothing, if the turn would exceed a limit for its messages or its appends.
   [[nodiscard]] bool add(const Edit& edit, RepeatId repeat, WallTime now);
 };
 

@@ -28,6 +28,11 @@ inline std::int64_t millis(WallTime time) {
   return time.time_since_epoch().count();
 }
 
+// The columns `expires` have 0 for a time that never comes, which keeps the row out of their indexes.
+inline std::int64_t expiry_of(WallTime time) {
+  return time == WallTime::max() ? 0 : millis(time);
+}
+
 // A parameter of a statement: a number, a text or bytes. Texts and bytes are not copied.
 struct Bytes {
   std::string_view view{};  // a null data pointer stands for SQL NULL
@@ -48,7 +53,7 @@ class ResultRow {
 using OnRow = std::function<void(const ResultRow&)>;
 
 keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
-keys::Row whole_row_of(const ResultRow&);     // the same, alarm_trace, and next_message; see add_outboxes()
+keys::Row whole_row_of(const ResultRow&);     // the same, alarm_trace, next_message, streams_until
 KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
@@ -57,8 +62,8 @@ void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size
 void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
 
 // A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm, slice,
-// alarm_trace, next_message.
-inline constexpr std::size_t columns = 11;
+// alarm_trace, next_message, streams_until.
+inline constexpr std::size_t columns = 12;
 std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
 
 // The statements of both engines name these columns of ringside_messages, in this order.
@@ -81,6 +86,29 @@ class MessageRows {
   std::deque<std::string> texts_;
 };
 
+inline const std::string stream_column_names =
+    "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail";
+
+// The statements that store the changes of a key's streams. They point into the write.
+class StreamWrites {
+ public:
+  explicit StreamWrites(const keys::Write&);
+
+  struct Call {
+    const std::string& sql;
+    std::vector<Parameter> parameters;
+  };
+  std::vector<Call> statements;
+
+ private:
+  void add(const std::string& sql, std::string name, std::initializer_list<Parameter> more);
+  void add_stream(const keys::Stream&, std::int64_t stored);  // the store has the chunks before `stored`
+
+  std::string key_;
+  std::int64_t slice_;
+  std::deque<std::string> texts_;
+};
+
 // The operations that are the same in both engines.
 class SqlStore : public Store {
  public:
@@ -97,16 +125,25 @@ class SqlStore : public Store {
   Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) final;
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
                                                        WallTime now) final;
+  Answer<std::vector<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
+                                                WallTime now) final;
+  Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,
+                                               std::int64_t from) final;
 
  protected:
-  // Reads the outboxes of rows that whole_row_of() has marked. An outbox is never older than its row; if it is newer,
-  // the row's next write is refused.
-  Answer<std::vector<keys::Row>> add_outboxes(std::span<const std::string_view> keys, std::vector<keys::Row>);
+  // Reads the outboxes and the streams of rows that whole_row_of() has marked. They are never older than their row;
+  // if they are newer, the row's next write is refused.
+  Answer<std::vector<keys::Row>> add_parts(std::span<const std::string_view> keys, std::vector<keys::Row>);
+  // Deletes some of the streams that `find` selects, by a condition that it appends to the SQL. Returns whether
+  // there may be more.
+  Answer<bool> sweep_streams(const std::function<Answer<void>(const std::string& sql, const OnRow&)>& find);
 
  private:
+  Answer<std::vector<keys::Row>> add_streams(std::span<const std::string_view> keys, std::vector<keys::Row>);
   [[nodiscard]] virtual bool has_messages() const { return true; }  // false: a store of an earlier version
-  virtual Answer<void> select_outboxes(std::span<const std::string_view> keys,
-                                       const OnRow&) = 0;  // message_of()
+  // Appends the condition for these keys to `sql`, and runs it.
+  virtual Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
+                                      const OnRow&) = 0;
   virtual Answer<void> select_answers(std::span<const keys::WantedResponse>,
                                       const OnRow&) = 0;  // response_of()
   virtual Answer<std::set<keys::RepeatId>> stored_messages(
@@ -120,6 +157,7 @@ class SqlStore : public Store {
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
   // Runs a query. In `sql` $1, $2, ... must first appear in ascending order, since SQLite numbers them by first use.
   virtual Answer<void> select(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
+  virtual Answer<void> modify(const std::string& sql, std::initializer_list<Parameter>) = 0;  // likewise
 };
 
 // connector() and check() for each engine.

@@ -46,7 +46,7 @@ class Postgres final : public SqlStore {
     const KeyArrays wanted(keys);
     const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
     if (!results) return failure();
-    return add_outboxes(keys, rows_in(results->front(), wanted));
+    return add_parts(keys, rows_in(results->front(), wanted));
   }
 
   // The ids are read after the rows, so they include those of all responses up to each row's version. A key with
@@ -76,7 +76,7 @@ class Postgres final : public SqlStore {
       for (std::size_t i = 0; i < displaced.size(); ++i)
         take_ids((*more)[i], displaced[i], most_of_key, lists);
     }
-    auto whole = add_outboxes(keys, rows_in(results->front(), wanted));
+    auto whole = add_parts(keys, rows_in(results->front(), wanted));
     if (!whole) return std::move(whole).error();
     std::vector<keys::Loaded> loaded;
     for (std::size_t i = 0; i < keys.size(); ++i)
@@ -134,7 +134,8 @@ class Postgres final : public SqlStore {
   Answer<Millis> maintain(WallTime now, const keys::Slices& slices) override {
     if (auto there = connect(); !there) return std::move(there).error();
     const std::tuple<const char*, const char*, const char*, WallTime> sweeps[] = {
-        {"ringside_state", "key", "expires > 0 AND expires < $2 AND alarm = 0 AND next_message = 0",
+        {"ringside_state", "key",
+         "expires > 0 AND expires < $2 AND alarm = 0 AND next_message = 0 AND streams_until < $2",
          now - keys::tombstone_time},
         {"ringside_answers", "id", "expires < $2 AND answer <> 'erased'", now}};
     std::optional<Failure> of_row;
@@ -145,6 +146,12 @@ class Postgres final : public SqlStore {
         of_row = Failure{swept.error().text, false, Obstacle::rejected};
       else
         has_more = has_more || *swept >= swept_at_once;
+      const auto streams = sweep_streams([&, of = part](const std::string& sql, const OnRow& on_row) {
+        return ask(sql + in_slices() + "expires < $2 LIMIT 100",
+                   PgParameters::of(of, millis(now - keys::tombstone_time)), on_row);
+      });
+      if (!streams) of_row = Failure{streams.error().text, false, Obstacle::rejected};
+      has_more = has_more || (streams && *streams);
       if (auto there = connect(); !there) return std::move(there).error();
       for (const auto& [table, name, is_due, before] : sweeps) {
         // The outer WHERE checks the expiry again: another transaction may renew a row that the subquery chose.
@@ -203,18 +210,18 @@ class Postgres final : public SqlStore {
 
   Answer<void> select(const std::string& sql, std::initializer_list<Parameter> values,
                       const OnRow& on_row) override {
-    PgParameters parameters(values.size());
-    for (const Parameter& value : values) parameters.add(value);
-    return ask(sql, parameters, on_row);
+    return ask(sql, parameters_of(values), on_row);
+  }
+  Answer<void> modify(const std::string& sql, std::initializer_list<Parameter> values) override {
+    return select(sql, values, {});
   }
 
   [[nodiscard]] bool has_messages() const override { return session_.has_messages(); }
 
-  Answer<void> select_outboxes(std::span<const std::string_view> keys, const OnRow& on_row) override {
+  Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
+                              const OnRow& on_row) override {
     const KeyArrays wanted(keys);
-    return ask(
-        "SELECT " + message_column_names + " FROM ringside_messages WHERE " + in_slices() + "key = ANY($2)",
-        PgParameters::of(wanted.slices, wanted.texts), on_row);
+    return ask(sql + in_slices() + "key = ANY($2)", PgParameters::of(wanted.slices, wanted.texts), on_row);
   }
 
   Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
@@ -262,7 +269,8 @@ class Postgres final : public SqlStore {
   }
 
   void send_read(const KeyArrays& wanted) {
-    const std::string newer = has_messages() ? "alarm_trace, next_message" : "NULL, CAST(0 AS bigint)";
+    const std::string newer = has_messages() ? "alarm_trace, next_message, streams_until"
+                                             : "NULL, CAST(0 AS bigint), CAST(0 AS bigint)";
     connection().send_prepared("SELECT key, version, value, type, expires, alarm, " + newer +
                                    ", was FROM ringside_state WHERE " + in_slices() + "key = ANY($2)",
                                PgParameters::of(wanted.slices, wanted.texts));
@@ -308,9 +316,9 @@ class Postgres final : public SqlStore {
     const PgRows& rows = results->front();
     std::set<std::string_view> inserted;  // see insert_text()
     for (int i = 0; i < rows.size(); ++i)
-      if (rows.number(i, 8) != 0) inserted.insert(rows.text(i, 0));
+      if (rows.number(i, 9) != 0) inserted.insert(rows.text(i, 0));
     std::vector<Written> found;
-    auto whole = add_outboxes(keys, rows_in(rows, wanted));
+    auto whole = add_parts(keys, rows_in(rows, wanted));
     if (!whole) return std::move(whole).error();
     for (Row& row : *whole)
       found.push_back({.now = std::move(row), .was_missing = inserted.contains(wanted.texts[found.size()])});
@@ -411,8 +419,9 @@ class Postgres final : public SqlStore {
   bool write_all(std::span<const keys::Write> writes, const KeyArrays& keys, WallTime now,
                  std::vector<Written>& results) {
     const auto statements = statements_for(keys.slices);
-    const bool has_more = std::ranges::any_of(
-        writes, [](const keys::Write& write) { return write.erases || write.had != write.row.outbox; });
+    const bool has_more = std::ranges::any_of(writes, [](const keys::Write& write) {
+      return write.erases || write.had != write.row.outbox || write.had_streams != write.row.streams;
+    });
     // Citus passes the limit for lock waits on to a worker only within a transaction block.
     const bool is_block = statements.size() > 1 || has_more || session_.is_distributed();
     AnswerRows all;
@@ -450,11 +459,14 @@ class Postgres final : public SqlStore {
   }
 
   // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
+  // The CASE keeps an append from writing a large value again, as PostgreSQL then reuses its TOAST rows.
   [[nodiscard]] std::string insert_text(const std::string& rows) const {
     return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, "
-           "alarm_trace, next_message) " +
+           "alarm_trace, next_message, streams_until) " +
            rows + on_conflict("key") +
-           R"(version = excluded.version, was = 0, value = excluded.value, type = excluded.type,
+           R"(version = excluded.version, was = 0, type = excluded.type, streams_until = excluded.streams_until,
+              value = CASE WHEN excluded.streams_until > 0 AND excluded.value = ringside_state.value
+                           THEN ringside_state.value ELSE excluded.value END,
               expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
               alarm_trace = excluded.alarm_trace, next_message = excluded.next_message
               WHERE ringside_state.version = excluded.was RETURNING key, was)";
@@ -513,7 +525,7 @@ class Postgres final : public SqlStore {
     }
   }
 
-  // Writes the responses and the messages of the stored rows, and commits.
+  // Writes the responses, the messages and the streams of the stored rows, and commits.
   bool finish_write(std::span<const keys::Write> writes, const KeyArrays& keys,
                     std::span<const Written> results) {
     AnswerRows added;
@@ -526,6 +538,10 @@ class Postgres final : public SqlStore {
     }
     send_answers(added);
     send_messages(messages);
+    for (std::size_t i = 0; i < writes.size(); ++i)
+      if (results[i].stored && writes[i].had_streams != writes[i].row.streams)
+        for (const StreamWrites all(writes[i]); const auto& each : all.statements)
+          connection().send_prepared(each.sql, parameters_of(each.parameters));
     connection().send_prepared("COMMIT");
     return connection().results().has_value();
   }

@@ -47,6 +47,12 @@ inline std::vector<Parameter> pick(std::span<const Parameter> cells, std::size_t
   return picked;
 }
 
+inline PgParameters parameters_of(std::span<const Parameter> values) {
+  PgParameters parameters(values.size());
+  for (const Parameter& value : values) parameters.add(value);
+  return parameters;
+}
+
 // The slices of these messages, and their ids.
 inline PgParameters by_ids(std::span<const keys::RepeatId> ids) {
   Numbers slices;

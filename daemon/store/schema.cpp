@@ -55,6 +55,9 @@ std::vector<Part> all_parts(const ColumnTypes& types) {
                 types.bytes + ", PRIMARY KEY (key, slice, name)"),
       table("ringside_chunks", of_key + "name " + types.key + " NOT NULL, start bigint NOT NULL, bytes " +
                                    types.bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
+      {"ringside_streams.tail", "ALTER TABLE ringside_streams ADD COLUMN tail " + types.bytes},
+      index("ringside_streams_expires", "ringside_streams (expires) WHERE expires > 0"),
+      column("ringside_state", "streams_until", 0),
       // The primary key lets only one of several starting members insert the row.
       table("ringside_store", "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL"),
   };
@@ -81,6 +84,9 @@ std::string objection(const Contents& has, const std::string& app, const std::st
     return "has lost its stored answers: ringside_answers was dropped" + restore;
   if (!has.parts.contains("ringside_messages") && has.parts.contains("ringside_state.next_message"))
     return "has lost its messages: ringside_messages was dropped" + restore;
+  for (const std::string table : {"ringside_streams", "ringside_chunks"})
+    if (!has.parts.contains(table) && has.parts.contains("ringside_state.streams_until"))
+      return "has lost its streams: " + table + " was dropped" + restore;
   return {};
 }
 

@@ -12,9 +12,12 @@
 //     slice    bigint  keys::Slice of the key, as in all tables that have a key
 //     alarm_trace  bytes  the span that has set the alarm; null: none. An earlier version leaves it unchanged
 //     next_message  bigint  keys::next_due() of the key's outbox. An earlier version leaves it unchanged
+//     streams_until bigint  keys::Streams::expires; 0: the key has none. An earlier version leaves it unchanged
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
 //   ringside_messages  one keys::Message for each row; `request` is described at MessageRows in engines.hpp
-//   ringside_streams, ringside_chunks   empty so far
+//   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
+//                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks
+//   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
 //   ringside_store     one row: the store's random id, its format, and the app that owns it
 #pragma once
 

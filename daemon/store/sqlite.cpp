@@ -6,7 +6,6 @@
 // checkpoint concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -19,6 +18,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/store/file_system.hpp"
 #include "daemon/store/lock_file.hpp"
 #include "daemon/store/schema.hpp"
 #include "daemon/store/sqlite_statement.hpp"
@@ -35,36 +35,6 @@ constexpr Millis file_check_pause{100};
 constexpr int swept_batches = 20;
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
-
-// Whether the folder is on a network file system, where locks and shared memory do not work between hosts.
-bool is_of_network(const std::string& folder) {
-  struct statfs info{};
-  if (::statfs(folder.c_str(), &info) != 0) return false;
-  switch (static_cast<std::uint32_t>(info.f_type)) {
-    case 0x6969:      // NFS
-    case 0x517b:      // SMB
-    case 0xff534d42:  // CIFS
-    case 0xfe534d42:  // SMB 2
-    case 0x00c36400:  // Ceph
-    case 0x5346414f:  // AFS
-    case 0x01021997:  // 9P
-      return true;
-    default: return false;
-  }
-}
-
-// Identifies the file that a path names. 0: there is none.
-ino_t inode_of(const std::string& path) {
-  struct stat info{};
-  return ::stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
-}
-
-// Returns the folder that has the file, or else the nearest one above it that exists.
-std::string nearest_folder(const std::string& file) {
-  std::filesystem::path folder = std::filesystem::absolute(file).parent_path();
-  while (inode_of(folder) == 0 && folder.has_relative_path()) folder = folder.parent_path();
-  return folder;
-}
 
 class File final : public SqlStore {
  public:
@@ -145,15 +115,15 @@ class File final : public SqlStore {
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
     const Statement& query = cached(
-        "SELECT key, version, value, type, expires, alarm, alarm_trace, next_message FROM ringside_state "
-        "WHERE key = ?1");
+        "SELECT key, version, value, type, expires, alarm, alarm_trace, next_message, streams_until "
+        "FROM ringside_state WHERE key = ?1");
     std::vector<Row> rows;
     for (const auto key : keys) {
       Row& found = rows.emplace_back();
       if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = whole_row_of(row); }))
         return failure();
     }
-    return add_outboxes(keys, std::move(rows));
+    return add_parts(keys, std::move(rows));
   }
 
   // The transaction takes the file's read lock once, instead of once for each statement.
@@ -249,9 +219,15 @@ class File final : public SqlStore {
     return {};
   }
 
-  Answer<void> select_outboxes(std::span<const std::string_view> keys, const OnRow& on_row) override {
-    const Statement& query =
-        cached("SELECT " + message_column_names + " FROM ringside_messages WHERE key = ?1");
+  Answer<void> modify(const std::string& sql, std::initializer_list<Parameter> parameters) override {
+    const auto hold = lock_->take(lock_timeout);
+    if (!hold) return locked_out();
+    return execute(cached(sql), parameters) ? Answer<void>() : failure_with_rows();
+  }
+
+  Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
+                              const OnRow& on_row) override {
+    const Statement& query = cached(sql + "key = ?1");
     for (const auto key : keys)
       if (!execute(query, {key_text(key)}, on_row)) return failure();
     return {};
@@ -401,12 +377,12 @@ class File final : public SqlStore {
   Answer<Written> write_one(const keys::Write& write, WallTime now) {
     constexpr const char* sql =
         R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, alarm_trace,
-                                       next_message)
-           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)
+                                       next_message, streams_until)
+           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)
            ON CONFLICT (key) DO UPDATE
            SET version = excluded.version, value = excluded.value, slice = excluded.slice, alarm_trace = excluded.alarm_trace,
                type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
-               next_message = excluded.next_message
+               next_message = excluded.next_message, streams_until = excluded.streams_until
            WHERE ringside_state.version = excluded.was)";
     const Statement& change = cached(sql);
     if (!change) return failure();
@@ -421,6 +397,9 @@ class File final : public SqlStore {
     for (const auto& answer : write.answers)
       if (!add_answer(write.key, *answer)) return failure_with_rows();
     if (write.had != write.row.outbox && !write_messages(write)) return failure_with_rows();
+    if (write.had_streams != write.row.streams)
+      for (const StreamWrites all(write); const auto& each : all.statements)
+        if (!execute(cached(each.sql), each.parameters)) return failure_with_rows();
     return Written{.stored = true, .was_missing = is_inserted && write.was != keys::Version{}};
   }
 
@@ -464,7 +443,7 @@ class File final : public SqlStore {
     auto swept = remove_all(
         R"(DELETE FROM ringside_state
            WHERE rowid IN (SELECT rowid FROM ringside_state
-             WHERE expires > 0 AND expires < ?1 AND alarm = 0 AND next_message = 0 LIMIT 1000))",
+             WHERE expires > 0 AND expires < ?1 AND alarm = 0 AND next_message = 0 AND streams_until < ?1 LIMIT 1000))",
         now - keys::tombstone_time);
     if (!swept && swept.error().obstacle == keys::Obstacle::none) return swept;
     auto answers = remove_all(
@@ -473,6 +452,11 @@ class File final : public SqlStore {
              WHERE expires < ?1 AND NOT EXISTS (SELECT 1 FROM ringside_messages WHERE id = ringside_answers.id)
              LIMIT 1000))",
         now);
+    const auto has_more = sweep_streams([&](const std::string& sql, const OnRow& on_row) {
+      return select(sql + "expires < ?1 LIMIT 100", {millis(now - keys::tombstone_time)}, on_row);
+    });
+    if (!has_more) return has_more.error();
+    if (*has_more) sweep_at_ = {};
     return answers ? swept : answers;
   }
 

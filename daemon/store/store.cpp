@@ -28,6 +28,7 @@ keys::Row whole_row_of(const ResultRow& row) {
   keys::Row found = row_of(row);
   if (!row.is_null(6)) found.alarm_trace = keys::Value::make(row.text(6));
   if (row.number(7) > 0) found.outbox = new keys::Outbox();
+  if (row.number(8) > 0) found.streams = new keys::Streams();
   return found;
 }
 
@@ -93,35 +94,42 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
   const keys::Row& row = write.row;
   const Bytes value = row.value ? Bytes{row.value->bytes()} : Bytes{};
   const std::string_view type = row.value ? std::string_view(row.value->type()) : "";
+  // A row without a value lasts as long as its other parts, or an earlier version would delete it.
+  const WallTime streams_until = row.streams ? row.streams->expires : WallTime{};
+  const WallTime expires = row.value    ? row.expires
+                           : row.outbox ? WallTime{}
+                                        : std::max(row.expires, streams_until);
   return {encoded_key,
           row.version.number,
           write.was.number,
           value,
           type,
-          row.outbox && !row.value ? 0 : millis(row.expires),  // or an earlier version would delete the row
+          expiry_of(expires),
           millis(now),
           millis(row.alarm),
           keys::slice_of(write.key),
           row.alarm_trace ? Bytes{row.alarm_trace->bytes()} : Bytes{},
-          millis(keys::next_due(row.outbox))};
+          millis(keys::next_due(row.outbox)),
+          millis(streams_until)};
 }
 
-Answer<std::vector<keys::Row>> SqlStore::add_outboxes(std::span<const std::string_view> names,
-                                                      std::vector<keys::Row> rows) {
+Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,
+                                                   std::vector<keys::Row> rows) {
   std::vector<std::string_view> wanted;
   for (std::size_t i = 0; i < rows.size(); ++i)
     if (rows[i].outbox) wanted.push_back(names[i]);
-  if (wanted.empty()) return rows;
+  if (wanted.empty()) return add_streams(names, std::move(rows));
   std::map<std::string, std::vector<keys::MessagePtr>> found;
-  auto done = select_outboxes(wanted, [&found](const ResultRow& row) {
-    KeyedMessage each = message_of(row);
-    found[std::move(each.key)].push_back(std::move(each.message));
-  });
+  auto done = select_of_keys("SELECT " + message_column_names + " FROM ringside_messages WHERE ", wanted,
+                             [&found](const ResultRow& row) {
+                               KeyedMessage each = message_of(row);
+                               found[std::move(each.key)].push_back(std::move(each.message));
+                             });
   if (!done) return std::move(done).error();
   for (auto& [key, messages] : found) std::ranges::sort(messages, {}, &keys::Message::number);
   for (std::size_t i = 0; i < rows.size(); ++i)
     if (rows[i].outbox) rows[i].outbox = keys::Outbox::make(found[std::string(names[i])]);
-  return rows;
+  return add_streams(names, std::move(rows));
 }
 
 // A receipt is deleted only after its message. So if there is no receipt, and afterwards the message is still there,
@@ -155,7 +163,7 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
   const std::string sql = R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
          WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
            AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))" +
-                          std::string(has_messages() ? " OR next_message > 0" : "") +
+                          std::string(has_messages() ? " OR next_message > 0 OR streams_until > $5" : "") +
                           ") ORDER BY key LIMIT $6";
   const std::string begin = key_text(prefix), last = key_text(after);
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index

@@ -17,6 +17,7 @@
 #include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/keys/outbox.hpp"
+#include "daemon/keys/stream.hpp"
 
 namespace ringside::store {
 
@@ -35,13 +36,18 @@ using Answer = Result<T, Failure>;
 
 struct Listed {
   std::string key;     // the original key, without the table's percent-encoding
-  keys::Row row;       // without its outbox
+  keys::Row row;       // without its outbox and its streams
   WallTime changed{};  // when the row was last written
 };
 
 struct KeyedMessage {
   std::string key;  // whose outbox has the message
   keys::MessagePtr message;
+};
+
+struct KeyedStream {
+  std::string key;
+  keys::StreamPtr stream;
 };
 
 struct KeyedResponse {
@@ -90,7 +96,7 @@ class Store {
   // be unique and ascending. After a Failure the commit result is unknown. A locked or rejected row is no
   // Failure: its result names the obstacle, and the other rows are written in several transactions.
   virtual Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) = 0;
-  // Returns up to `most` keys after `after` that have a value, an alarm or messages, ordered by their encoded text.
+  // Returns up to `most` keys after `after` that have a value, an alarm, messages or streams, by their encoded text.
   virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) = 0;
   // Returns up to `most` keys that have responses which are not erased, in the order of the database. They
@@ -102,6 +108,13 @@ class Store {
   // Returns up to `most` messages after the key's message `number`, by encoded key and number. Bodies may be cut.
   virtual Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
                                                           bool only_failing, int most) = 0;
+  // Returns up to `most` streams after the key's stream `name`, by encoded key and name, without tail and producers.
+  virtual Answer<std::vector<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
+                                                        WallTime now) = 0;
+  // Returns consecutive chunks of a stored stream: the one with the byte `from`, and those that begin within
+  // limits::stream_page_bytes of it. Empty: the store does not have that byte.
+  virtual Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,
+                                                       std::int64_t from) = 0;
   // Returns the next page of a scan, with up to `most` alarms. It reads no rows of other slices.
   virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
   // Returns up to `most` receipts and unexpired stored responses after `after`, ordered by id.
@@ -110,7 +123,7 @@ class Store {
   // expires at the epoch counts as none, even as a receipt.
   virtual Answer<void> add_answers(std::span<const KeyedResponse>) = 0;
   // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses, except receipts of stored
-  // messages, and rows that have had no value or message for a day.
+  // messages, the rest of deleted streams, and rows and streams that have been empty or expired for a day.
   // Returns the delay until the next call. Locked rows are left for that call. If the
   // database refuses to delete a row, the result is a Failure with an obstacle. With several servers, only
   // the shards of these slices are cleaned.

@@ -83,6 +83,7 @@ struct Worker::State {
                                     .restart_queue = &restart_queue,
                                     .watches = &watches,
                                     .detached = &detached,
+                                    .readers = &readers,
                                     .upstream_heads = &upstream_heads,
                                     .load = &load,
                                     .key_service = &shared.key_service,
@@ -182,6 +183,7 @@ struct Worker::State {
     acceptors.clear();
     connections.app.close_idle();
     watches.end_all();
+    readers.drain();
     std::vector<ClientSession*> open;
     for (const auto& entry : clients) open.push_back(entry.first);
     for (ClientSession* session : open) session->drain();
@@ -247,6 +249,7 @@ struct Worker::State {
   Load load;
   std::unique_ptr<Adapter> adapter;
   std::optional<Scheduler> scheduler;  // on the first worker only
+  StreamReaders readers;
   TlsAcceptor door;
   std::vector<std::unique_ptr<const WebGuard>> guards;  // for the API's and the adapter's listeners
   std::vector<std::unique_ptr<ApiAccess>> accesses;     // one for each API listener

@@ -366,7 +366,8 @@ std::optional<std::vector<keys::Row>> read_versions(store::Store& target, dapr::
                            "the target has state for the key already; --replace replaces it");
         is_free = false;
       }
-      versions.push_back({.version = row.version, .value = nullptr, .outbox = row.outbox});
+      versions.push_back(
+          {.version = row.version, .value = nullptr, .outbox = row.outbox, .streams = row.streams});
     }
   return is_free ? std::optional(std::move(versions)) : std::nullopt;
 }
@@ -389,7 +390,8 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
                                 .expires = lifetime == Millis::zero() ? WallTime{} : now + lifetime,
                                 .alarm = next == nullptr ? WallTime{} : next->due()},
                         .was = was->version,
-                        .had = was->outbox});
+                        .had = was->outbox,
+                        .had_streams = was->streams});
       if (++was == versions.end() || writes.size() == rows_at_once)
         write_all(target, std::exchange(writes, {}), now);
     }

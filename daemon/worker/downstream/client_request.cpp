@@ -37,6 +37,8 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   record_ = context_.access_log.begin(head, client, context_.rng);
   watch_.reset();
   scatter_.reset();
+  reader_.reset();
+  exchange_.restore();
   to_head_ = head.method == "HEAD";
   grpc_ = head.http2 && is_grpc(head.fields);  // gRPC needs HTTP/2; the content type is not enough
   from_peer_ = refused_ = response_began_ = tunnel_ = false;
@@ -51,6 +53,7 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   route_of(head, client, context_.config, context_.routes.back(), wanted, {.is_whole = end});
   if (wanted.kind == Route::Kind::needs_body) return begin_search(head, client);
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
+  if (wanted.kind == Route::Kind::preflight) return answer(api::stream_preflight());
   if (wanted.kind == Route::Kind::api) return begin_api(head, client, end);
   if (!end) await_body();
   exchange_->start_from_client(head, wanted, client, end);
@@ -251,6 +254,14 @@ void ClientRequest::answer_api() {
 
 // --- the response
 
+void ClientRequest::serve_stream(const std::string& key, const std::string& name, const api::StreamRead& read,
+                                 const StreamReader::Fields& fields) {
+  if (kind_ != Kind::exchange) return connection_.abort_reply();  // the adapter's API has no streams
+  kind_ = Kind::stream;
+  reader_ = std::make_unique<StreamReader>(context_, connection_, key, name, read, fields);
+  if (reader_->is_live()) exchange_.shed();
+}
+
 void ClientRequest::refuse(const api::Problem& problem) {
   context_.metrics.bad_requests.add();
   refused_ = true;
@@ -289,6 +300,7 @@ void ClientRequest::drained() {
   if (kind_ == Kind::watch) watch_->drained();
   if (kind_ == Kind::scatter) scatter_->drained();
   if (kind_ == Kind::adapter) adapter_->drained();
+  if (kind_ == Kind::stream) reader_->drained();
 }
 
 // --- the end
@@ -298,6 +310,7 @@ bool ClientRequest::client_ended() {
     case Kind::exchange: return exchange_->client_ended();
     case Kind::command: return true;
     case Kind::adapter: return adapter_->client_ended();
+    case Kind::stream: return !reader_->is_live();
     case Kind::none:
     case Kind::search:
     case Kind::api:
@@ -321,7 +334,7 @@ void ClientRequest::client_ended_and_waits() {
 
 void ClientRequest::leave_exchange() {
   if (kind_ == Kind::adapter) adapter_->cancel();
-  exchange_.leave();
+  reader_ ? reader_->cancel() : exchange_.leave();
 }
 
 void ClientRequest::cancel() {

@@ -1,6 +1,6 @@
 // Handles one request in the same way for HTTP/1 and HTTP/2; the connection does the framing. A request for a
 // key or a member becomes an HttpExchange. A request for the API is answered from the view, by the control
-// thread, or by a Watch.
+// thread, or by a Watch. The read of a stream goes on in a StreamReader.
 //
 // The connection reports its input to this class, and sends the output that it is given (Downstream).
 #pragma once
@@ -16,6 +16,7 @@
 #include "daemon/net/timers.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/scatter_call.hpp"
+#include "daemon/worker/downstream/stream_reader.hpp"
 #include "daemon/worker/exchange/context.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
 #include "daemon/worker/state/adapter.hpp"
@@ -105,7 +106,11 @@ class ClientRequest {
       refuse({api::Code::draining, "this member had to leave before the request's body was complete"});
     if (kind_ == Kind::scatter) scatter_->cut(what);
     if (kind_ == Kind::adapter) adapter_->cut(what);
+    if (kind_ == Kind::stream && what == Cut::all) reader_->abort();
   }
+  // As Downstream::serve_stream().
+  void serve_stream(const std::string& key, const std::string& name, const api::StreamRead&,
+                    const StreamReader::Fields&);
 
   // --- what the connection has sent
   void continue_sent();  // 100 Continue was sent; restarts the body's timeout
@@ -121,6 +126,7 @@ class ClientRequest {
     return kind_ == Kind::exchange ? exchange_->body_finished() : body_ended_;
   }
   [[nodiscard]] bool is_exchange() const { return kind_ == Kind::exchange && exchange_->active(); }
+  [[nodiscard]] bool reads_stream() const { return kind_ == Kind::stream; }
   [[nodiscard]] bool is_command() const { return kind_ == Kind::command; }
   [[nodiscard]] bool refused() const { return refused_; }  // if true, the request body may be partly unread
   [[nodiscard]] bool to_head() const { return to_head_; }
@@ -136,6 +142,7 @@ class ClientRequest {
     watch,     // an API request that waits, or a stream of events
     scatter,   // an API request that asks many apps
     adapter,   // a request for the adapter's API
+    stream,    // a read of a key's stream
   };
 
   void begin_search(const http::RequestHead&, const Client&);
@@ -150,6 +157,7 @@ class ClientRequest {
   void answer(const api::Response&);
   void check_body();
   [[nodiscard]] ExchangeHandle& exchange() {
+    exchange_.restore();
     return kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
   }
   void leave_exchange();
@@ -169,6 +177,7 @@ class ClientRequest {
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins
   std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins
+  std::unique_ptr<StreamReader> reader_;     // kept until the next request begins
   std::unique_ptr<AdapterRequest> adapter_;  // only on the adapter's listener
   std::unique_ptr<AccessRecord> record_;     // null: the request gets no line in the access log
   net::Timer timer_;                         // detects a body that arrives too slowly

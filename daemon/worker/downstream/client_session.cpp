@@ -18,6 +18,7 @@ namespace ringside::worker {
 namespace {
 
 constexpr std::size_t buffer_max = limits::head_bytes + limits::read_ahead_bytes;
+constexpr std::size_t idle_reader_bytes = 512;  // a reader that has caught up keeps no larger buffer
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
 std::string make_answer() {
@@ -358,7 +359,7 @@ void ClientSession::flush() {
     return;
   }
   stream_.flush();
-  if (state_ == State::request && stream_.backlog() == 0) return request_.drained();
+  if (state_ == State::request && stream_.backlog() == 0) return on_drained();
   if (state_ == State::answered) next_request();
 }
 
@@ -376,7 +377,10 @@ void ClientSession::next_request() {
 
 void ClientSession::on_drained() {
   switch (state_) {
-    case State::request: return request_.drained();
+    case State::request:
+      request_.drained();
+      if (request_.reads_stream()) stream_.shrink(idle_reader_bytes);
+      return;
     case State::answered: return context_.batch.flush(*this);
     case State::lingering: return timer_.after(limits::linger_time);
     case State::greeting:

@@ -88,6 +88,7 @@ class OpenEndedStage;
 class Pipeline;
 class Relay;
 class RestartQueue;
+class StreamReaders;
 class UpstreamHeads;
 class Watches;
 class Breakers;
@@ -110,6 +111,7 @@ struct Parts {
   RestartQueue* restart_queue = nullptr;  // holds requests while the app restarts
   Watches* watches = nullptr;             // API requests that wait for a change
   DetachedRequests* detached = nullptr;   // requests that continue after their client has left
+  StreamReaders* readers = nullptr;
   UpstreamHeads* upstream_heads = nullptr;
   Load* load = nullptr;  // request counts and times, by owner and by key
   keys::KeyService* key_service = nullptr;

@@ -18,7 +18,12 @@ class ExchangeHandle {
   ExchangeHandle(const ExchangeHandle&) = delete;
   ExchangeHandle& operator=(const ExchangeHandle&) = delete;
 
-  HttpExchange* operator->() const { return exchange_.get(); }  // never null
+  HttpExchange* operator->() const { return exchange_.get(); }  // never null, except after shed()
+  // Frees the idle exchange while its connection does something else for long. Call restore() before any other use.
+  void shed() { context_.batch.delete_later(std::move(exchange_), nullptr); }
+  void restore() {
+    if (!exchange_) exchange_ = std::make_unique<HttpExchange>(context_, *this);
+  }
   void leave();  // abandons the request; the Downstream gets no more calls for it
   // For a body that is in memory: sends and removes as much of `rest` as the exchange accepts, and ends the
   // body once `rest` is empty. Call this function again from Downstream::more_body().

@@ -122,6 +122,7 @@ void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& 
   from_member = true;
   auto text = http::find(from.fields, http::Name::ringside_key);
   if (!text) text = http::find(from.fields, "ringside-message-key");
+  if (!text) text = http::find(from.fields, "ringside-stream-key");
   if (!text || !http::percent_decode(*text, key)) key.clear();
   head.assign(from);
   take_metadata(head.get(), true, metadata);
@@ -168,6 +169,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   metadata.clear();
   metadata.from = context.view->name;
   metadata.of_state = request.of_state;
+  metadata.held = request.held;
   metadata.response_timeout = request.timeout;
   metadata.repeatable = !request.message.empty() || request.of_state;
   make_request_id(context.rng, metadata.request_id);

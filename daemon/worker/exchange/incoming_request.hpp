@@ -26,7 +26,8 @@ struct OwnRequest {
   std::uint64_t timer = 0;          // the adapter's id of the timer; 0: none
   std::optional<Millis> timeout{};  // none: forward.timeout
   bool pinned = false;              // served on this node, regardless of the key's owner
-  bool of_state = false;            // a read of /v1/state, at whichever member serves the key
+  bool of_state = false;            // a read of /v1/state or /v1/stream, at whichever member serves the key
+  bool held = false;                // as Metadata::held
 };
 
 struct IncomingRequest {
@@ -75,6 +76,15 @@ struct IncomingRequest {
     return is_send() || (metadata.of_state && !key.empty() && http().target.starts_with(messages_prefix));
   }
   [[nodiscard]] bool is_delivery() const { return !metadata.message.empty(); }
+
+  // --- streams (keys/stream.hpp)
+  [[nodiscard]] bool is_stream_call() const {
+    return metadata.of_state && http().target.starts_with(api::stream_prefix);
+  }
+  // Whether a member asks for the next page for its readers. It asks again after any failure, which no client sees.
+  [[nodiscard]] bool is_page_poll() const {
+    return metadata.held && (is_own_ || from_member) && is_stream_call();
+  }
 
   // --- sessions (routes/session.hpp)
   // Whether the request's session is at this node's app.

@@ -39,6 +39,10 @@ void add_routing_fields(std::vector<http::Field>& fields, const api::View& view,
   fields.push_back({"Ringside-Version", view.ring_version, http::Name::ringside});
 }
 
+bool is_verdict_of_stream(Code code) {
+  return code >= Code::no_stream && code <= Code::stream_full;
+}
+
 void forbid_retry(std::vector<http::Field>& fields, const IncomingRequest& request) {
   if (!request.from_member && !request.metadata.repeatable) fields.push_back({"X-Should-Retry", "false"});
 }
@@ -49,7 +53,8 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   // If an earlier attempt may have run, an error that says `executed: no` is replaced by app_error. An
   // outdated message keeps state_differs, because the Scheduler recognises it by that code.
   const bool is_stale_message = request.ends_message && problem.code == Code::state_differs;
-  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_message) {
+  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_message &&
+      !is_verdict_of_stream(problem.code)) {
     problem.code = Code::app_error;
     problem.detail = "an earlier attempt may have run; then " + problem.detail;
     problem.remedy = {};
@@ -62,7 +67,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   // The refusal of an offer and the name of a holder are usual steps of placement.
   const bool is_step =
       problem.code == Code::not_owner && (request.metadata.offer || !request.named_holder.empty());
-  if (!is_step)
+  if (!is_step && !request.is_page_poll())
     (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no)
         .add();
 

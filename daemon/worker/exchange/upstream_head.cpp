@@ -41,9 +41,11 @@ void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequ
     head_.authority = context.view->name;
   if (!to_ringside && !metadata.client.empty()) put_forwarded(head_, metadata.client, metadata.secured);
   // An earlier version refuses a request without Ringside-Key. It would store no receipt for a message, and would
-  // take a call of /v1/messages for one of /v1/state.
+  // take a call of /v1/messages or /v1/stream for one of /v1/state.
   if (to_ringside && (request.is_delivery() || request.is_message_call()))
     add("Ringside-Message-Key", key_);
+  else if (to_ringside && request.is_stream_call())
+    add("Ringside-Stream-Key", key_);
   else if (!request.key.empty() && (to_ringside || !metadata.keyless))
     fields.push_back({"Ringside-Key", key_, http::Name::ringside_key});
   // The id of an alarm is only its time, which other keys may share.

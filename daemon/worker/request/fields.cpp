@@ -430,6 +430,7 @@ ReplyNotes take_reply(http::ResponseHead& head) {
         if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
         if (http::equals_ignore_case(name, "ringside-load")) notes.load = value;
         if (http::equals_ignore_case(name, "ringside-holder")) notes.holder = value;
+        if (http::equals_ignore_case(name, "ringside-stream")) notes.stream = value;
         if (http::equals_ignore_case(name, "ringside-state-unchecked")) notes.is_unchecked = true;
         return true;
       default: return http::is_of_one_connection(known) || http::is_ringside(known);

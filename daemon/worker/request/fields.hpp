@@ -138,10 +138,11 @@ struct ReplyNotes {
   // Values of the Ringside-* fields that another ringside has set. state_fields.hpp reads an app's fields.
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
-  std::string_view repeat{};  // the Ringside-Repeat value that another ringside has set
-  std::string_view load{};    // Ringside-Load, the answer to an offer
-  std::string_view holder{};  // Ringside-Holder, the answer to Ringside-Direct
-  bool is_unchecked = false;  // the response has Ringside-State-Unchecked
+  std::string_view repeat{};                 // the Ringside-Repeat value that another ringside has set
+  std::string_view load{};                   // Ringside-Load, the answer to an offer
+  std::string_view holder{};                 // Ringside-Holder, the answer to Ringside-Direct
+  bool is_unchecked = false;                 // the response has Ringside-State-Unchecked
+  std::optional<std::string_view> stream{};  // Ringside-Stream, of the app or of another ringside
 };
 
 // Parses Ringside-Alarm: a duration from now (parse_time_left), an RFC 3339 time, or "off". "off" is returned

@@ -18,6 +18,12 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::unknown_app:
     case api::Code::no_route:
     case api::Code::idempotency_mismatch:
+    case api::Code::no_stream:
+    case api::Code::bad_offset:
+    case api::Code::stream_gone:
+    case api::Code::stream_conflict:
+    case api::Code::stale_producer:
+    case api::Code::not_implemented:
     case api::Code::wrong_host: return GrpcStatus::invalid_argument;
     case api::Code::wrong_origin:
     case api::Code::reserved_path:
@@ -27,6 +33,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::state_too_large:
     case api::Code::key_queue_full:
     case api::Code::outbox_full:
+    case api::Code::stream_full:
     case api::Code::overloaded: return GrpcStatus::resource_exhausted;
     case api::Code::timeout: return GrpcStatus::deadline_exceeded;
     case api::Code::no_state:

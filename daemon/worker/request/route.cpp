@@ -272,13 +272,14 @@ void api_route(const http::RequestHead& head, Route& out) {
   if (head.target.starts_with(route_prefix)) return by_path(head.target, route_prefix, out);
   if (head.target.starts_with(nodes_prefix)) return by_node(head.target, out);
   if (head.target.starts_with(state_prefix)) return by_state(head.target, out);
-  if (page_of(head) == alarms_page || page_of(head) == messages_prefix) {
+  if (page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page) {
     out.of_state = true;
     out.target = head.target;
     out.kind = Route::Kind::local;
     return;
   }
-  for (const auto prefix : {send_prefix, messages_prefix})
+  for (const auto prefix :
+       {send_prefix, messages_prefix, api::stream_prefix.substr(0, api::stream_prefix.size() - 1)})
     if (head.target.starts_with(prefix)) {
       by_path(head.target, prefix, out);
       out.of_state = true;
@@ -365,6 +366,10 @@ void route_of(const http::RequestHead& head, const Client& client, const config:
     case Listener::telemetry: return telemetry_route(head, out);
     case Listener::adapter:  // the adapter does its own routing
     case Listener::api: break;
+  }
+  if (head.method == "OPTIONS" && head.target.starts_with(api::stream_prefix)) {
+    api_route(head, out);
+    if (out.of_state) return void(out.kind = Route::Kind::preflight);
   }
   const auto verdict =
       client.access != nullptr ? client.access->judge(head, client.caller) : ApiAccess::Verdict{};

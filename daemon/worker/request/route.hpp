@@ -59,6 +59,7 @@ struct Route {
     node,
     session,  // the node of the request's session (entry->rule.session)
     api,
+    preflight,   // OPTIONS for a stream. A browser sends it without a token, and the response tells nothing
     needs_body,  // the key is in the body: find the route again with more of it
     refused,
   };
@@ -80,6 +81,7 @@ struct Route {
 
 // The calls for messages. A key follows as the next segment.
 inline constexpr std::string_view send_prefix = "/v1/send", messages_prefix = "/v1/messages";
+inline constexpr std::string_view streams_page = "/v1/streams";
 
 // The routing functions below overwrite `out` and reuse its memory, because they run for every request.
 

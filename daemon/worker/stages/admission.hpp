@@ -72,6 +72,8 @@ class AdmissionStage final : public Stage, RingWaiter {
   // Returns false if forward.in_flight is reached. A held request is mostly idle, so it counts as a stream.
   [[nodiscard]] bool admit() {
     if (request_.metadata.held && become_stream()) return true;
+    if (request_.is_page_poll())
+      request_.metadata.held = false;  // idle readers must not use up forward.in_flight
     if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
     count_as(Count::in_flight);
     return true;
@@ -122,6 +124,8 @@ class AdmissionStage final : public Stage, RingWaiter {
 
   Next wait_for_owner() {
     assert(!exchange_.attempt().active());
+    // Thousands of readers would leave no room for other requests.
+    if (request_.is_page_poll()) return answer({api::Code::no_owner, "the key is moving to another member"});
     count_as(Count::waiting);
     if (RingWaiters::contains(*this) || context_.ring_waiters.enter(*this, bytes_held_by(exchange_)))
       return Next::go;

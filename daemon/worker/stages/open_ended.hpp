@@ -48,7 +48,7 @@ class OpenEndedStage final : public Stage {
   }
 
   Next on_start() override {
-    if (request_.metadata.held) enlist();
+    if (request_.metadata.held && !request_.is_page_poll()) enlist();  // the owner ends a poll itself
     return Next::go;
   }
 

@@ -55,7 +55,8 @@ class Stages {
         request.begins || request.spills || metadata.stays || metadata.offer || metadata.learns;
     return std::tuple{
         // These stages act at every member that the request passes.
-        context.spans != nullptr ? &trace() : nullptr,
+        &stream_,
+        context.spans != nullptr && !(request.is_stream_call() && request.is_read()) ? &trace() : nullptr,
         &timing_,
         &admission_,
         &open_ended_,
@@ -97,7 +98,7 @@ class Stages {
   }
 
   StateApiStage& state_api() {
-    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_);
+    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, stream_);
     return *state_api_;
   }
 
@@ -117,6 +118,7 @@ class Stages {
   }
 
   HttpExchange& exchange_;
+  StreamStage stream_{exchange_};
   TimingStage timing_{exchange_};
   AppSlotStage app_slot_{exchange_, timing_};
   AdmissionStage admission_{exchange_, app_slot_};

@@ -39,8 +39,9 @@ class ReportStage final : public Stage {
   }
 
   Next on_response(Response& response) override {
-    warn_of_unused(response.head.fields, why_no_state());
+    warn_of_unused(response.head.fields, why_no_state(), response.head.status);
     response.notes = take_reply(response.head);
+    if (response.notes.stream && !may_name_stream(response.head.status)) response.notes.stream.reset();
     const bool at_app = forwarding_.at_app();
     const std::string_view named = at_app ? context_.view->name : response.notes.served_by;
     response.served_by = named.empty() ? forwarding_.routing().owner() : named;
@@ -67,14 +68,25 @@ class ReportStage final : public Stage {
     return "the request has no key, or its route has `session`";
   }
 
-  void warn_of_unused(const std::vector<http::Field>& fields, std::string_view why_not_state) {
+  [[nodiscard]] bool may_name_stream(int status) const {
+    return (status == 200 || status == 204) && request_.is_read() && request_.has_key() &&
+           request_.other_app.empty();
+  }
+
+  void warn_of_unused(const std::vector<http::Field>& fields, std::string_view why_not_state,
+                      int status = 0) {
     if (!forwarding_.at_app() || request_.metadata.of_state || !request_.other_app.empty()) return;
-    for (const auto& field : fields)
-      if (http::is_ringside(field.known))
+    for (const auto& field : fields) {
+      if (!http::is_ringside(field.known)) continue;
+      if (!http::equals_ignore_case(field.name, "ringside-stream"))
         warn_of_field(exchange_, field.name,
-                      is_state_field(field.known)
-                          ? why_not_state
-                          : "a response can have Ringside-State, Ringside-State-TTL and Ringside-Alarm");
+                      is_state_field(field.known) ? why_not_state
+                                                  : "a response can have Ringside-State, Ringside-State-TTL, "
+                                                    "Ringside-Alarm and Ringside-Stream");
+      else if (!may_name_stream(status))
+        warn_of_field(exchange_, field.name,
+                      "it is for a response with 200 or 204 to a GET or HEAD with a key");
+    }
   }
 
   void add_fields(Response& response, bool at_app) {

@@ -1,26 +1,28 @@
-// Serves the calls of /v1/state, /v1/send and /v1/messages in place of the app.
+// Serves the calls of /v1/state, /v1/send, /v1/messages and /v1/stream in place of the app.
 //
 // A call with Ringside-Call-Chain belongs to the turn of the chain's last request. Only the member that runs this turn
 // knows it, and the app calls that member. So the entry decides whether the call joins the turn, is refused because
 // the turn was aborted, or is stored on its own at its key's owner (decisions/0093).
 #pragma once
 
+#include "daemon/worker/stages/stream.hpp"
 #include "daemon/worker/stages/timing.hpp"
 #include "daemon/worker/state/message_call.hpp"
 #include "daemon/worker/state/state_call.hpp"
+#include "daemon/worker/state/stream_call.hpp"
 
 namespace ringside::worker {
 
 class StateApiStage final : public Stage {
  public:
-  StateApiStage(HttpExchange& exchange, TimingStage& timing)
-      : Stage(exchange),
-        timing_(timing),
-        state_(exchange),
-        messages_(exchange),
-        timer_(context_.timers, [this] { resume(); }) {}
+  StateApiStage(HttpExchange& exchange, TimingStage& timing, StreamStage& stream)
+      : Stage(exchange), timing_(timing), stream_(stream), timer_(context_.timers, [this] { resume(); }) {}
 
   Next on_start() override {
+    if (request_.is_stream_call() && !request_.is_read())
+      let_change_wait();
+    else if (request_.is_stream_call() && !request_.from_member && !request_.is_own())
+      return stream_.serve(api::encoded_stream_name(request_.http().target));
     if (request_.from_member || request_.metadata.callers.empty() || !request_.has_key() ||
         context_.store == nullptr || !request_.http().target.starts_with("/v1/"))
       return Next::go;
@@ -39,7 +41,8 @@ class StateApiStage final : public Stage {
     request_.here_only = true;
     exchange_.renew_routing();
     const auto most =
-        std::max(static_cast<std::size_t>(context_.config.state.value_max), limits::message_bytes);
+        std::max(static_cast<std::size_t>(context_.config.state.value_max),
+                 request_.is_stream_call() ? limits::stream_append_bytes : limits::message_bytes);
     exchange_.request_body().begin(exchange_.body_finished(), most + 1);
     return Next::go;
   }
@@ -47,7 +50,10 @@ class StateApiStage final : public Stage {
   Next on_app() override {
     enter_step();
     if (request_.turn.ticket != 0 && !request_.is_read() && await_turn() == Next::stop) return Next::stop;
-    request_.is_message_call() ? messages_.serve() : state_.serve();
+    if (request_.is_stream_call())
+      request_.is_read() ? serve<PageCall>() : serve<StreamCall>();
+    else
+      request_.is_message_call() ? serve<MessageCall>() : serve<StateCall>();
     return Next::stop;
   }
 
@@ -58,7 +64,7 @@ class StateApiStage final : public Stage {
   }
 
   Next on_body_end() override {
-    if (state_.is_active() || messages_.is_active()) enter_step();
+    if (forwarding_.at_app() && exchange_.attempt().active()) enter_step();
     if (!forwarding_.is<forward::AwaitingBody>()) return Next::go;
     resume();
     return Next::stop;
@@ -68,6 +74,26 @@ class StateApiStage final : public Stage {
 
  private:
   using State = keys::Transaction::State;
+
+  template <class Call>
+  void serve() {
+    auto& call = std::get<std::unique_ptr<Call>>(calls_);
+    if (!call) call = std::make_unique<Call>(exchange_);
+    call->serve();
+  }
+
+  // The protocol's producers give up at the first error. So the whole body is kept for the key's next owner, which
+  // also gets a change that was in flight if it would recognise the repeat.
+  void let_change_wait() {
+    const http::RequestHead& head = request_.http();
+    const bool has_key = context_.config.state.answer_ttl > Millis::zero() &&
+                         !http::find(head.fields, http::Name::idempotency_key).value_or("").empty();
+    const bool is_recognised =
+        head.method == "POST" && (exchange_.body_finished() || http::find(head.fields, "producer-id"));
+    request_.metadata.repeatable = head.method == "PUT" || has_key || is_recognised;
+    exchange_.renew_routing();
+    exchange_.request_body().begin(exchange_.body_finished(), limits::stream_append_bytes + 1);
+  }
 
   // A change takes no turn. It waits for its body, and then for the store.
   void enter_step() {
@@ -105,8 +131,11 @@ class StateApiStage final : public Stage {
   }
 
   TimingStage& timing_;
-  StateCall state_;
-  MessageCall messages_;
+  StreamStage& stream_;
+  // Each is made on first use, because thousands of exchanges may only wait for a page.
+  std::tuple<std::unique_ptr<StateCall>, std::unique_ptr<MessageCall>, std::unique_ptr<StreamCall>,
+             std::unique_ptr<PageCall>>
+      calls_;
   net::Timer timer_;
 };
 

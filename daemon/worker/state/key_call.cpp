@@ -3,7 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/worker/exchange/own_response.hpp"
+
 namespace ringside::worker {
+
+api::Problem no_store() {
+  return {.code = api::Code::not_found,
+          .detail = "no state is kept (state.store is not set)",
+          .remedy = "Set state.store, or start the app with `ringside run --state`."};
+}
 
 std::optional<api::Problem> objection_to_key(const HttpExchange& exchange) {
   if (exchange.upstream_head().key().size() <= limits::state_key_bytes) return std::nullopt;
@@ -14,10 +22,7 @@ std::optional<api::Problem> objection_to_key(const HttpExchange& exchange) {
 
 void KeyCall::serve() {
   if (auto objection = objection_to_key(owner_)) return owner_.answer(std::move(*objection));
-  if (context_.store == nullptr)
-    return owner_.answer({.code = api::Code::not_found,
-                          .detail = "no state is kept (state.store is not set)",
-                          .remedy = "Set state.store, or start the app with `ringside run --state`."});
+  if (context_.store == nullptr) return owner_.answer(no_store());
   attach(owner_.attempt());
   replying_ = false;
   start(owner_.request(), owner_.request_body().empty());
@@ -51,7 +56,14 @@ void KeyCall::more_reply() {
     exchange()->reply_body(piece);
   }
   if (!is_active() || !replying_) return;
+  std::string().swap(reply_);  // the call outlives its request
   detach().reply_end(trailers_);
+}
+
+void KeyCall::respond(Result<api::Response, api::Problem> result) {
+  if (!result) return refuse(std::move(result).error());
+  http::ResponseHead head = head_of(*result);
+  reply(std::move(head), std::move(result->body));
 }
 
 void KeyCall::refuse(api::Problem problem) {

@@ -30,6 +30,7 @@ class KeyCall : public Upstream {
   // Sends the response and ends the call. `head` has all fields except the framing.
   void reply(http::ResponseHead head, std::string body, http::Trailers = {});
   void refuse(api::Problem);
+  void respond(Result<api::Response, api::Problem>);  // by one of the two
   [[nodiscard]] const IncomingRequest& request() const { return owner_.request(); }
 
   Context& context_;
@@ -42,6 +43,7 @@ class KeyCall : public Upstream {
   std::size_t sent_ = 0;
 };
 
+[[nodiscard]] api::Problem no_store();  // the error for a call that needs state.store
 // Returns the error for a request whose key is too long for the store.
 [[nodiscard]] std::optional<api::Problem> objection_to_key(const HttpExchange&);
 

@@ -32,8 +32,10 @@ void RowEdit::join_turn() {
   if (fits) return end(version);
   end(api::Problem{.code = api::Code::outbox_full,
                    .detail = "a turn can send " + std::to_string(limits::turn_messages) + " messages with " +
-                             print_size(limits::outbox_bytes) + " in all",
-                   .remedy = "Let the key send itself a message, and send the others in that turn."});
+                             print_size(limits::outbox_bytes) + " in all, and change streams " +
+                             std::to_string(limits::turn_appends) + " times with " +
+                             print_size(limits::turn_append_bytes),
+                   .remedy = "Let the key send itself a message, and do the rest in that turn."});
 }
 
 void RowEdit::run(bool reread) {

@@ -74,6 +74,8 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::bad_request,
                    .detail = "the path names no message; nothing was changed",
                    .remedy = "Send DELETE /v1/messages/{key}/{id}, or POST /v1/messages/{key}/{id}/retry."});
+  if (head.target.starts_with(streams_page))
+    return refuse({Code::method_not_allowed, "the list takes GET; a stream is at /v1/stream/{key}/{name}"});
   if (key_.empty())
     return refuse({.code = Code::bad_key,
                    .detail = "the key is empty; nothing was changed",
@@ -155,6 +157,7 @@ bool StateCall::allowed(const keys::Seen& seen) const {
 
 std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   seen_ = seen;
+  seen_.streams = nullptr;  // `seen_` outlives the request
   differs_ = writes() && !allowed(seen);
   const bool has_any = seen.value != nullptr || seen.has_expired || seen.alarm != WallTime{};
   if (!writes() || differs_) return std::nullopt;
@@ -216,7 +219,7 @@ void StateCall::cancel() {
   row_.cancel();
 }
 
-// --- pages of keys, of alarms and of messages
+// --- pages of keys, alarms, messages and streams
 
 // Both functions run on a thread of the store.
 void StateCall::reply_page(auto ask_store, auto render) {
@@ -258,6 +261,23 @@ void StateCall::list_messages(const api::Query& query, int most) {
              [=](const auto& found) { return api::state_messages(found, only_failing, most); });
 }
 
+// The streams of one key are one page.
+void StateCall::list_streams(const api::Query& query, int most) {
+  const WallTime now = context_.key_service->now().wall;
+  const std::string key(query.get("key").value_or(query.get("after").value_or(""))),
+      name(query.get("after_name").value_or(""));
+  if (!query.get("key"))
+    return reply_page([=](store::Store& store) { return store.list_streams(key, name, most, now); },
+                      [=](const auto& found) { return api::state_streams(found, most); });
+  reply_page([=](store::Store& store) { return store.read(std::array{std::string_view(key)}); },
+             [=](const std::vector<keys::Row>& rows) {
+               std::vector<store::KeyedStream> all;
+               for (const auto& stream : keys::streams_of(rows.front().streams))
+                 if (stream->expires > now) all.push_back({key, stream});
+               return api::state_streams(all, -1);
+             });
+}
+
 // Responds with one page. It comes from the store, so any member can serve it.
 void StateCall::list(std::string_view target) {
   const auto query = query_of(target);
@@ -271,6 +291,7 @@ void StateCall::list(std::string_view target) {
                                ", not '" + std::string(*limit) + "'"});
   }
   if (target.starts_with(messages_prefix)) return list_messages(*query, most);
+  if (target.starts_with(streams_page)) return list_streams(*query, most);
   const std::string after(query->get("after").value_or(""));
   if (target.starts_with("/v1/alarms")) {
     const auto last = after.empty() ? std::optional(keys::Alarm{}) : api::parse_after(after);

@@ -17,7 +17,7 @@ class StateCall final : public KeyCall {
  public:
   explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
 
-  // Without a key the call lists the keys that have state, alarms or messages.
+  // Without a key the call lists the keys that have state, alarms, messages or streams.
   void start(const IncomingRequest&, bool end) override;
 
   void send_body(std::string_view) override;
@@ -39,6 +39,7 @@ class StateCall final : public KeyCall {
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);
   void list_messages(const api::Query&, int most);
+  void list_streams(const api::Query&, int most);
   void reply_page(auto ask_store, auto render);
 
   Method method_ = Method::get;

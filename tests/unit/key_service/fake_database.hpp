@@ -128,6 +128,14 @@ class FakeDatabase {
                                                            int) override {
       return unsupported_;
     }
+    Answer<std::vector<store::KeyedStream>> list_streams(std::string_view, std::string_view, int,
+                                                         WallTime) override {
+      return unsupported_;
+    }
+    Answer<std::vector<keys::Chunk>> read_chunks(std::string_view, const keys::Stream&,
+                                                 std::int64_t) override {
+      return unsupported_;
+    }
     Answer<std::vector<store::KeyedResponse>> list_answers(keys::RepeatId, int, WallTime) override {
       return unsupported_;
     }

@@ -15,7 +15,7 @@ using namespace keys;
 
 // A table, its clock, and a store that holds what it was given.
 struct Node {
-  explicit Node(Settings settings = {}) : table(settings, status, 1) {}
+  explicit Node(Settings settings = {}, std::uint64_t seed = 1) : table(settings, status, seed) {}
   explicit Node(StoreStatus& shared) : status(shared), table({}, status, 2) {}
 
   Begun begin(std::uint64_t id, std::string_view key = "k", Access access = {}) {

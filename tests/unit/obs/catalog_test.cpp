@@ -105,6 +105,9 @@ const std::vector<Counter WorkerMetrics::*> worker_counters = {&WorkerMetrics::r
                                                                &WorkerMetrics::messages_delivered,
                                                                &WorkerMetrics::messages_failed,
                                                                &WorkerMetrics::messages_dead,
+                                                               &WorkerMetrics::stream_appends,
+                                                               &WorkerMetrics::stream_appended_bytes,
+                                                               &WorkerMetrics::stream_readers_slow,
                                                                &WorkerMetrics::app_reads,
                                                                &WorkerMetrics::app_timeouts,
                                                                &WorkerMetrics::requests_abandoned,
@@ -120,7 +123,7 @@ const std::vector<Gauge WorkerMetrics::*> worker_gauges = {
     &WorkerMetrics::at_app,           &WorkerMetrics::app_queue,       &WorkerMetrics::upgrades_open,
     &WorkerMetrics::log_streams,      &WorkerMetrics::event_streams,   &WorkerMetrics::long_polls,
     &WorkerMetrics::app_open,         &WorkerMetrics::app_streams,     &WorkerMetrics::owner_waiting,
-    &WorkerMetrics::turn_waiting};
+    &WorkerMetrics::turn_waiting,     &WorkerMetrics::stream_readers};
 const std::vector<Counter ControlMetrics::*> control_counters = {&ControlMetrics::pings_sent,
                                                                  &ControlMetrics::pings_received,
                                                                  &ControlMetrics::ping_reqs_sent,

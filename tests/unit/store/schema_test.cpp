@@ -18,7 +18,8 @@ const Names since_slices{"ringside_answers.slice",    "ringside_state.slice",
                          "ringside_messages_id",      "ringside_streams",
                          "ringside_chunks",           "ringside_state.alarm_trace",
                          "ringside_messages_failing", "ringside_state.next_message",
-                         "ringside_state_next"};
+                         "ringside_state_next",       "ringside_streams.tail",
+                         "ringside_streams_expires",  "ringside_state.streams_until"};
 
 Names all_but(const std::string& name = {}) {
   Names names = before_slices;
@@ -57,7 +58,9 @@ TEST_CASE("a store of the earlier version gets only additions, with which that v
         Statements{"ALTER TABLE ringside_answers ADD COLUMN slice bigint NOT NULL DEFAULT -1",
                    "ALTER TABLE ringside_state ADD COLUMN slice bigint NOT NULL DEFAULT -1",
                    "ALTER TABLE ringside_state ADD COLUMN alarm_trace bytea",
-                   "ALTER TABLE ringside_state ADD COLUMN next_message bigint NOT NULL DEFAULT 0"});
+                   "ALTER TABLE ringside_state ADD COLUMN next_message bigint NOT NULL DEFAULT 0",
+                   "ALTER TABLE ringside_streams ADD COLUMN tail bytea",
+                   "ALTER TABLE ringside_state ADD COLUMN streams_until bigint NOT NULL DEFAULT 0"});
 }
 
 TEST_CASE("a creation or conversion that was interrupted is completed") {
@@ -81,6 +84,8 @@ TEST_CASE("a store that has lost tables, or is not this member's, is refused for
            {{shop, all_but("ringside_state")}, "", "ringside_state was dropped"},
            {{shop, all_but("ringside_answers")}, "", "ringside_answers was dropped"},
            {{shop, all_but("ringside_messages")}, "", "ringside_messages was dropped"},
+           {{shop, all_but("ringside_streams")}, "", "ringside_streams was dropped"},
+           {{shop, all_but("ringside_chunks")}, "", "ringside_chunks was dropped"},
            {{store::Identity{"id", store::distributed_format + 1, "shop"}, all_but()},
             "",
             "update this ringside"},

@@ -1,0 +1,410 @@
+#include "daemon/api/stream_wire.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+#include "daemon/api/json_body.hpp"
+#include "daemon/api/query.hpp"
+#include "daemon/base/hex.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/base/utf8.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::api {
+namespace {
+
+using keys::StreamChange;
+using StreamFields = std::vector<std::pair<std::string, std::string>>;
+
+// A stream has what the app's users have sent. A browser must not run it as a page of the app (section 12.7).
+StreamFields browser_fields() {
+  return {{"X-Content-Type-Options", "nosniff"}, {"Cross-Origin-Resource-Policy", "same-origin"}};
+}
+
+Problem stream_problem(Code code, std::string detail, const StreamFields& more = {}) {
+  Problem refusal{.code = code, .detail = std::move(detail), .fields = browser_fields()};
+  refusal.fields.insert(refusal.fields.end(), more.begin(), more.end());
+  return refusal;
+}
+
+Problem malformed_call(std::string detail) {
+  return stream_problem(Code::bad_request, std::move(detail));
+}
+
+Problem missing_stream() {
+  return stream_problem(Code::no_stream, "the stream was never created, was deleted, or has expired");
+}
+
+// The protocol's numbers have no sign and no leading zeros, and JavaScript can hold them.
+std::optional<std::int64_t> plain_number(std::string_view text) {
+  std::int64_t number = -1;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  if (number < 0 || number >> 53 != 0 || std::to_string(number) != text) return std::nullopt;
+  return number;
+}
+
+bool holds_json(std::string_view type) {
+  return keys::media_type(type) == "application/json";
+}
+
+bool holds_text(std::string_view type) {
+  return holds_json(type) || keys::media_type(type).starts_with("text/");
+}
+
+// Returns the line for a body, which keeps the spelling of its numbers and strings. Empty: the body is `[]`.
+std::optional<std::string> json_line(std::string body) {
+  // The library would skip a byte order mark, and all that follows a NUL.
+  if (body.starts_with('\xef') || body.find('\0') != body.npos || !Json::accept(body)) return std::nullopt;
+  std::ranges::replace_if(body, [](char c) { return c == '\n' || c == '\r'; }, ' ');
+  std::string_view messages = http::trim(body);
+  if (messages.starts_with('[')) messages = http::trim(messages.substr(1, messages.size() - 2));
+  return messages.empty() ? "" : std::string(messages) + "\n";
+}
+
+// Returns what is wrong with the fields of a PUT or POST, apart from their values.
+std::optional<Problem> objection_to_fields(const http::RequestHead& head) {
+  const std::pair<std::string_view, std::string_view> methods[] = {
+      {"Content-Type", head.method}, {"Stream-TTL", "PUT"},   {"Stream-Expires-At", "PUT"},
+      {"Stream-Seq", "POST"},        {"Producer-Id", "POST"}, {"Producer-Epoch", "POST"},
+      {"Producer-Seq", "POST"}};
+  for (const auto& [name, method] : methods) {
+    int count = 0;
+    for (const http::Field& field : head.fields) {
+      if (!http::equals_ignore_case(field.name, name)) continue;
+      if (head.method != method) return malformed_call(std::string(name) + " is for " + std::string(method));
+      if (++count > 1 || field.value.empty() || field.value.size() > limits::stream_field_bytes)
+        return malformed_call(std::string(name) + " must be there once, with 1 to " +
+                              std::to_string(limits::stream_field_bytes) + " bytes");
+    }
+  }
+  for (const std::string_view name : {"stream-forked-from", "stream-fork-offset", "stream-fork-sub-offset"})
+    if (http::find(head.fields, name))
+      return stream_problem(Code::not_implemented, "streams cannot be forked");
+  if (http::find(head.fields, "content-encoding").value_or("identity") != "identity")
+    return malformed_call("a stream keeps only its Content-Type; send the data without Content-Encoding");
+  return std::nullopt;
+}
+
+std::optional<Problem> read_expiry(const std::vector<http::Field>& fields, auto& into) {
+  const auto ttl = http::find(fields, "stream-ttl"), at = http::find(fields, "stream-expires-at");
+  if (ttl && at) return malformed_call("a stream has Stream-TTL or Stream-Expires-At, and not both");
+  if (ttl) {
+    const auto seconds = plain_number(*ttl);
+    if (!seconds || *seconds > duration_max.count() / 1000)
+      return malformed_call("Stream-TTL is a number of seconds such as 3600, for at most 200 years");
+    into.lifetime = std::chrono::seconds(*seconds);
+  }
+  const auto time = at ? parse_rfc3339(*at) : WallTime::max();
+  if (!time) return malformed_call("Stream-Expires-At is a time with a zone, such as 2030-01-02T03:04:05Z");
+  into.expires = *time;
+  return std::nullopt;
+}
+
+std::optional<Problem> read_producer(const std::vector<http::Field>& fields, StreamChange& into) {
+  const auto id = http::find(fields, "producer-id"), epoch = http::find(fields, "producer-epoch"),
+             seq = http::find(fields, "producer-seq");
+  if (!id && !epoch && !seq) return std::nullopt;
+  if (!id || !epoch || !seq)
+    return malformed_call("Producer-Id, Producer-Epoch and Producer-Seq come together");
+  if (!plain_number(*epoch) || !plain_number(*seq))
+    return malformed_call("Producer-Epoch and Producer-Seq are whole numbers from 0 to 2^53-1");
+  into.producer = keys::Producer{http::percent_encode(*id), *plain_number(*epoch), *plain_number(*seq)};
+  return std::nullopt;
+}
+
+void add_end(StreamFields& fields, const keys::Stream& stream, std::int64_t end) {
+  fields.emplace_back("Stream-Next-Offset", to_string({stream.id, end}));
+  if (stream.is_closed && end == stream.length) fields.emplace_back("Stream-Closed", "true");
+}
+
+void add_expiry(StreamFields& fields, const keys::Stream& stream) {
+  if (stream.lifetime)
+    fields.emplace_back("Stream-TTL", std::to_string(stream.lifetime->count() / 1000));
+  else if (stream.expires != WallTime::max())
+    fields.emplace_back("Stream-Expires-At", rfc3339(stream.expires));
+}
+
+std::string settings_text(const keys::Stream& stream) {
+  StreamFields expiry;
+  add_expiry(expiry, stream);
+  return std::string("the stream is ") + (stream.is_closed ? "closed" : "open") + ", with the Content-Type " +
+         stream.type + " and " + (expiry.empty() ? "no expiry" : expiry[0].first + " " + expiry[0].second);
+}
+
+}  // namespace
+
+std::string to_string(StreamOffset offset) {
+  return hex(static_cast<std::uint64_t>(offset.id), 16) + "_" +
+         hex(static_cast<std::uint64_t>(offset.position), 12);
+}
+
+std::optional<StreamOffset> parse_offset(std::string_view text) {
+  StreamOffset offset;
+  std::string_view rest = text;
+  for (std::int64_t* number : {&offset.id, &offset.position}) {
+    const std::string_view digits = take_until(rest, '_');
+    std::from_chars(digits.data(), digits.data() + digits.size(), *number, 16);
+  }
+  return to_string(offset) == text ? std::optional(offset) : std::nullopt;
+}
+
+Result<std::string, Problem> stream_name(std::string_view key, std::string_view encoded) {
+  take_prefix(encoded, "/");
+  const auto name = http::percent_decode(encoded);
+  const auto is_control = [](unsigned char c) { return c < ' ' || c == 0x7f; };
+  if (!name || name->size() > limits::stream_field_bytes || !is_utf8(*name) ||
+      std::ranges::any_of(*name, is_control))
+    return malformed_call(
+        "the name of a stream is percent-encoded UTF-8 without control characters, of at most " +
+        std::to_string(limits::stream_field_bytes) + " bytes");
+  if (key == "__ds" || ("/" + *name + "/").find("/__ds/") != name->npos)
+    return stream_problem(Code::not_implemented, "streams have no subscriptions, for which __ds is reserved");
+  std::string both;
+  http::encode_value(std::string(key) + *name, both);
+  if (both.size() > limits::state_key_bytes)
+    return stream_problem(Code::bad_key, "a key and the name of its stream have at most " +
+                                             std::to_string(limits::state_key_bytes) + " bytes together");
+  return *name;
+}
+
+std::string_view encoded_stream_name(std::string_view target) {
+  const std::string_view path = target.substr(0, target.find('?'));
+  return path.substr(std::min(path.find('/', stream_prefix.size()), path.size()));
+}
+
+// --- changes
+
+Result<StreamChange, Problem> parse_stream_change(const http::RequestHead& head, std::string body) {
+  using enum StreamChange::Kind;
+  if (http::find(head.fields, "if-match") || http::find(head.fields, "if-none-match"))
+    return malformed_call("a change of a stream takes neither If-Match nor If-None-Match; use Stream-Seq");
+  if (head.method == "DELETE") return StreamChange{.kind = remove};
+  if (head.method != "PUT" && head.method != "POST")
+    return stream_problem(Code::method_not_allowed, "a stream takes PUT, POST, GET, HEAD and DELETE",
+                          {{"Allow", "PUT, POST, GET, HEAD, DELETE, OPTIONS"}});
+  StreamChange change{.kind = head.method == "PUT" ? create : append};
+  auto objection = objection_to_fields(head);
+  if (!objection)
+    objection = change.kind == create ? read_expiry(head.fields, change) : read_producer(head.fields, change);
+  if (objection) return std::move(*objection);
+  change.seq = http::find(head.fields, "stream-seq").value_or("");
+  change.closes = http::equals_ignore_case(http::find(head.fields, "stream-closed").value_or(""), "true");
+  const auto type = http::find(head.fields, http::Name::content_type);
+  change.type = type.value_or("application/octet-stream");
+  if (!std::ranges::all_of(change.type, [](char c) { return c >= ' ' && c <= '~'; }))
+    return malformed_call("the Content-Type of a stream is printable ASCII");
+  if (body.empty() && (change.kind == create || change.closes)) return change;
+
+  if (change.kind == append && !type) return malformed_call("an append needs the Content-Type of its stream");
+  const auto data = !body.empty() && holds_json(change.type) ? json_line(std::move(body)) : std::move(body);
+  if (!data) return malformed_call("the body is not JSON, although its Content-Type says so");
+  if (data->empty() && change.kind == append)
+    return malformed_call(
+        "an append needs data; to close the stream, send Stream-Closed: true without a body");
+  if (!data->empty()) change.data = keys::Value::make(*data);
+  return change;
+}
+
+Result<Response, Problem> stream_response(const StreamChange& change, keys::StreamVerdict verdict,
+                                          const keys::StreamPtr& stream) {
+  using enum keys::StreamVerdict;
+  const auto known = stream && change.producer ? stream->producer(change.producer->id) : std::nullopt;
+  const std::string epoch = known ? std::to_string(known->epoch) : "",
+                    next = std::to_string(known ? known->seq + 1 : 0);
+  StreamFields end;
+  if (stream) add_end(end, *stream, stream->length);
+  switch (verdict) {
+    case applies:
+    case repeated: break;
+    case missing: return missing_stream();
+    case differs: return stream_problem(Code::stream_conflict, settings_text(*stream));
+    case closed: return stream_problem(Code::stream_conflict, "the stream is closed", end);
+    case stale_seq:
+      return stream_problem(Code::stream_conflict, "Stream-Seq must sort after " + quote(stream->seq));
+    case bad_epoch: return malformed_call("a new Producer-Epoch begins with Producer-Seq: 0");
+    case stale_epoch:
+      return stream_problem(Code::stale_producer, "the producer has reached the epoch " + epoch,
+                            {{"Producer-Epoch", epoch}});
+    case gap:
+      return stream_problem(
+          Code::stream_conflict, "the next Producer-Seq of this producer is " + next,
+          {{"Producer-Expected-Seq", next}, {"Producer-Received-Seq", std::to_string(change.producer->seq)}});
+    case too_long:
+      return stream_problem(Code::stream_full,
+                            "a stream has at most " + print_size(change.length_max) + " (state.stream_max)");
+    case too_many:
+      return stream_problem(Code::stream_full,
+                            "a key has at most " + std::to_string(limits::key_streams) + " streams");
+    case busy:
+      return stream_problem(Code::overloaded, print_size(limits::streams_unstored_bytes) +
+                                                  " of the key's appends wait for the store");
+  }
+  Response response{.status = verdict == applies && known && change.data ? 200 : 204,
+                    .headers = browser_fields()};
+  response.headers.insert(response.headers.end(), end.begin(), end.end());
+  if (known) {
+    response.headers.emplace_back("Producer-Epoch", epoch);
+    response.headers.emplace_back("Producer-Seq", std::to_string(known->seq));
+  }
+  if (change.kind == StreamChange::Kind::create) {
+    response.status = verdict == applies ? 201 : 200;
+    response.headers.emplace_back("Content-Type", stream ? stream->type : change.type);
+  }
+  return response;
+}
+
+Response stream_preflight() {
+  return {.status = 204,
+          .headers = {{"Access-Control-Allow-Methods", "PUT, POST, GET, HEAD, DELETE"},
+                      {"Access-Control-Allow-Headers", "*"}}};
+}
+
+// --- reads
+
+// A browser's EventSource sends no parameters of the protocol, and reconnects with the URL that it began with.
+Result<StreamRead, Problem> parse_stream_read(const http::RequestHead& head) {
+  using enum StreamRead::Mode;
+  if (head.method == "HEAD") return StreamRead{metadata, "now"};
+  std::string_view text = head.target;
+  take_until(text, '?');
+  const auto query = Query::parse(text);
+  if (!query) return malformed_call(query.error());
+  const auto live = query->get("live");
+  if (live && live != "sse" && live != "long-poll") return malformed_call("live is sse or long-poll");
+  if (query->all("offset").size() > 1 || (live && !query->get("offset")))
+    return malformed_call("offset must be there once; -1 is the start of the stream");
+  const bool is_browser =
+      http::find(head.fields, http::Name::accept).value_or("").starts_with("text/event-stream");
+  StreamRead read{.mode = live == "long-poll"  ? long_poll
+                          : live || is_browser ? events
+                                               : catch_up,
+                  .offset = std::string(query->get("offset").value_or("-1")),
+                  .cursor = plain_number(query->get("cursor").value_or("")).value_or(0),
+                  .if_none_match = std::string(http::find(head.fields, "if-none-match").value_or(""))};
+  const auto last = read.mode == events ? http::find(head.fields, "last-event-id").value_or("") : "";
+  if (!last.empty()) read.offset = last;
+  if (read.offset != "-1" && read.offset != "now" && last != last_event && !parse_offset(read.offset))
+    return stream_problem(Code::bad_offset, "the offset is not one that a stream has given");
+  return read;
+}
+
+Result<std::int64_t, Problem> position_in(const keys::StreamPtr& stream, std::string_view offset) {
+  if (!stream) return missing_stream();
+  const auto named = parse_offset(offset);
+  if (!named) return offset == "now" ? stream->length : 0;
+  if (named->id != stream->id)
+    return stream_problem(Code::stream_gone,
+                          "the offset is of another stream, or of an earlier one with this name");
+  if (named->position > stream->length)
+    return stream_problem(Code::bad_offset, "the offset is beyond the end of the stream");
+  return named->position;
+}
+
+Result<Response, Problem> page_response(const keys::Stream& stream, std::span<const keys::Chunk> chunks,
+                                        std::int64_t from) {
+  Response page{.content_type = "application/octet-stream",
+                .headers = {{"Stream-Type", stream.type}, {"Stream-Start", std::to_string(from)}}};
+  add_end(page.headers, stream, stream.length);
+  add_expiry(page.headers, stream);
+  char before = '\n';
+  const auto add = [&](std::int64_t start, std::string_view bytes) {
+    const std::int64_t skipped = from + std::ssize(page.body) - start;
+    if (skipped < 0 || skipped >= std::ssize(bytes) || std::ssize(page.body) >= limits::stream_page_bytes)
+      return;
+    if (skipped > 0) before = bytes[static_cast<std::size_t>(skipped - 1)];
+    page.body += bytes.substr(static_cast<std::size_t>(skipped));
+  };
+  for (const keys::Chunk& chunk : chunks) add(chunk.start, chunk.bytes->bytes());
+  add(stream.tail_start(), stream.tail);
+  if (page.body.empty() && from < stream.length)
+    return stream_problem(Code::stream_gone,
+                          "the stream was deleted during the read, or the store has lost a part of it");
+  if (before != '\n' && holds_json(stream.type))
+    return stream_problem(Code::bad_offset, "the offset is inside an append");
+  return page;
+}
+
+std::optional<StreamPage> parse_page(const http::ResponseHead& head) {
+  const auto field = [&head](std::string_view name) { return http::find(head.fields, name).value_or(""); };
+  const auto end = parse_offset(field("stream-next-offset"));
+  const auto start = plain_number(field("stream-start"));
+  if (head.status != 200 || !end || !start) return std::nullopt;
+  StreamPage page{{.id = end->id,
+                   .type = std::string(field("stream-type")),
+                   .length = end->position,
+                   .is_closed = !field("stream-closed").empty()},
+                  *start};
+  return read_expiry(head.fields, page.stream) ? std::nullopt : std::optional(page);
+}
+
+std::int64_t next_cursor(std::int64_t sent, WallTime now, Rng& rng) {
+  using namespace std::chrono;
+  const std::int64_t interval = (now - sys_days(2024y / October / 9)) / 20s;
+  return sent < interval ? interval : sent + 1 + static_cast<std::int64_t>(rng.below(1h / 20s));
+}
+
+// No cache may serve a response without asking, because the app decides who may read.
+Response read_response(const StreamRead& read, const StreamPage& page, std::int64_t until) {
+  using enum StreamRead::Mode;
+  const keys::Stream& stream = page.stream;
+  Response response{.headers = browser_fields()};
+  StreamFields& fields = response.headers;
+  fields.emplace_back("Content-Type", read.mode == events ? "text/event-stream" : stream.type);
+  if (read.mode == events) {
+    fields.emplace_back("Cache-Control", "private, no-cache, no-transform");
+    fields.emplace_back("X-Accel-Buffering", "no");
+    if (!holds_text(stream.type)) fields.emplace_back("Stream-SSE-Data-Encoding", "base64");
+    return response;
+  }
+  fields.emplace_back("Content-Security-Policy", "sandbox");
+  add_end(fields, stream, until);
+  add_expiry(fields, stream);
+  if (until == stream.length) fields.emplace_back("Stream-Up-To-Date", "true");
+  if (read.mode == long_poll) fields.emplace_back("Stream-Cursor", std::to_string(read.cursor));
+  if (read.mode == long_poll && page.bytes.empty()) response.status = 204;
+  const bool has_tag = read.offset != "now" && response.status == 200;
+  fields.emplace_back("Cache-Control", has_tag ? "private, no-cache" : "no-store");
+  if (!has_tag) return response;
+  const char* const state = until < stream.length ? ":p" : stream.is_closed ? ":c" : "";
+  const std::string tag =
+      '"' + to_string({stream.id, page.start}) + ":" + std::to_string(until) + state + '"';
+  fields.emplace_back("ETag", tag);
+  if (read.if_none_match == "*" || read.if_none_match.find(tag) != tag.npos) response.status = 304;
+  return response;
+}
+
+std::string body_part(const StreamPage& page, bool is_first, std::int64_t until) {
+  std::string part = page.bytes.substr(0, static_cast<std::size_t>(until - page.start));
+  if (!holds_json(page.stream.type)) return part;
+  if (!part.empty()) part.pop_back();
+  std::ranges::replace(part, '\n', ',');
+  return (is_first ? "[" : ",") + part + (page.end() >= until ? "]" : "");
+}
+
+// A client removes one space after the colon, and takes CR for a line's end (HTML, "Parsing an event stream").
+std::string data_event(const StreamPage& page) {
+  if (page.bytes.empty()) return {};
+  const std::string text =
+      holds_text(page.stream.type) ? body_part(page, true, page.end()) : encode_padded_base64(page.bytes);
+  std::string event = "event: data\n";
+  for (std::string_view rest = text;;) {
+    const std::string_view line(rest.begin(),
+                                std::ranges::find_if(rest, [](char c) { return c == '\r' || c == '\n'; }));
+    event.append(line.starts_with(' ') ? "data: " : "data:").append(line).append("\n");
+    rest.remove_prefix(line.size());
+    if (rest.empty()) break;
+    rest.remove_prefix(rest.starts_with("\r\n") ? 2 : 1);
+  }
+  return event + "id:" + to_string({page.stream.id, page.end()}) + "\n\n";
+}
+
+std::string control_event(const StreamPage& page, std::int64_t cursor) {
+  const std::string offset = to_string({page.stream.id, page.end()});
+  return "event: control\ndata:{\"streamNextOffset\":\"" + offset +
+         (page.is_last() ? R"(","streamClosed":true)"
+                         : R"(","streamCursor":")" + std::to_string(cursor) + '"') +
+         (page.is_up_to_date() ? R"(,"upToDate":true)" : "") +
+         "}\nid:" + (page.is_last() ? std::string(last_event) : offset) + "\n\n";
+}
+
+}  // namespace ringside::api

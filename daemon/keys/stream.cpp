@@ -1,0 +1,179 @@
+#include "daemon/keys/stream.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+
+namespace ringside::keys {
+namespace {
+
+// Returns `applies` if the append is the producer's next one.
+StreamVerdict judge_producer(const Stream& stream, const Producer& sent) {
+  using enum StreamVerdict;
+  const Producer known = stream.producer(sent.id).value_or(Producer{{}, sent.epoch, -1});
+  if (sent.epoch < known.epoch) return stale_epoch;
+  if (sent.epoch > known.epoch) return sent.seq == 0 ? applies : bad_epoch;
+  return sent.seq <= known.seq ? repeated : sent.seq == known.seq + 1 ? applies : gap;
+}
+
+// A repeat is recognised first. The stream may have been closed since the first try, whose response was lost.
+StreamVerdict judge_append(const Stream& stream, const StreamChange& change) {
+  using enum StreamVerdict;
+  const StreamVerdict of_producer = change.producer ? judge_producer(stream, *change.producer) : applies;
+  if (of_producer == repeated) return repeated;
+  if (stream.is_closed) return change.data || change.producer ? closed : repeated;
+  if (change.data && media_type(change.type) != media_type(stream.type)) return differs;
+  if (of_producer != applies) return of_producer;
+  return !change.seq.empty() && change.seq <= stream.seq ? stale_seq : applies;
+}
+
+bool has_settings(const Stream& stream, const StreamChange& change) {
+  return media_type(stream.type) == media_type(change.type) && stream.is_closed == change.closes &&
+         stream.lifetime == change.lifetime && (stream.lifetime || stream.expires == change.expires);
+}
+
+void note_producer(std::string& producers, const Producer& producer) {
+  const std::string start = "\n" + producer.id + " ";
+  if (const auto at = producers.find(start); at != producers.npos)
+    producers.erase(at, producers.find('\n', at + 1) - at);
+  producers += start + std::to_string(producer.epoch) + " " + std::to_string(producer.seq);
+  while (producers.size() > limits::stream_producers_bytes) producers.erase(0, producers.find('\n', 1));
+}
+
+// A renewal adds a tenth of the lifetime, so that most reads need no write.
+StreamPtr changed_stream(Stream stream, const StreamChange& change, WallTime now) {
+  if (stream.needs_renewal(now)) stream.expires = now + *stream.lifetime + *stream.lifetime / 10;
+  if (!change.seq.empty()) stream.seq = change.seq;
+  if (change.producer) note_producer(stream.producers, *change.producer);
+  if (change.closes) stream.is_closed = true;
+  if (change.data) stream.tail += change.data->bytes();
+  stream.length += static_cast<std::int64_t>(change.bytes());
+  if (stream.tail.size() >= limits::stream_tail_bytes) {
+    stream.chunks.push_back({stream.tail_start(), Value::make(stream.tail)});
+    std::string().swap(stream.tail);
+  }
+  return std::make_shared<const Stream>(std::move(stream));
+}
+
+}  // namespace
+
+void intrusive_ptr_add_ref(const Streams* streams) {
+  boost::sp_adl_block::intrusive_ptr_add_ref(streams);
+}
+void intrusive_ptr_release(const Streams* streams) {
+  boost::sp_adl_block::intrusive_ptr_release(streams);
+}
+
+std::optional<Producer> Stream::producer(const std::string& producer_id) const {
+  const auto at = producers.find("\n" + producer_id + " ");
+  if (at == producers.npos) return std::nullopt;
+  Producer found{producer_id};
+  std::string_view rest = std::string_view(producers).substr(at + producer_id.size() + 2);
+  for (std::int64_t* number : {&found.epoch, &found.seq}) {
+    const std::string_view digits = take_until(rest, ' ');
+    std::from_chars(digits.data(), digits.data() + digits.size(), *number);
+  }
+  return found;
+}
+
+std::int64_t stream_id(WallTime now, Rng& rng) {
+  constexpr int random_bits = 20;
+  return now.time_since_epoch().count() << random_bits |
+         static_cast<std::int64_t>(rng.next() >> (64 - random_bits));
+}
+
+std::string media_type(std::string_view content_type) {
+  std::string type(content_type.substr(0, content_type.find_first_of("; \t")));
+  for (char& c : type)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return type;
+}
+
+bool have_same_content(const StreamPtr& a, const StreamPtr& b) {
+  return a == b || (a && b && a->id == b->id && a->length == b->length && a->is_closed == b->is_closed);
+}
+
+std::span<const StreamPtr> streams_of(const StreamsPtr& all) {
+  return all ? std::span(all->streams) : std::span<const StreamPtr>();
+}
+
+StreamPtr find_stream(const StreamsPtr& all, std::string_view name, WallTime now) {
+  const auto streams = streams_of(all);
+  const auto at = std::ranges::lower_bound(streams, name, {}, &Stream::name);
+  return at != streams.end() && (*at)->name == name && (*at)->expires > now ? *at : nullptr;
+}
+
+StreamVerdict judge(const StreamsPtr& all, const StreamChange& change, WallTime now) {
+  using enum StreamVerdict;
+  const StreamPtr stream = find_stream(all, change.name, now);
+  if (change.kind == StreamChange::Kind::create) {
+    if (stream) return has_settings(*stream, change) ? repeated : differs;
+    const auto lasts = [now](const StreamPtr& each) { return each->expires > now; };
+    if (std::ranges::count_if(streams_of(all), lasts) >= limits::key_streams) return too_many;
+  } else if (!stream) {
+    return missing;
+  } else if (change.kind == StreamChange::Kind::append) {
+    if (const StreamVerdict verdict = judge_append(*stream, change); verdict != applies) return verdict;
+  }
+  if (!change.data) return applies;
+  if ((stream ? stream->length : 0) + std::ssize(change.data->bytes()) > change.length_max) return too_long;
+  return all && all->chunk_bytes > limits::streams_unstored_bytes ? busy : applies;
+}
+
+StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
+  if (ascending.empty()) return nullptr;
+  constexpr std::size_t allocation = 32;  // what the allocator and a reference count add
+  const boost::intrusive_ptr<Streams> all(new Streams());
+  for (const StreamPtr& each : ascending) {
+    all->chunk_bytes += static_cast<std::size_t>(each->tail_start() - each->memory_start());
+    all->bytes += sizeof(Stream) + 4 * allocation + each->name.size() + each->type.size() + each->seq.size() +
+                  each->producers.capacity() + each->tail.capacity() +
+                  each->chunks.capacity() * (sizeof(Chunk) + allocation);
+    all->expires = std::max(all->expires, each->expires);
+  }
+  all->bytes += sizeof(Streams) + all->chunk_bytes;
+  all->streams = std::move(ascending);
+  return all;
+}
+
+std::optional<StreamsPtr> Streams::with(StreamsPtr all, std::span<const StreamChange> changes, WallTime now) {
+  for (const StreamChange& change : changes) {
+    if (judge(all, change, now) != StreamVerdict::applies) return std::nullopt;
+    std::vector<StreamPtr> next;
+    for (const StreamPtr& each : streams_of(all))
+      if (each->expires > now) next.push_back(each);
+    const auto at = std::ranges::lower_bound(next, change.name, {}, &Stream::name);
+    if (change.kind == StreamChange::Kind::create) {
+      const WallTime expires = change.lifetime ? now : std::max(now, change.expires);
+      next.insert(
+          at, changed_stream({change.name, change.id, change.type, change.lifetime, expires}, change, now));
+    } else if (change.kind == StreamChange::Kind::remove) {
+      next.erase(at);
+    } else {
+      *at = changed_stream(**at, change, now);
+    }
+    all = make(std::move(next));
+  }
+  return all;
+}
+
+// The streams share half of the limit, so that readers who follow them seldom need the store.
+StreamsPtr Streams::trimmed(const StreamsPtr& all, const StreamsPtr& stored) {
+  if (!all || all->chunk_bytes <= limits::streams_cached_bytes) return all;
+  std::vector<StreamPtr> next = all->streams;
+  const auto has_chunks = [](const StreamPtr& each) { return !each->chunks.empty(); };
+  const auto share = std::int64_t{limits::streams_cached_bytes / 2} / std::ranges::count_if(next, has_chunks);
+  for (StreamPtr& each : next) {
+    const StreamPtr there = has_chunks(each) ? find_stream(stored, each->name) : nullptr;
+    if (!there || there->id != each->id) continue;
+    Stream shorter = *each;
+    std::erase_if(shorter.chunks,
+                  [&](const Chunk& chunk) { return chunk.start < there->tail_start() - share; });
+    each = std::make_shared<const Stream>(std::move(shorter));
+  }
+  return make(std::move(next));
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,111 @@
+// Streams: the append-only logs of a key (decisions/0095). Pure. The rules are those of the Durable Streams protocol,
+// sections 4 and 5.1 to 5.4.
+//
+// Like its outbox, a key's streams are part of its row. So they are stored in the same write as its value, and the
+// row's version keeps two owners from forking them. Only the end of a stream is in memory.
+#pragma once
+
+#include <boost/smart_ptr/intrusive_ref_counter.hpp>
+#include <span>
+
+#include "daemon/keys/row.hpp"
+
+namespace ringside::keys {
+
+// Bytes of a stream. A chunk begins and ends between two appends.
+struct Chunk {
+  std::int64_t start;
+  ValuePtr bytes;
+
+  [[nodiscard]] std::int64_t end() const { return start + std::ssize(bytes->bytes()); }
+};
+
+// A writer whose appends count once (section 5.2.1).
+struct Producer {
+  std::string id;  // without spaces and line breaks
+  std::int64_t epoch = 0, seq = 0;
+};
+
+struct Stream {
+  std::string name{};                // empty: the key's own stream
+  std::int64_t id = 0;               // tells the stream from earlier ones of its name
+  std::string type{};                // Content-Type
+  std::optional<Millis> lifetime{};  // how long it lasts after its last use
+  WallTime expires = WallTime::max();
+  std::int64_t length = 0;
+  bool is_closed = false;
+  std::string seq{};        // the last Stream-Seq
+  std::string producers{};  // "\nID EPOCH SEQ" for each, the most recent last
+  // The bytes after the last chunk. They are stored with the fields above, so that most appends add no row.
+  std::string tail{};
+  std::vector<Chunk> chunks{};  // those before `tail` that are in memory, among them all that are not stored
+
+  [[nodiscard]] std::int64_t tail_start() const { return length - std::ssize(tail); }
+  [[nodiscard]] std::int64_t memory_start() const {
+    return chunks.empty() ? tail_start() : chunks.front().start;
+  }
+  [[nodiscard]] std::optional<Producer> producer(const std::string& producer_id) const;
+  [[nodiscard]] bool needs_renewal(WallTime now) const { return lifetime && expires < now + *lifetime; }
+};
+using StreamPtr = std::shared_ptr<const Stream>;
+
+[[nodiscard]] std::int64_t stream_id(WallTime now, Rng&);             // a later stream gets a greater one
+[[nodiscard]] std::string media_type(std::string_view content_type);  // in lower case, without parameters
+// Whether a reader would find no difference. Either may be null.
+[[nodiscard]] bool have_same_content(const StreamPtr&, const StreamPtr&);
+
+struct StreamChange {
+  enum class Kind : std::uint8_t { create, append, renew, remove };
+
+  Kind kind = Kind::renew;
+  std::string name{}, type{};
+  ValuePtr data{};  // null: none
+  bool closes = false;
+  std::int64_t length_max = 0;  // of the stream, in bytes
+  // --- only for `create`, as in Stream
+  std::int64_t id = 0;
+  std::optional<Millis> lifetime{};
+  WallTime expires = WallTime::max();
+  // --- only for `append`
+  std::string seq{};  // empty: none
+  std::optional<Producer> producer{};
+
+  [[nodiscard]] std::size_t bytes() const { return data ? data->bytes().size() : 0; }
+};
+
+enum class StreamVerdict : std::uint8_t {
+  applies,
+  repeated,  // the change has had its effect before
+  missing,
+  differs,  // the stream has another type or, for `create`, other settings
+  closed,
+  stale_seq,    // Stream-Seq is not above the last one
+  stale_epoch,  // a later instance of the producer has appended
+  bad_epoch,    // a new epoch does not begin with 0
+  gap,          // an earlier append of the producer is missing
+  too_long,     // StreamChange::length_max
+  too_many,     // limits::key_streams
+  busy,         // limits::streams_unstored_bytes
+};
+
+// The streams of one key, by name. Immutable, so threads may share it. Null stands for none.
+class Streams : public boost::intrusive_ref_counter<Streams> {
+ public:
+  [[nodiscard]] static StreamsPtr make(std::vector<StreamPtr> ascending);
+  // Returns nullopt unless each change applies after those before it. Drops streams that have expired.
+  [[nodiscard]] static std::optional<StreamsPtr> with(StreamsPtr, std::span<const StreamChange>,
+                                                      WallTime now);
+  // Drops chunks that `stored` has, if there are more than limits::streams_cached_bytes.
+  [[nodiscard]] static StreamsPtr trimmed(const StreamsPtr&, const StreamsPtr& stored);
+
+  std::vector<StreamPtr> streams;
+  std::size_t bytes = 0, chunk_bytes = 0;  // of memory; the first includes the second
+  WallTime expires{};                      // of the stream that lasts longest
+};
+
+[[nodiscard]] std::span<const StreamPtr> streams_of(const StreamsPtr&);
+// Returns null if there is no such stream, or if it has expired by `now`.
+[[nodiscard]] StreamPtr find_stream(const StreamsPtr&, std::string_view name, WallTime now = {});
+[[nodiscard]] StreamVerdict judge(const StreamsPtr&, const StreamChange&, WallTime now);
+
+}  // namespace ringside::keys

@@ -1,0 +1,43 @@
+// What the file store asks the file system. Private to store/.
+#pragma once
+
+#include <sys/stat.h>
+#include <sys/vfs.h>
+
+#include <cstdint>
+#include <filesystem>
+#include <string>
+
+namespace ringside::store {
+
+// Whether the folder is on a network file system, where locks and shared memory do not work between hosts.
+inline bool is_of_network(const std::string& folder) {
+  struct statfs info{};
+  if (::statfs(folder.c_str(), &info) != 0) return false;
+  switch (static_cast<std::uint32_t>(info.f_type)) {
+    case 0x6969:      // NFS
+    case 0x517b:      // SMB
+    case 0xff534d42:  // CIFS
+    case 0xfe534d42:  // SMB 2
+    case 0x00c36400:  // Ceph
+    case 0x5346414f:  // AFS
+    case 0x01021997:  // 9P
+      return true;
+    default: return false;
+  }
+}
+
+// Identifies the file that a path names. 0: there is none.
+inline ino_t inode_of(const std::string& path) {
+  struct stat info{};
+  return ::stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
+}
+
+// Returns the folder that has the file, or else the nearest one above it that exists.
+inline std::string nearest_folder(const std::string& file) {
+  std::filesystem::path folder = std::filesystem::absolute(file).parent_path();
+  while (inode_of(folder) == 0 && folder.has_relative_path()) folder = folder.parent_path();
+  return folder;
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,173 @@
+// The statements for streams, which are the same in both engines. Each names one slice, except the listing.
+#include <algorithm>
+#include <map>
+
+#include "daemon/base/hex.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/store/engines.hpp"
+
+namespace ringside::store {
+namespace {
+
+constexpr std::size_t chunk_row_bytes = 64 * 1024;  // smaller chunks of one write are joined up to this size
+constexpr std::int64_t deleted_at_once = 8
+                                         << 20;  // bytes of chunks; more would delay the writes of other keys
+
+const std::string of_stream = " WHERE key = $1 AND slice = $2 AND name = $3";
+const std::string delete_stream = "DELETE FROM ringside_streams" + of_stream + " AND version = $4";
+const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stream + " AND start < $4";
+const std::string insert_chunk =
+    "INSERT INTO ringside_chunks (key, slice, name, start, bytes) VALUES ($1, $2, $3, $4, $5) "
+    "ON CONFLICT (key, slice, name, start) DO UPDATE SET bytes = excluded.bytes";
+const std::string insert_stream =
+    "INSERT INTO ringside_streams (" + stream_column_names +
+    R"() VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) ON CONFLICT (key, slice, name) DO UPDATE
+       SET version = excluded.version, type = excluded.type, length = excluded.length, closed = excluded.closed,
+           lifetime = excluded.lifetime, expires = excluded.expires, producers = excluded.producers,
+           tail = excluded.tail)";
+// No encoded name begins with %%. The row is no longer read, and the next sweep finds it expired.
+const std::string abandon_stream =
+    "UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, "
+    "producers = NULL, tail = NULL" +
+    of_stream + " AND version = $4";
+
+// Chunks are stored under their stream's id, so that neither a read nor a sweep can meet those of a successor.
+std::string chunks_name(const keys::Stream& stream) {
+  return hex(static_cast<std::uint64_t>(stream.id), 16);
+}
+
+KeyedStream stream_of(const ResultRow& row) {
+  const std::string_view writers = row.text(9), seq = writers.substr(0, writers.find('\n'));
+  keys::Stream stream{.name = key_of(row.text(2)),
+                      .id = row.number(3),
+                      .type = std::string(row.text(4)),
+                      .length = row.number(5),
+                      .is_closed = row.number(6) != 0,
+                      .seq = std::string(seq),
+                      .producers = std::string(writers.substr(seq.size())),
+                      .tail = std::string(row.text(10))};
+  if (row.number(7) >= 0) stream.lifetime = Millis(row.number(7));
+  if (row.number(8) != 0) stream.expires = row.time(8);
+  return {key_of(row.text(0)), std::make_shared<const keys::Stream>(std::move(stream))};
+}
+
+}  // namespace
+
+StreamWrites::StreamWrites(const keys::Write& write)
+    : key_(key_text(write.key)), slice_(keys::slice_of(write.key)) {
+  std::int64_t room = deleted_at_once;
+  for (const keys::StreamPtr& had : keys::streams_of(write.had_streams)) {
+    const keys::StreamPtr has = keys::find_stream(write.row.streams, had->name);
+    if (has && has->id == had->id) continue;
+    const bool fits = had->tail_start() <= room;
+    add(fits ? delete_stream : abandon_stream, key_text(had->name), {had->id});
+    if (!fits || had->tail_start() == 0) continue;
+    room -= had->tail_start();
+    add(delete_chunks, chunks_name(*had), {had->length});
+  }
+  for (const keys::StreamPtr& has : keys::streams_of(write.row.streams)) {
+    const keys::StreamPtr had = keys::find_stream(write.had_streams, has->name);
+    if (!keys::have_same_content(had, has) || had->expires != has->expires)
+      add_stream(*has, had && had->id == has->id ? had->tail_start() : 0);
+  }
+}
+
+void StreamWrites::add(const std::string& sql, std::string name, std::initializer_list<Parameter> more) {
+  statements.push_back({sql, {key_, slice_, texts_.emplace_back(std::move(name))}});
+  for (const Parameter& each : more) statements.back().parameters.push_back(each);
+}
+
+void StreamWrites::add_stream(const keys::Stream& stream, std::int64_t stored) {
+  add(insert_stream, key_text(stream.name),
+      {stream.id, stream.type, stream.length, stream.is_closed ? 1 : 0,
+       stream.lifetime.value_or(Millis(-1)).count(), expiry_of(stream.expires),
+       Bytes{texts_.emplace_back(stream.seq + stream.producers)}, Bytes{stream.tail}});
+  auto next = std::ranges::lower_bound(stream.chunks, stored, {}, &keys::Chunk::start);
+  while (next != stream.chunks.end()) {
+    const std::int64_t start = next->start;
+    std::string_view bytes = next++->bytes->bytes();
+    if (bytes.size() < chunk_row_bytes) {
+      std::string& joined = texts_.emplace_back(bytes);
+      while (next != stream.chunks.end() && joined.size() + next->bytes->bytes().size() <= chunk_row_bytes)
+        joined += next++->bytes->bytes();
+      bytes = joined;
+    }
+    add(insert_chunk, chunks_name(stream), {start, Bytes{bytes}});
+  }
+}
+
+Answer<std::vector<keys::Row>> SqlStore::add_streams(std::span<const std::string_view> names,
+                                                     std::vector<keys::Row> rows) {
+  std::vector<std::string_view> wanted;
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (rows[i].streams) wanted.push_back(names[i]);
+  if (wanted.empty()) return rows;
+  std::map<std::string, std::vector<keys::StreamPtr>> found;
+  auto done =
+      select_of_keys("SELECT " + stream_column_names + " FROM ringside_streams WHERE expires <> 1 AND ",
+                     wanted, [&found](const ResultRow& row) {
+                       KeyedStream each = stream_of(row);
+                       found[std::move(each.key)].push_back(std::move(each.stream));
+                     });
+  if (!done) return std::move(done).error();
+  for (auto& [key, streams] : found) std::ranges::sort(streams, {}, &keys::Stream::name);
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (rows[i].streams) rows[i].streams = keys::Streams::make(found[std::string(names[i])]);
+  return rows;
+}
+
+Answer<std::vector<keys::Chunk>> SqlStore::read_chunks(std::string_view key, const keys::Stream& stream,
+                                                       std::int64_t from) {
+  static const std::string sql = "SELECT start, bytes FROM ringside_chunks" + of_stream +
+                                 " AND start >= (SELECT max(start) FROM ringside_chunks" + of_stream +
+                                 " AND start <= $4) AND start < $5 ORDER BY start";
+  const std::int64_t until = std::min(from + limits::stream_page_bytes, stream.tail_start());
+  std::vector<keys::Chunk> found;
+  const auto add = [&](const ResultRow& row) {
+    // A chunk may have been written after `stream` was read.
+    const auto bytes = row.text(1).substr(0, static_cast<std::size_t>(stream.tail_start() - row.number(0)));
+    keys::Chunk chunk{row.number(0), keys::Value::make(bytes)};
+    if (found.empty() ? chunk.start <= from && from < chunk.end() : chunk.start == found.back().end())
+      found.push_back(std::move(chunk));
+  };
+  auto done = select(sql, {key_text(key), keys::slice_of(key), chunks_name(stream), from, until}, add);
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+Answer<std::vector<KeyedStream>> SqlStore::list_streams(std::string_view key, std::string_view name, int most,
+                                                        WallTime now) {
+  static const std::string sql =
+      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '' FROM ringside_streams
+         WHERE key >= $1 AND (key > $1 OR name > $2) AND (expires = 0 OR expires > $3)
+         ORDER BY key, slice, name LIMIT $4)";
+  std::vector<KeyedStream> found;
+  auto done = select(sql, {key_text(key), key_text(name), millis(now), most},
+                     [&](const ResultRow& row) { found.push_back(stream_of(row)); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+// A stream's row is deleted after its chunks, so a sweep that is interrupted leaves nothing behind for good.
+Answer<bool> SqlStore::sweep_streams(
+    const std::function<Answer<void>(const std::string&, const OnRow&)>& find) {
+  std::vector<std::pair<KeyedStream, std::string>> expired;  // with the name as it is stored
+  auto done = find("SELECT " + stream_column_names + " FROM ringside_streams WHERE expires > 0 AND ",
+                   [&](const ResultRow& row) { expired.emplace_back(stream_of(row), row.text(2)); });
+  std::int64_t room = deleted_at_once;
+  for (auto each = expired.begin(); done && room > 0 && each != expired.end(); ++each) {
+    const keys::Stream& stream = *each->first.stream;
+    const std::string key = key_text(each->first.key), name = chunks_name(stream);
+    const std::int64_t slice = keys::slice_of(each->first.key);
+    std::int64_t first = stream.length;
+    done = select("SELECT start FROM ringside_chunks" + of_stream + " ORDER BY start LIMIT 1",
+                  {key, slice, name}, [&first](const ResultRow& row) { first = row.number(0); });
+    if (done && first < stream.length) done = modify(delete_chunks, {key, slice, name, first + room});
+    room -= stream.length - first;
+    if (done && room >= 0) done = modify(delete_stream, {key, slice, each->second, stream.id});
+  }
+  if (!done) return std::move(done).error();
+  return !expired.empty();
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,221 @@
+#include "daemon/worker/downstream/stream_reader.hpp"
+
+#include "daemon/net/clock.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+
+namespace ringside::worker {
+
+// --- one reader
+
+StreamReader::StreamReader(Context& context, Downstream& client, std::string key, std::string_view name,
+                           api::StreamRead read, Fields fields)
+    : context_(context),
+      client_(client),
+      key_(std::move(key)),
+      path_(std::string(api::stream_prefix) + http::percent_encode(key_) + "/" + http::percent_encode(name)),
+      read_(std::move(read)),
+      fields_(std::move(fields)),
+      timer_(context.timers, [this] { on_timer(); }) {
+  read_.cursor = api::next_cursor(read_.cursor, net::wall_now(), context.rng);
+  context_.metrics.stream_readers.add(1);
+  context_.readers->readers_.push_back(*this);
+  context_.readers->fetch(*this, read_.offset, true);
+}
+
+void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
+  page_ = std::move(page);
+  moved_at_ = Clock::now();
+  const bool is_first = !until_;
+  if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
+    timer_.after(limits::stream_poll_time);
+    return context_.readers->fetch(*this, api::to_string({page_->stream.id, page_->end()}), false);
+  }
+  if (is_first) begin_response();
+  if (!page_) return;
+  if (read_.mode != Mode::events)
+    part_ = api::body_part(*page_, is_first, *until_);
+  else if (page_->event.empty())
+    page_->event = api::data_event(*page_);
+  unsent_ = read_.mode == Mode::events ? page_->event : part_;
+  drained();
+}
+
+// A catch-up read has all of the stream, because the protocol's clients take its first response for that.
+void StreamReader::begin_response() {
+  until_ = read_.mode == Mode::catch_up ? page_->stream.length : page_->end();
+  api::Response response = api::read_response(read_, *page_, *until_);
+  for (const auto& field : fields_)
+    std::erase_if(response.headers,
+                  [&](const auto& own) { return http::equals_ignore_case(own.first, field.first); });
+  std::ranges::move(std::exchange(fields_, {}), std::back_inserter(response.headers));
+  http::ResponseHead head = head_of(response);
+  if (response.status == 200) head.framing.kind = http::BodyKind::chunked;
+  const bool is_whole = response.status != 200 || read_.mode == Mode::metadata;
+  is_whole
+      ? cancel()
+      : timer_.after(std::min<Duration>(limits::event_comment_time, context_.config.forward.idle_timeout));
+  client_.send_reply(head, is_whole);
+}
+
+// The next page is fetched only when this one has been passed on, so a slow client costs one page.
+void StreamReader::drained() {
+  if (!page_ || !until_) return;
+  while (!unsent_.empty()) {
+    const std::string_view piece = unsent_.substr(0, client_.reply_room());
+    if (piece.empty()) return;
+    unsent_.remove_prefix(piece.size());
+    send(piece);
+  }
+  const auto page = std::move(page_);
+  std::string().swap(part_);
+  if (read_.mode == Mode::events) send(api::control_event(*page, read_.cursor));
+  if (read_.mode == Mode::events ? page->is_last() || context_.draining : page->end() >= *until_)
+    return finish();
+  context_.readers->fetch(*this, api::to_string({page->stream.id, page->end()}), false);
+}
+
+void StreamReader::send(std::string_view piece) {
+  sent_ += piece.size();
+  client_.send_reply_body(piece);
+}
+
+// An EventSource never comes back after an error, so events wait for as long as it takes. A response that has begun
+// is broken off, because some clients take its end for the end of the stream.
+void StreamReader::on_error(api::Response error, bool is_final) {
+  const bool waits = read_.mode == Mode::events || Clock::now() - moved_at_ < limits::stream_retry_time;
+  if (!is_final && waits && !context_.draining) return;
+  if (until_ || (!is_final && read_.mode == Mode::events)) return abort();
+  for (auto& field : fields_)
+    if (!http::equals_ignore_case(field.first, "cache-control")) error.headers.push_back(std::move(field));
+  cancel();
+  send_whole(client_, error, read_.mode == Mode::metadata);
+}
+
+// Ends a long poll, or looks after a response. A comment keeps proxies from closing an idle connection.
+void StreamReader::on_timer() {
+  if (!until_) return begin_response();
+  const Instant now = Clock::now();
+  const Millis patience = context_.config.forward.idle_timeout;
+  const std::size_t backlog = client_.reply_backlog(), taken = sent_ - std::min(sent_, backlog);
+  if (std::exchange(taken_, taken) < taken) moved_at_ = now;
+  if (backlog > 0 && now - moved_at_ >= patience) {
+    context_.metrics.stream_readers_slow.add();
+    return abort();
+  }
+  if (read_.mode == Mode::events && !page_ && backlog == 0) send(":\n");
+  timer_.after(std::min<Duration>(limits::event_comment_time, patience));
+}
+
+void StreamReader::depart() {
+  if (!until_ && page_) return begin_response();
+  if (until_ && !page_ && read_.mode == Mode::events) finish();
+}
+
+void StreamReader::finish() {
+  cancel();
+  client_.send_reply_end({});
+}
+
+void StreamReader::abort() {
+  cancel();
+  client_.abort_reply();
+}
+
+void StreamReader::cancel() {
+  if (in_worker_.is_linked()) context_.metrics.stream_readers.add(-1);
+  in_worker_.unlink();
+  in_fetch_.unlink();
+  timer_.cancel();
+  page_.reset();
+  std::string().swap(part_);
+}
+
+// --- one page
+
+PageFetch::PageFetch(Context& context, const StreamReader& reader, std::string target)
+    : context_(context),
+      key_(reader.key_),
+      target_(std::move(target)),
+      is_head_(reader.read_.mode == StreamReader::Mode::metadata),
+      timer_(context.timers, [this] { on_timer(); }),
+      exchange_(context, *this) {}
+
+void PageFetch::ask() {
+  response_ = {};
+  asked_ = Clock::now();
+  timer_.after(limits::stream_poll_time);
+  const bool is_held = !place_->first.empty();
+  exchange_->start_from_node(
+      {.key = key_,
+       .method = is_head_ ? "HEAD" : "GET",
+       .target = target_,
+       .timeout = limits::stream_retry_time + (is_held ? limits::stream_watch_time : Millis()),
+       .of_state = true,
+       .held = is_held});
+}
+
+void PageFetch::send_reply(const http::ResponseHead& head, bool end) {
+  if (auto page = api::parse_page(head))
+    response_.page = std::make_shared<SharedPage>(SharedPage{std::move(*page)});
+  response_.error = api::find_row(http::find(head.fields, "ringside-error").value_or(""));
+  if (end) send_reply_end({});
+}
+
+void PageFetch::abort_reply() {
+  response_ = {};
+  send_reply_end({});
+}
+
+// A request that has lost its readers lasts until the next check, because the client of a long poll comes back.
+void PageFetch::on_timer() {
+  All& all = context_.readers->fetches_;
+  if (readers_.empty()) return void(all.erase(place_));
+  if (exchange_->active()) return timer_.after(limits::stream_poll_time);
+  if (std::exchange(pauses_, false)) return ask();
+
+  const auto& [page, error, body] = response_;
+  if (page && (place_->first.empty() || !body.empty() || page->is_last())) {
+    page->bytes = std::move(response_.body);
+    const auto self = all.extract(place_);
+    while (!readers_.empty()) {
+      StreamReader& reader = readers_.front();
+      readers_.pop_front();
+      reader.on_page(page);
+    }
+    return;
+  }
+  if (error != nullptr) {
+    using enum api::Code;
+    api::Response refusal =
+        api::render({.code = error->code, .fields = {{"X-Content-Type-Options", "nosniff"}}});
+    refusal.body = body;
+    const bool is_final = error->code == no_stream || error->code == bad_offset || error->code == stream_gone;
+    for (auto next = readers_.begin(); next != readers_.end();) next++->on_error(refusal, is_final);
+    if (readers_.empty()) return void(all.erase(place_));
+  }
+  // The pause grows while requests end at once. Half of it is random, as many fail together.
+  const bool has_waited = Clock::now() - asked_ > limits::stream_pause_max / 2;
+  pause_ = std::clamp<Duration>(has_waited ? Duration() : 2 * pause_, limits::stream_pause,
+                                limits::stream_pause_max);
+  pauses_ = true;
+  timer_.after(pause_ - pause_ / 200 * static_cast<int>(context_.rng.below(100)));
+}
+
+// --- all readers
+
+void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is_first) {
+  const std::string target = reader.path_ + "?offset=" + std::string(offset);
+  if (const auto shared = is_first ? fetches_.end() : fetches_.find(target); shared != fetches_.end())
+    return shared->second.readers_.push_back(reader);
+  const auto place = fetches_.emplace(std::piecewise_construct, std::tuple(is_first ? "" : target),
+                                      std::tie(reader.context_, reader, target));
+  place->second.place_ = place;
+  place->second.readers_.push_back(reader);
+  place->second.ask();
+}
+
+void StreamReaders::drain() {
+  for (auto next = readers_.begin(); next != readers_.end();) next++->depart();
+}
+
+}  // namespace ringside::worker

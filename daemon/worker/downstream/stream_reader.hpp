@@ -1,0 +1,116 @@
+// Serves a client's read of a stream, at the member that has the client's connection (decisions/0095).
+//
+// A reader gets pages from the key's owner, each by a request of its own that is routed like any other. A page that
+// fails is fetched again. So the client notices neither a move of the key nor the death of its owner. Readers that
+// wait at the same offset share one request and its page.
+#pragma once
+
+#include <boost/intrusive/list.hpp>
+#include <map>
+
+#include "daemon/api/stream_wire.hpp"
+#include "daemon/worker/exchange/exchange_handle.hpp"
+
+namespace ringside::worker {
+
+struct SharedPage : api::StreamPage {
+  std::string event{};  // data_event(), once a reader has needed it
+};
+
+class StreamReader {
+ public:
+  using Fields = std::vector<std::pair<std::string, std::string>>;
+
+  // The response gets `fields` too. The Downstream is not called before the constructor has returned.
+  StreamReader(Context&, Downstream&, std::string key, std::string_view name, api::StreamRead, Fields fields);
+  ~StreamReader() { cancel(); }
+
+  // --- from the connection
+  void drained();  // it has room for more of the response
+  void cancel();   // the client is gone
+  void abort();
+  [[nodiscard]] bool is_live() const { return read_.mode == Mode::long_poll || read_.mode == Mode::events; }
+
+ private:
+  friend class PageFetch;
+  friend class StreamReaders;
+  using Mode = api::StreamRead::Mode;
+  using Hook = boost::intrusive::list_member_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
+  template <Hook StreamReader::* hook>
+  using List = boost::intrusive::list<StreamReader, boost::intrusive::member_hook<StreamReader, Hook, hook>,
+                                      boost::intrusive::constant_time_size<false>>;
+
+  void on_page(std::shared_ptr<SharedPage>);
+  void on_error(api::Response, bool is_final);
+  void on_timer();
+  void depart();  // this node leaves: a live read ends where its client can resume it
+  void begin_response();
+  void send(std::string_view);
+  void finish();
+
+  Context& context_;
+  Downstream& client_;
+  const std::string key_, path_;
+  api::StreamRead read_;
+  Fields fields_;
+  std::shared_ptr<SharedPage> page_;  // is being sent, or is the response of a long poll unless another comes
+  std::string part_;                  // api::body_part() of page_
+  std::string_view unsent_;           // of part_, or of the page's event
+  std::optional<std::int64_t> until_;  // where a response without events ends; nullopt: the head is not sent
+  std::size_t sent_ = 0, taken_ = 0;   // bytes of the body; the client had read `taken_` at `moved_at_`
+  Instant moved_at_ = Clock::now();
+  net::Timer timer_;
+  Hook in_worker_, in_fetch_;
+};
+
+// The request for one page. It is repeated while it has readers and no page for them.
+class PageFetch final : Downstream {
+ public:
+  using All = std::multimap<std::string, PageFetch>;  // by target if they are shared, and otherwise under ""
+
+  PageFetch(Context&, const StreamReader&, std::string target);
+
+ private:
+  friend class StreamReaders;
+
+  void ask();
+  void on_timer();
+  void send_reply(const http::ResponseHead&, bool end) override;
+  void send_reply_body(std::string_view data) override { response_.body += data; }
+  void send_reply_end(const http::Trailers&) override { timer_.after({}); }
+  void abort_reply() override;
+
+  Context& context_;
+  const std::string key_, target_;
+  const bool is_head_;
+  bool pauses_ = false;
+  All::iterator place_;
+  StreamReader::List<&StreamReader::in_fetch_> readers_;
+  struct Outcome {
+    std::shared_ptr<SharedPage> page;
+    const api::CodeRow* error;
+    std::string body;
+  } response_{};
+  Instant asked_{};
+  Duration pause_{};
+  net::Timer timer_;  // also defers the result, because the exchange is still ending its response
+  ExchangeHandle exchange_;
+};
+
+// The readers of one worker.
+class StreamReaders {
+ public:
+  void drain();
+
+ private:
+  friend class StreamReader;
+  friend class PageFetch;
+
+  // A first page is not shared: a request in flight could miss an append that the client knows of.
+  void fetch(StreamReader&, std::string_view offset, bool is_first);
+
+  StreamReader::List<&StreamReader::in_worker_> readers_;
+  PageFetch::All fetches_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,59 @@
+// Gives a client's read of a stream to a StreamReader, which ends the exchange. On listen.api the path names the
+// stream. Otherwise the app does, by Ringside-Stream in its response.
+#pragma once
+
+#include "daemon/api/stream_wire.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::worker {
+
+class StreamStage final : public Stage {
+ public:
+  using Stage::Stage;
+
+  Next on_response(Response& response) override {
+    return response.notes.stream ? follow(response) : Next::go;
+  }
+
+  // `fields` are added to the response, also to a refusal: a page of another origin could not see it otherwise.
+  Next serve(std::string_view encoded_name, std::vector<std::pair<std::string, std::string>> fields = {}) {
+    const auto name = api::stream_name(request_.key, encoded_name);
+    auto read = name ? api::parse_stream_read(request_.http()) : name.error();
+    if (context_.store == nullptr) read = no_store();
+    if (context_.metrics.stream_readers.value() >= limits::stream_readers)
+      read = api::Problem{api::Code::overloaded, "this worker has " + std::to_string(limits::stream_readers) +
+                                                     " readers of streams"};
+    if (!read) {
+      api::Problem refusal = read.error();
+      refusal.fields.insert(refusal.fields.end(), fields.begin(), fields.end());
+      return answer(std::move(refusal));
+    }
+    exchange_.finish();
+    if (read->offset == api::last_event)
+      send_whole(exchange_.downstream(), {.status = 204, .headers = std::move(fields)}, false);
+    else
+      exchange_.downstream().serve_stream(request_.key, *name, *read, fields);
+    return Next::stop;
+  }
+
+ private:
+  // The client gets the app's fields, such as cookies and those of CORS, except those that describe its body.
+  [[gnu::noinline]] Next follow(Response& response) {
+    if (request_.from_member) {
+      response.head.fields.push_back({"Ringside-Stream", *response.notes.stream, http::Name::ringside});
+      return Next::go;
+    }
+    context_.dispatcher->answered(exchange_);
+    std::vector<std::pair<std::string, std::string>> fields;
+    for (const http::Field& field : response.head.fields) {
+      const auto is_it = [&](std::string_view name) { return http::equals_ignore_case(field.name, name); };
+      if (std::ranges::none_of(std::array{"content-type", "content-encoding", "etag", "last-modified"},
+                               is_it))
+        fields.emplace_back(field.name, field.value);
+    }
+    return serve(*response.notes.stream, std::move(fields));
+  }
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,198 @@
+#include "daemon/worker/state/stream_call.hpp"
+
+#include "daemon/base/text.hpp"
+#include "daemon/key_service/store_threads.hpp"
+#include "daemon/worker/state/placement.hpp"
+#include "daemon/worker/state/stored_response.hpp"
+
+namespace ringside::worker {
+
+// --- changes
+
+void StreamCall::start(const IncomingRequest& call, bool end) {
+  if (!call.metadata.alarm.empty() || !call.metadata.state_ttl.empty())
+    return refuse({api::Code::bad_request,
+                   "a stream takes Stream-TTL, and neither Ringside-Alarm nor Ringside-State-TTL"});
+  if (end) send_end({});
+}
+
+// A body that is too large is read to its end, because a client that is still sending may miss the response.
+void StreamCall::send_body(std::string_view data) {
+  is_too_large_ = is_too_large_ || body_.size() + data.size() > limits::stream_append_bytes;
+  if (!is_too_large_) body_.append(data);
+}
+
+void StreamCall::send_end(const http::Trailers&) {
+  const http::RequestHead& head = request().http();
+  std::string body = std::exchange(body_, {});
+  if (std::exchange(is_too_large_, false))
+    return refuse({.code = api::Code::body_too_large,
+                   .detail = "an append has at most " + print_size(limits::stream_append_bytes),
+                   .remedy = "Send the data in several appends."});
+  auto name = api::stream_name(request().key, api::encoded_stream_name(head.target));
+  auto change = name ? api::parse_stream_change(head, std::move(body)) : name.error();
+  if (!change) return refuse(change.error());
+
+  const auto& settings = context_.config.state;
+  const WallTime now = context_.key_service->now().wall;
+  change_ = std::move(*change);
+  change_.name = std::move(*name);
+  change_.id = keys::stream_id(now, context_.rng);
+  change_.length_max = settings.stream_max;
+  record_ = {.id = settings.answer_ttl > Millis::zero() ? repeat_id(head, request().key) : keys::RepeatId(),
+             .expires = now + settings.answer_ttl};
+  if (record_.id)
+    record_.response =
+        security::hex(security::sha256(to_string(record_.id) + (change_.closes ? "c" : "o") +
+                                       std::string(change_.data ? change_.data->bytes() : "")));
+  run();
+}
+
+void StreamCall::run() {
+  const auto on_end = [this](const RowEdit::End& end) {
+    if (!end && end.error().code == api::Code::state_changed && (change_.producer || record_.id))
+      return run();
+    auto result = end ? response() : end.error();
+    if (end && verdict_ == keys::StreamVerdict::applies && change_.data) {
+      context_.metrics.stream_appends.add();
+      context_.metrics.stream_appended_bytes.add(change_.bytes());
+    }
+    cancel();
+    respond(std::move(result));
+  };
+  row_.start(request().key, RowEdit::Kind::change, [this](const keys::Seen& seen) { return edit(seen); },
+             on_end, {.repeat = record_.id, .turn = request().turn.ticket});
+}
+
+std::optional<keys::Change> StreamCall::edit(const keys::Seen& seen) {
+  streams_ = seen.streams;
+  earlier_ = seen.response;
+  verdict_ = earlier_ ? keys::StreamVerdict::repeated
+                      : keys::judge(streams_, change_, context_.key_service->now().wall);
+  if (verdict_ != keys::StreamVerdict::applies) return std::nullopt;
+  return keys::Change{
+      .response = record_.id ? std::make_shared<const keys::StoredResponse>(record_) : nullptr,
+      .streams = {change_},
+      .streams_after = &streams_};
+}
+
+Result<api::Response, api::Problem> StreamCall::response() const {
+  if (earlier_ && earlier_->response == keys::erased_response)
+    return api::Problem{api::Code::answer_not_kept,
+                        "the change was made, and has been erased with the key's state"};
+  if (earlier_ && earlier_->response != record_.response)
+    return api::Problem{api::Code::idempotency_mismatch,
+                        "this Idempotency-Key has been sent with other data"};
+  auto result = api::stream_response(change_, verdict_, keys::find_stream(streams_, change_.name));
+  if (request().turn.ticket != 0 && result)
+    return api::Response{.status = 202};  // the commit gives the offsets
+  const http::RequestHead& head = request().http();
+  if (result && result->status == 201 && !head.authority.empty())
+    result->headers.emplace_back(
+        "Location", (request().metadata.secured ? "https://" : "http://") +
+                        std::string(head.authority).append(head.target.substr(0, head.target.find('?'))));
+  return result;
+}
+
+// The call outlives its request, so it must not keep data in memory.
+void StreamCall::cancel() {
+  row_.cancel();
+  std::string().swap(body_);
+  is_too_large_ = false;
+  change_.data.reset();
+  streams_.reset();
+}
+
+// --- pages
+
+PageCall::PageCall(HttpExchange& owner)
+    : KeyCall(owner),
+      row_(context_),
+      watch_(*context_.leases, *this),
+      timer_(context_.timers, [this] { end(api::Response{.status = 204}); }) {}
+
+// The watch begins before the read, so that no change falls between them.
+void PageCall::start(const IncomingRequest& call, bool) {
+  auto name = api::stream_name(call.key, api::encoded_stream_name(call.http().target));
+  auto wanted = name ? api::parse_stream_read(call.http()) : name.error();
+  if (!wanted) return refuse(wanted.error());
+  name_ = std::move(*name);
+  offset_ = std::move(wanted->offset);
+  if (call.metadata.held && may_wait()) watch_.watch(call.key, name_);
+  read(RowEdit::Kind::read);
+}
+
+// The edit ends when the store has all that it has seen. So a reader gets nothing that could be lost.
+void PageCall::read(RowEdit::Kind kind) {
+  has_news_ = false;
+  const auto look = [this](const keys::Seen& seen) -> std::optional<keys::Change> {
+    const WallTime now = context_.key_service->now().wall;
+    stream_ = keys::find_stream(seen.streams, name_, now);
+    is_unchecked_ = seen.unchecked;
+    if (!stream_ || is_unchecked_ || request().to_head() || !stream_->needs_renewal(now)) return std::nullopt;
+    return keys::Change{.streams = {{.kind = keys::StreamChange::Kind::renew, .name = name_}}};
+  };
+  row_.start(request().key, kind, look,
+             [this, kind](const RowEdit::End& row) { row ? on_row(kind) : end(row.error()); });
+}
+
+void PageCall::on_row(RowEdit::Kind kind) {
+  const keys::StreamPtr stream = std::move(stream_);
+  if (is_unchecked_) return end(store_unavailable(context_, request().key));
+  const auto from = api::position_in(stream, offset_);
+  // A refusal ends the reader, so it must not come from a stale row. Kind::change reads the row again.
+  if (!from) return kind == RowEdit::Kind::read ? read(RowEdit::Kind::change) : end(from.error());
+  if (*from < stream->memory_start()) return read_chunks(stream, *from);
+  const bool is_idle = *from == stream->length && !stream->is_closed;
+  if (is_idle && has_news_) return read(RowEdit::Kind::read);
+  if (!is_idle || !watch_.is_active()) return end(api::page_response(*stream, stream->chunks, *from));
+  // The next request renews the stream, or finds that it has expired.
+  const Millis left =
+      stream->lifetime ? *stream->lifetime / 3 : stream->expires - context_.key_service->now().wall;
+  timer_.after(std::min<Millis>(limits::stream_watch_time, left));
+}
+
+void PageCall::read_chunks(const keys::StreamPtr& stream, std::int64_t from) {
+  on_chunks_ = std::make_shared<OnChunks>([this, stream, from](const auto& chunks) {
+    if (!chunks) return end(api::Problem{api::Code::store_unreachable, chunks.error().text});
+    end(api::page_response(*stream, *chunks, from));
+  });
+  context_.store->read_chunks(request().key, stream, from,
+                              [weak = std::weak_ptr(on_chunks_), &batch = context_.batch](auto found) {
+                                batch.post([weak, chunks = std::move(found)] {
+                                  if (const auto waits = weak.lock()) (*waits)(chunks);
+                                });
+                              });
+}
+
+// A drain waits for the requests at this node.
+bool PageCall::may_wait() const {
+  return context_.view->drain.state == api::DrainState::none && !context_.draining &&
+         place_of(context_, request().key).member.address == context_.self_address;
+}
+
+void PageCall::on_settled(const keys::Settled&) {
+  has_news_ = true;
+  if (!timer_.pending()) return;
+  timer_.cancel();
+  read(RowEdit::Kind::read);
+}
+
+void PageCall::on_ring_change(bool) {
+  if (!may_wait()) end(api::Response{.status = 204});
+}
+
+void PageCall::end(Result<api::Response, api::Problem> result) {
+  cancel();
+  respond(std::move(result));
+}
+
+void PageCall::cancel() {
+  row_.cancel();
+  watch_.release();
+  timer_.cancel();
+  on_chunks_.reset();
+  stream_.reset();
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,72 @@
+// Serves /v1/stream/{key}/{name} at the key's owner (decisions/0095). Neither call takes a turn.
+#pragma once
+
+#include "daemon/api/stream_wire.hpp"
+#include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+
+namespace ringside::worker {
+
+// Creates a stream, appends to it or deletes it: on its own, or as part of the caller's turn.
+class StreamCall final : public KeyCall {
+ public:
+  explicit StreamCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
+
+ private:
+  void start(const IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override;
+  void send_end(const http::Trailers&) override;
+  void cancel() override;
+
+  void run();
+  [[nodiscard]] std::optional<keys::Change> edit(const keys::Seen&);
+  [[nodiscard]] Result<api::Response, api::Problem> response() const;
+
+  std::string body_;
+  bool is_too_large_ = false;
+  keys::StreamChange change_;
+  keys::StoredResponse
+      record_;  // for the Idempotency-Key: a digest of the request. Its id is zero without one
+  // What the last edit has found. If the change applies, the commit replaces `streams_`.
+  keys::StreamVerdict verdict_{};
+  keys::StreamsPtr streams_;
+  keys::StoredResponsePtr earlier_;
+  RowEdit row_;
+};
+
+// Gives a page to the member that has a reader (downstream/stream_reader.hpp); no client calls it. A held request
+// waits until there is something to read. The status 204 says that it should be sent, and routed, again.
+class PageCall final : public KeyCall, keys::Lease::Listener {
+ public:
+  explicit PageCall(HttpExchange& owner);
+
+ private:
+  using OnChunks = std::function<void(const store::Answer<std::vector<keys::Chunk>>&)>;
+
+  void start(const IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override {}
+  void send_end(const http::Trailers&) override {}
+  void cancel() override;
+
+  void read(RowEdit::Kind);
+  void on_row(RowEdit::Kind);
+  void read_chunks(const keys::StreamPtr&, std::int64_t from);
+  void end(Result<api::Response, api::Problem>);
+  [[nodiscard]] bool may_wait() const;
+
+  void on_granted(keys::Seen&&) override {}
+  void on_store_unavailable() override {}
+  void on_settled(const keys::Settled&) override;
+  void on_ring_change(bool) override;
+
+  std::string name_, offset_;
+  keys::StreamPtr stream_;  // of the read in progress
+  bool is_unchecked_ = false;
+  bool has_news_ = false;  // the stream has changed since that read began
+  RowEdit row_;
+  keys::Lease watch_;
+  net::Timer timer_;  // is pending while the call waits for a change
+  std::shared_ptr<OnChunks> on_chunks_;
+};
+
+}  // namespace ringside::worker
