@@ -371,6 +371,10 @@ state:
   # Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.
   # SIZE, 0B to 1MiB. Default 64KiB: each answer is stored for a day, and small ones are the rule.
   answer_max: 64KiB
+  # Maximum length of one stream. An append beyond it is refused.
+  # SIZE, 1B to 1TiB. Default 1GiB: far more than a conversation has, and one writer in a loop does
+  # not fill a disk.
+  stream_max: 1GiB
 
 dapr:
   # Other apps that this one calls by Dapr's service invocation: the app.id of each, and the

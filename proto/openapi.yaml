@@ -29,6 +29,7 @@ tags:
   - {name: routing, description: Requests for the apps}
   - {name: state, description: "The state of keys (state.store)"}
   - {name: messages, description: "Stored requests for keys (state.store)"}
+  - {name: streams, description: "Append-only logs of keys, by the Durable Streams protocol (state.store)"}
   - {name: ring, description: Who owns what}
   - {name: members, description: Who is there}
   - {name: events, description: What happens}
@@ -59,6 +60,8 @@ paths:
         on, and generated if missing (traceparent only if observability.traceparent is make). Via lists the
         nodes on the way. On listen.ingress, ingress.forwarded decides about X-Forwarded-For, -Host and -Proto.
         An answer without Ringside-Error comes from the app, whatever its status.
+        If the app answers a GET or HEAD with 200 or 204 and Ringside-Stream: NAME, the client gets that stream of
+        the key, as from /v1/stream/{key}/{name}.
       responses: &route_responses
         default: {$ref: "#/components/responses/from_app"}
         "400": {$ref: "#/components/responses/problem"}
@@ -217,14 +220,14 @@ paths:
     delete:
       tags: [state]
       summary: Delete the state of a key
-      description: Deletes the value and the alarm. Messages, and the answers that are stored for repeated requests, stay.
+      description: Deletes the value and the alarm. Messages, streams, and the answers that are stored for repeated requests, stay.
       parameters: *state_conditions
       responses: *state_changed
     post:
       tags: [state]
-      summary: Erase the state of a key, its messages and its stored answers
+      summary: Erase the state of a key, its messages, its streams and its stored answers
       description: >-
-        Deletes the value, the alarm, the messages and the answers that are stored for repeated requests, in one transaction. The version
+        Deletes the value, the alarm, the messages, the streams and the answers that are stored for repeated requests, in one transaction. The version
         remains. A repeat of a request that has run gets 409 `answer_not_kept`, and does not run. An owner of an earlier
         version answers 405, and deletes nothing.
       parameters:
@@ -351,6 +354,181 @@ paths:
       summary: Send a failing or dead message now
       description: Any other message gets 404. A dead message may arrive after messages that were sent later.
       responses: *message_changed
+
+  /v1/stream/{key}/{name}:
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+      - {name: name, in: path, required: true, description: "At most 256 bytes of UTF-8, percent-encoded; may hold slashes", schema: {type: string}}
+    put: &stream_create
+      tags: [streams]
+      summary: Create a stream
+      description: >-
+        The stream keeps the Content-Type, by default application/octet-stream. A body is its first data. Forks and
+        subscriptions get 501 `not_implemented`.
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/call_chain"}
+        - &stream_closes {name: Stream-Closed, in: header, schema: {type: boolean}, description: "close the stream after this data"}
+        - {name: Stream-TTL, in: header, schema: {type: integer, minimum: 0}, description: "delete the stream after this many seconds without a read or an append, or up to a tenth later"}
+        - {name: Stream-Expires-At, in: header, schema: {type: string, format: date-time}, description: "delete the stream at this time; not with Stream-TTL"}
+      requestBody: &stream_data
+        description: At most 2 MiB. For application/json it is one message, or an array of messages
+        content: {"*/*": {schema: {}}}
+      responses:
+        "200":
+          description: The stream exists with these settings, and the body was ignored
+          headers: &stream_end
+            Stream-Next-Offset: {$ref: "#/components/headers/stream_next_offset"}
+            Stream-Closed: {$ref: "#/components/headers/stream_closed"}
+        "201":
+          description: Created
+          headers:
+            Location: {schema: {type: string}, description: the URL of the stream}
+            Stream-Next-Offset: {$ref: "#/components/headers/stream_next_offset"}
+            Stream-Closed: {$ref: "#/components/headers/stream_closed"}
+        "202": *in_turn
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "413": {$ref: "#/components/responses/problem"}
+        "429": {$ref: "#/components/responses/problem_later"}
+        "501": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    post: &stream_append
+      tags: [streams]
+      summary: Append to a stream, or close it
+      description: >-
+        Answered once the data is stored. The Content-Type must be that of the stream. An append takes no turn, and raises
+        the key's version. If the owner dies, an append with a producer or an Idempotency-Key goes to the next owner, and
+        counts once. Any other append that was in flight gets an error with `executed: maybe`. The 409 for a gap in
+        Producer-Seq has Producer-Expected-Seq and Producer-Received-Seq. The 409 of a closed stream has Stream-Closed.
+        The 403 `stale_producer` has the current Producer-Epoch.
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/call_chain"}
+        - *stream_closes
+        - {name: Stream-Seq, in: header, schema: {type: string, maxLength: 256}, description: "409 unless its bytes sort after those of the last one"}
+        - {name: Producer-Id, in: header, schema: {type: string, maxLength: 256}, description: "names a writer; needs Producer-Epoch and Producer-Seq"}
+        - {name: Producer-Epoch, in: header, schema: {type: integer, minimum: 0}, description: "a greater one shuts out earlier instances of the writer"}
+        - {name: Producer-Seq, in: header, schema: {type: integer, minimum: 0}, description: "counts the appends of an epoch from 0"}
+        - {name: Idempotency-Key, in: header, schema: {type: string}, description: "a repeat appends nothing; 422 if it has other data"}
+      requestBody: *stream_data
+      responses:
+        "200":
+          description: The data of a producer is stored
+          headers: &stream_appended
+            Stream-Next-Offset: {$ref: "#/components/headers/stream_next_offset"}
+            Stream-Closed: {$ref: "#/components/headers/stream_closed"}
+            Producer-Epoch: {schema: {type: integer}, description: the current epoch of the producer}
+            Producer-Seq: {schema: {type: integer}, description: its last stored append}
+        "202": *in_turn
+        "204":
+          description: Stored, now or by an earlier request
+          headers: *stream_appended
+        "400": {$ref: "#/components/responses/problem"}
+        "403": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "413": {$ref: "#/components/responses/problem"}
+        "422": {$ref: "#/components/responses/problem"}
+        "429": {$ref: "#/components/responses/problem_later"}
+        "501": {$ref: "#/components/responses/problem"}
+        "502": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+        "504": {$ref: "#/components/responses/problem"}
+    get: &stream_read
+      tags: [streams]
+      summary: Read or follow a stream
+      description: >-
+        Without `live` the response has all data from the offset on. A JSON stream is read as an array of messages.
+        The member keeps the connection when the key moves or its owner dies. Events wait for an owner and for the store
+        without a limit. Other reads fail after 10 s without progress.
+      parameters:
+        - {name: offset, in: query, schema: {type: string, default: "-1"}, description: "-1 for the start, now for the end, or a Stream-Next-Offset; required with `live`"}
+        - {name: live, in: query, schema: {type: string, enum: [long-poll, sse]}, description: "wait up to 3 s for data, or get events until the stream is closed. Accept: text/event-stream also selects events"}
+        - {name: cursor, in: query, schema: {type: string}, description: the last Stream-Cursor}
+        - {name: Last-Event-ID, in: header, schema: {type: string}, description: "replaces `offset` for events"}
+        - {name: If-None-Match, in: header, schema: {type: string}, description: an ETag of this read}
+      responses:
+        "200":
+          description: >-
+            The data with the stream's Content-Type, or events. Each event `data` is followed by an event `control`, whose JSON
+            has streamNextOffset and may have streamCursor, upToDate and streamClosed
+          headers: &stream_position
+            Stream-Next-Offset: {$ref: "#/components/headers/stream_next_offset"}
+            Stream-Closed: {$ref: "#/components/headers/stream_closed"}
+            Stream-Up-To-Date: {schema: {type: boolean}, description: the response reaches the current end of the stream}
+            Stream-Cursor: {schema: {type: string}, description: for the next long poll}
+            Stream-SSE-Data-Encoding: {schema: {type: string, enum: [base64]}, description: for events of a stream that is neither text nor JSON}
+            ETag: {schema: {type: string}, description: "not for events, and not for the offset now"}
+          content:
+            "*/*": {schema: {type: string, format: binary}}
+            text/event-stream: {schema: {type: string}}
+        "204":
+          description: A long poll has found no data, or Last-Event-ID is that of a closed stream's last event
+          headers: *stream_position
+        "304": {description: The response would have the ETag of If-None-Match}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "410": {$ref: "#/components/responses/problem"}
+        "501": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    head: &stream_describe
+      tags: [streams]
+      summary: Read the type, the end and the expiry of a stream
+      description: It does not renew a Stream-TTL.
+      responses:
+        "200":
+          description: With the Content-Type, and the Stream-TTL or Stream-Expires-At, of the stream
+          headers: *stream_end
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    delete: &stream_delete
+      tags: [streams]
+      summary: Delete a stream
+      description: Its readers are disconnected. Its offsets are not valid for a later stream of the same name.
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/call_chain"}
+      responses:
+        "202": *in_turn
+        "204": {description: Deleted}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    options: &stream_preflight
+      tags: [streams]
+      summary: Answer a browser's preflight
+      description: It needs no token, and allows no origin.
+      responses:
+        "204": {description: The allowed methods and headers}
+  /v1/stream/{key}:
+    description: The key's own stream, whose name is empty
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+    put: *stream_create
+    post: *stream_append
+    get: *stream_read
+    head: *stream_describe
+    delete: *stream_delete
+    options: *stream_preflight
+  /v1/streams:
+    get:
+      tags: [streams]
+      summary: List the streams
+      parameters:
+        - {name: key, in: query, schema: {type: string}, description: "only the streams of this key, as one page"}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+        - {name: after, in: query, schema: {type: string}, description: as in `next` of a page}
+        - {name: after_name, in: query, schema: {type: string}, description: as in `next` of a page}
+      responses:
+        "200":
+          description: By key and name; `next` is the address of the next page, if there may be one
+          content: {application/json: {schema: {$ref: "#/components/schemas/Streams"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
 
   /v1/scatter:
     post:
@@ -1212,6 +1390,8 @@ components:
     retry_after: {description: Seconds after which a retry makes sense, schema: {type: integer}}
     request_id: {description: Id of the request; generated by the first node if it had none, schema: {type: string}}
     server_timing: {description: "How long the app and each node on the way took, with observability.server_timing", schema: {type: string}}
+    stream_next_offset: {description: Where the next read of the stream begins, schema: {type: string}}
+    stream_closed: {description: "The stream is closed, and ends at Stream-Next-Offset", schema: {type: boolean}}
     allow: {description: The methods that the path allows, schema: {type: string}}
 
   requestBodies:
@@ -1784,6 +1964,27 @@ components:
               failures: {type: integer, minimum: 1}
               cause: {type: string, description: of the last failure}
         next: {type: string, example: "/v1/messages?limit=1000&after=1735787045678000-user%3A42"}
+    Streams:
+      type: object
+      additionalProperties: false
+      required: [streams]
+      properties:
+        streams:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [key, name, type, bytes, offset, state]
+            properties:
+              key: {type: string}
+              key_encoding: {type: string, enum: [percent]}
+              name: {type: string, description: empty for the key's own stream}
+              type: {type: string, description: its Content-Type}
+              bytes: {type: integer, minimum: 0}
+              offset: {type: string, description: of its end}
+              state: {type: string, enum: [open, closed]}
+              expires: {type: string, format: date-time}
+        next: {type: string, example: "/v1/streams?limit=1000&after=room%3A7&after_name=chat"}
     Stats:
       type: object
       additionalProperties: false
@@ -2165,6 +2366,13 @@ components:
         - idempotency_mismatch
         - turn_aborted
         - outbox_full
+        - no_stream
+        - bad_offset
+        - stream_gone
+        - stream_conflict
+        - stale_producer
+        - stream_full
+        - not_implemented
         - store_unreachable
         - state_unconfirmed
         - state_not_stored

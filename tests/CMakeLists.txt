@@ -82,6 +82,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   check(benchmark_keys alone 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
   check(benchmark_messages alone 120 python3 tests/bench/messages.py ${briefly} --only latency,rates,waiting,burst
         --members 1 --accounts 50 --waiting 1000 --watch 0.1 --due 200 --lead 0.1)
+  check(benchmark_streams alone 120 python3 tests/bench/streams.py ${briefly} --only cost,appends,delay,idle,volume
+        --alone --long 0.1 --readers 20 --idle 20 --watch 0.01 --volume 1)
   check(benchmark_spill alone 120 python3 tests/bench/spill.py ${briefly})
   check(benchmark_against alone 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
         --only two-hops,tchannel,reads,hot-file,calls)

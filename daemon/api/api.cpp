@@ -90,6 +90,8 @@ ANY  /v1/local/{path}         to this node's own app
 ANY  /v1/nodes/{name}/{path}  to the app of that node
 POST /v1/send/{key}/{path}    a message: stored now, and delivered to that key's app with one effect
 GET  /v1/messages             those not delivered yet (?key=, ?failing=true; DELETE .../{key}/{id}, POST .../retry)
+ANY  /v1/stream/{key}/{name}  a key's append-only log: PUT creates, POST appends, GET reads (?offset=-1&live=sse)
+GET  /v1/streams              the streams (?key=)
 POST /v1/scatter              to many apps at once: {"path": "/online", "timeout": "5s"}
 GET  /v1/lookup/{key}         who owns it (?n=3, ?explain=true, ?at=10m; also ?key=, and POST {"keys": [..]})
 GET  /v1/owners/{key}         asks all members whom they take for its owner

@@ -71,7 +71,7 @@ constexpr CodeRow table[] = {
      "the "
      "ringside that has delivered the request.",
      no, 0},
-    {Code::outbox_full, "outbox_full", 429, "The key has too many messages",
+    {Code::outbox_full, "outbox_full", 429, "The key or turn has too many messages or appends",
      "Send it again when some are delivered; `ringside messages KEY` lists them, and cancels dead ones.", no,
      1},
     {Code::no_stream, "no_stream", 404, "There is no such stream",

@@ -80,6 +80,8 @@ struct CodeRow {
 const CodeRow& row(Code) noexcept;
 const CodeRow* find_row(std::string_view name) noexcept;  // nullptr: no such code
 
+using Fields = std::vector<std::pair<std::string, std::string>>;  // header fields, by name and value
+
 struct Problem {
   Code code = Code::internal;
   std::string detail{};  // what happened to this request, and why
@@ -92,7 +94,7 @@ struct Problem {
   std::optional<int> retry_after_s{};  // overrides CodeRow::retry_after_s
   std::string_view remedy{};           // overrides CodeRow::remedy unless empty; must be a string literal
   bool has_reached_app = false;        // true forces `executed: maybe`, overriding CodeRow::executed_maybe
-  std::vector<std::pair<std::string, std::string>> fields{};  // further header fields of the response
+  Fields fields{};                     // further header fields of the response
 
   [[nodiscard]] bool executed_maybe() const { return has_reached_app || row(code).executed_maybe; }
 };

@@ -14,14 +14,13 @@ namespace ringside::api {
 namespace {
 
 using keys::StreamChange;
-using StreamFields = std::vector<std::pair<std::string, std::string>>;
 
 // A stream has what the app's users have sent. A browser must not run it as a page of the app (section 12.7).
-StreamFields browser_fields() {
+Fields browser_fields() {
   return {{"X-Content-Type-Options", "nosniff"}, {"Cross-Origin-Resource-Policy", "same-origin"}};
 }
 
-Problem stream_problem(Code code, std::string detail, const StreamFields& more = {}) {
+Problem stream_problem(Code code, std::string detail, const Fields& more = {}) {
   Problem refusal{.code = code, .detail = std::move(detail), .fields = browser_fields()};
   refusal.fields.insert(refusal.fields.end(), more.begin(), more.end());
   return refusal;
@@ -112,12 +111,12 @@ std::optional<Problem> read_producer(const std::vector<http::Field>& fields, Str
   return std::nullopt;
 }
 
-void add_end(StreamFields& fields, const keys::Stream& stream, std::int64_t end) {
+void add_end(Fields& fields, const keys::Stream& stream, std::int64_t end) {
   fields.emplace_back("Stream-Next-Offset", to_string({stream.id, end}));
   if (stream.is_closed && end == stream.length) fields.emplace_back("Stream-Closed", "true");
 }
 
-void add_expiry(StreamFields& fields, const keys::Stream& stream) {
+void add_expiry(Fields& fields, const keys::Stream& stream) {
   if (stream.lifetime)
     fields.emplace_back("Stream-TTL", std::to_string(stream.lifetime->count() / 1000));
   else if (stream.expires != WallTime::max())
@@ -125,7 +124,7 @@ void add_expiry(StreamFields& fields, const keys::Stream& stream) {
 }
 
 std::string settings_text(const keys::Stream& stream) {
-  StreamFields expiry;
+  Fields expiry;
   add_expiry(expiry, stream);
   return std::string("the stream is ") + (stream.is_closed ? "closed" : "open") + ", with the Content-Type " +
          stream.type + " and " + (expiry.empty() ? "no expiry" : expiry[0].first + " " + expiry[0].second);
@@ -197,7 +196,7 @@ Result<StreamChange, Problem> parse_stream_change(const http::RequestHead& head,
 
   if (change.kind == append && !type) return malformed_call("an append needs the Content-Type of its stream");
   const auto data = !body.empty() && holds_json(change.type) ? json_line(std::move(body)) : std::move(body);
-  if (!data) return malformed_call("the body is not JSON, although its Content-Type says so");
+  if (!data) return malformed_call("the body is not JSON, or has a lone surrogate or a huge number");
   if (data->empty() && change.kind == append)
     return malformed_call(
         "an append needs data; to close the stream, send Stream-Closed: true without a body");
@@ -211,7 +210,7 @@ Result<Response, Problem> stream_response(const StreamChange& change, keys::Stre
   const auto known = stream && change.producer ? stream->producer(change.producer->id) : std::nullopt;
   const std::string epoch = known ? std::to_string(known->epoch) : "",
                     next = std::to_string(known ? known->seq + 1 : 0);
-  StreamFields end;
+  Fields end;
   if (stream) add_end(end, *stream, stream->length);
   switch (verdict) {
     case applies:
@@ -348,7 +347,7 @@ Response read_response(const StreamRead& read, const StreamPage& page, std::int6
   using enum StreamRead::Mode;
   const keys::Stream& stream = page.stream;
   Response response{.headers = browser_fields()};
-  StreamFields& fields = response.headers;
+  Fields& fields = response.headers;
   fields.emplace_back("Content-Type", read.mode == events ? "text/event-stream" : stream.type);
   if (read.mode == events) {
     fields.emplace_back("Cache-Control", "private, no-cache, no-transform");

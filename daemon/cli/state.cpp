@@ -225,9 +225,14 @@ struct Copy {
     for (const keys::StreamPtr& stream : source->streams) {
       if (stream->expires <= now) continue;
       keys::Stream whole = *stream;
-      if (is_known) whole.id = keys::stream_id(now, rng);
+      if (is_known) whole.id = static_cast<std::int64_t>(rng.next() >> 1);
       copies.emplace_back();
-      for (keys::Stream part{whole.name, whole.id, whole.type}; part.length < whole.tail_start();) {
+      for (keys::Stream part{.name = whole.name,
+                             .id = whole.id,
+                             .type = whole.type,
+                             .seq = whole.seq,
+                             .producers = whole.producers};
+           part.length < whole.tail_start();) {
         part.chunks = must(from.read_chunks(write.key, *stream, part.length));
         if (part.chunks.empty())
           throw Stop(failed, "a stream of the key " + quote(write.key) +

@@ -91,7 +91,7 @@ void Lease::watch(std::string_view key, std::string_view stream) {
   access_ = KeyService::access_id(all_.worker_, ++all_.last_);
   key_ = key;
   shard_ = all_.service_.shard_of(ring::fingerprint32(key));
-  all_.in_shard(shard_, [&](Table& table) { table.watch(key, stream, access_); });
+  all_.in_shard(shard_, [&](Table& table) { table.watch(key_, std::string(stream), access_); });
   all_.waiting_.emplace(access_.value, this);
 }
 

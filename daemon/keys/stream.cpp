@@ -78,12 +78,6 @@ std::optional<Producer> Stream::producer(const std::string& producer_id) const {
   return found;
 }
 
-std::int64_t stream_id(WallTime now, Rng& rng) {
-  constexpr int random_bits = 20;
-  return now.time_since_epoch().count() << random_bits |
-         static_cast<std::int64_t>(rng.next() >> (64 - random_bits));
-}
-
 std::string media_type(std::string_view content_type) {
   std::string type(content_type.substr(0, content_type.find_first_of("; \t")));
   for (char& c : type)
@@ -112,7 +106,7 @@ StreamVerdict judge(const StreamsPtr& all, const StreamChange& change, WallTime 
     if (stream) return has_settings(*stream, change) ? repeated : differs;
     const auto lasts = [now](const StreamPtr& each) { return each->expires > now; };
     if (std::ranges::count_if(streams_of(all), lasts) >= limits::key_streams) return too_many;
-  } else if (!stream) {
+  } else if (!stream || (change.id != 0 && change.id != stream->id)) {
     return missing;
   } else if (change.kind == StreamChange::Kind::append) {
     if (const StreamVerdict verdict = judge_append(*stream, change); verdict != applies) return verdict;
@@ -133,7 +127,7 @@ StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
                   each->chunks.capacity() * (sizeof(Chunk) + allocation);
     all->expires = std::max(all->expires, each->expires);
   }
-  all->bytes += sizeof(Streams) + all->chunk_bytes;
+  all->bytes = (all->bytes + all->chunk_bytes) * 4 / 3;  // blocks of all sizes fragment the heap
   all->streams = std::move(ascending);
   return all;
 }

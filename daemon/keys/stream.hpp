@@ -28,7 +28,7 @@ struct Producer {
 
 struct Stream {
   std::string name{};                // empty: the key's own stream
-  std::int64_t id = 0;               // tells the stream from earlier ones of its name
+  std::int64_t id = 0;               // 63 random bits, which tell the stream from earlier ones of its name
   std::string type{};                // Content-Type
   std::optional<Millis> lifetime{};  // how long it lasts after its last use
   WallTime expires = WallTime::max();
@@ -49,7 +49,6 @@ struct Stream {
 };
 using StreamPtr = std::shared_ptr<const Stream>;
 
-[[nodiscard]] std::int64_t stream_id(WallTime now, Rng&);             // a later stream gets a greater one
 [[nodiscard]] std::string media_type(std::string_view content_type);  // in lower case, without parameters
 // Whether a reader would find no difference. Either may be null.
 [[nodiscard]] bool have_same_content(const StreamPtr&, const StreamPtr&);
@@ -62,8 +61,8 @@ struct StreamChange {
   ValuePtr data{};  // null: none
   bool closes = false;
   std::int64_t length_max = 0;  // of the stream, in bytes
-  // --- only for `create`, as in Stream
-  std::int64_t id = 0;
+  std::int64_t id = 0;          // of the stream to create, or of the one that is meant; 0: any of this name
+                                // --- only for `create`, as in Stream
   std::optional<Millis> lifetime{};
   WallTime expires = WallTime::max();
   // --- only for `append`

@@ -37,9 +37,7 @@ class Table {
   void add_heir(std::string_view key, AccessId, AccessId heir);
   // Begins an access that gets Settled when a change of the stream is stored, or when another member holds the key.
   // It keeps no record in memory.
-  void watch(std::string_view key, std::string_view stream, AccessId id) {
-    watches_.emplace(key, Watch{std::string(stream), id});
-  }
+  void watch(std::string key, std::string stream, AccessId id) { watches_.emplace(key, Watch{stream, id}); }
   void set_ticket(std::string_view key, AccessId, std::uint64_t ticket);  // of a running access
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }

@@ -88,6 +88,7 @@ class MessageRows {
 
 inline const std::string stream_column_names =
     "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail";
+KeyedStream stream_of(const ResultRow&);
 
 // The statements that store the changes of a key's streams. They point into the write.
 class StreamWrites {
@@ -139,8 +140,8 @@ class SqlStore : public Store {
   Answer<bool> sweep_streams(const std::function<Answer<void>(const std::string& sql, const OnRow&)>& find);
 
  private:
-  Answer<std::vector<keys::Row>> add_streams(std::span<const std::string_view> keys, std::vector<keys::Row>);
   [[nodiscard]] virtual bool has_messages() const { return true; }  // false: a store of an earlier version
+  [[nodiscard]] virtual bool has_streams() const { return true; }
   // Appends the condition for these keys to `sql`, and runs it.
   virtual Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                                       const OnRow&) = 0;

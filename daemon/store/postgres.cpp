@@ -217,6 +217,7 @@ class Postgres final : public SqlStore {
   }
 
   [[nodiscard]] bool has_messages() const override { return session_.has_messages(); }
+  [[nodiscard]] bool has_streams() const override { return session_.has_streams(); }
 
   Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                               const OnRow& on_row) override {
@@ -269,8 +270,9 @@ class Postgres final : public SqlStore {
   }
 
   void send_read(const KeyArrays& wanted) {
-    const std::string newer = has_messages() ? "alarm_trace, next_message, streams_until"
-                                             : "NULL, CAST(0 AS bigint), CAST(0 AS bigint)";
+    const std::string newer =
+        std::string(has_messages() ? "alarm_trace, next_message" : "NULL, CAST(0 AS bigint)") +
+        (has_streams() ? ", streams_until" : ", CAST(0 AS bigint)");
     connection().send_prepared("SELECT key, version, value, type, expires, alarm, " + newer +
                                    ", was FROM ringside_state WHERE " + in_slices() + "key = ANY($2)",
                                PgParameters::of(wanted.slices, wanted.texts));
@@ -539,7 +541,7 @@ class Postgres final : public SqlStore {
     send_answers(added);
     send_messages(messages);
     for (std::size_t i = 0; i < writes.size(); ++i)
-      if (results[i].stored && writes[i].had_streams != writes[i].row.streams)
+      if (results[i].stored && (writes[i].erases || writes[i].had_streams != writes[i].row.streams))
         for (const StreamWrites all(writes[i]); const auto& each : all.statements)
           connection().send_prepared(each.sql, parameters_of(each.parameters));
     connection().send_prepared("COMMIT");

@@ -202,12 +202,14 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
     const bool has_key_index = has->parts.contains("ringside_answers_key") &&
                                std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
     return learn(std::move(*has->identity), has->has_citus, has_key_index,
-                 has->parts.contains("ringside_state.next_message"));
+                 has->parts.contains("ringside_state.next_message"),
+                 has->parts.contains("ringside_state.streams_until"));
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
 }
 
-Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_index, bool has_messages) {
+Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_index, bool has_messages,
+                              bool has_streams) {
   // Tables that Citus manages in another way, as in a distributed schema, are used through the coordinator.
   auto shards = has_citus && identity.format == distributed_format
                     ? read_shards(direct_.connection, database_->known().shards)
@@ -216,7 +218,7 @@ Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_in
   const auto distributed =
       has_citus && !*shards ? store::is_distributed(direct_.connection) : Answer<bool>(*shards != nullptr);
   if (!distributed) return distributed.error();
-  known_ = {std::move(identity), std::move(*shards), has_key_index, has_messages, *distributed};
+  known_ = {std::move(identity), std::move(*shards), has_key_index, has_messages, has_streams, *distributed};
   database_->learn(known_);
   return {};
 }
@@ -249,7 +251,8 @@ Answer<Status> PgSession::status() {
     return there ? Failure{"the tables of the store were missing for a moment"} : std::move(there).error();
   }
   if (!worker_)
-    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2), !row->is_null(0, 6), has_messages());
+    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2), !row->is_null(0, 6), has_messages(),
+                             has_streams());
         !learned)
       return std::move(learned).error();
 

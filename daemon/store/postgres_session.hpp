@@ -19,10 +19,11 @@ namespace ringside::store {
 class PgDatabase {
  public:
   struct Known {
-    Identity identity{};          // an empty id: no session has reached the store yet
-    CitusShardsPtr shards{};      // null: the tables are not distributed by slices
-    bool has_key_index = false;   // ringside_answers has a valid index by key
-    bool has_messages = false;    // false only for a store of an earlier version that is opened for reading
+    Identity identity{};         // an empty id: no session has reached the store yet
+    CitusShardsPtr shards{};     // null: the tables are not distributed by slices
+    bool has_key_index = false;  // ringside_answers has a valid index by key
+    bool has_messages = false,
+         has_streams = false;     // false only for a store of an earlier version, opened for reading
     bool is_distributed = false;  // by slices, or in another way, as in a distributed schema
   };
 
@@ -74,6 +75,7 @@ class PgSession {
   // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
   [[nodiscard]] bool is_indirect() const { return is_distributed() && (!worker_ || detour_); }
   [[nodiscard]] bool has_messages() const { return known_.has_messages; }
+  [[nodiscard]] bool has_streams() const { return known_.has_streams; }
   [[nodiscard]] bool has_key_index() const { return known_.has_key_index; }
 
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with
@@ -97,7 +99,8 @@ class PgSession {
   [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
   [[nodiscard]] Answer<void> check_worker(PgConnection& to) { return has_shards_of(to, identity().id); }
   [[nodiscard]] Answer<void> check_detour(PgConnection&);
-  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index, bool has_messages);
+  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index, bool has_messages,
+                                   bool has_streams);
 
   const std::shared_ptr<PgDatabase> database_;
   const keys::ServerId server_;

@@ -397,7 +397,7 @@ class File final : public SqlStore {
     for (const auto& answer : write.answers)
       if (!add_answer(write.key, *answer)) return failure_with_rows();
     if (write.had != write.row.outbox && !write_messages(write)) return failure_with_rows();
-    if (write.had_streams != write.row.streams)
+    if (write.erases || write.had_streams != write.row.streams)
       for (const StreamWrites all(write); const auto& each : all.statements)
         if (!execute(cached(each.sql), each.parameters)) return failure_with_rows();
     return Written{.stored = true, .was_missing = is_inserted && write.was != keys::Version{}};

@@ -115,21 +115,29 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
 
 Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,
                                                    std::vector<keys::Row> rows) {
-  std::vector<std::string_view> wanted;
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    if (rows[i].outbox) wanted.push_back(names[i]);
-  if (wanted.empty()) return add_streams(names, std::move(rows));
-  std::map<std::string, std::vector<keys::MessagePtr>> found;
-  auto done = select_of_keys("SELECT " + message_column_names + " FROM ringside_messages WHERE ", wanted,
-                             [&found](const ResultRow& row) {
-                               KeyedMessage each = message_of(row);
-                               found[std::move(each.key)].push_back(std::move(each.message));
-                             });
-  if (!done) return std::move(done).error();
-  for (auto& [key, messages] : found) std::ranges::sort(messages, {}, &keys::Message::number);
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    if (rows[i].outbox) rows[i].outbox = keys::Outbox::make(found[std::string(names[i])]);
-  return add_streams(names, std::move(rows));
+  const auto add = [&]<class Item>(auto part, const std::string& sql, auto parse, auto Item::* order,
+                                   auto make) {
+    std::vector<std::string_view> wanted;
+    for (std::size_t i = 0; i < rows.size(); ++i)
+      if (rows[i].*part) wanted.push_back(names[i]);
+    if (wanted.empty()) return Answer<void>();
+    std::map<std::string, std::vector<std::shared_ptr<const Item>>> found;
+    auto done = select_of_keys(sql, wanted, [&](const ResultRow& row) {
+      auto [key, item] = parse(row);
+      found[std::move(key)].push_back(std::move(item));
+    });
+    for (auto& [key, items] : found) std::ranges::sort(items, {}, order);
+    for (std::size_t i = 0; i < rows.size(); ++i)
+      if (rows[i].*part) rows[i].*part = make(found[std::string(names[i])]);
+    return done;
+  };
+  static const std::string messages = "SELECT " + message_column_names + " FROM ringside_messages WHERE ",
+                           streams = "SELECT " + stream_column_names +
+                                     " FROM ringside_streams WHERE expires <> 1 AND ";
+  auto added = add(&keys::Row::outbox, messages, message_of, &keys::Message::number, keys::Outbox::make);
+  if (added) added = add(&keys::Row::streams, streams, stream_of, &keys::Stream::name, keys::Streams::make);
+  if (!added) return std::move(added).error();
+  return rows;
 }
 
 // A receipt is deleted only after its message. So if there is no receipt, and afterwards the message is still there,
@@ -163,8 +171,8 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
   const std::string sql = R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
          WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
            AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))" +
-                          std::string(has_messages() ? " OR next_message > 0 OR streams_until > $5" : "") +
-                          ") ORDER BY key LIMIT $6";
+                          std::string(has_messages() ? " OR next_message > 0" : "") +
+                          (has_streams() ? " OR streams_until > $5" : "") + ") ORDER BY key LIMIT $6";
   const std::string begin = key_text(prefix), last = key_text(after);
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;

@@ -1,6 +1,5 @@
 // The statements for streams, which are the same in both engines. Each names one slice, except the listing.
 #include <algorithm>
-#include <map>
 
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
@@ -26,15 +25,16 @@ const std::string insert_stream =
            lifetime = excluded.lifetime, expires = excluded.expires, producers = excluded.producers,
            tail = excluded.tail)";
 // No encoded name begins with %%. The row is no longer read, and the next sweep finds it expired.
-const std::string abandon_stream =
-    "UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, "
-    "producers = NULL, tail = NULL" +
-    of_stream + " AND version = $4";
+const std::string abandon_streams =
+    R"(UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, producers = NULL, tail = NULL
+       WHERE key = $1 AND slice = $2 AND name BETWEEN $3 AND $4 AND expires <> 1)";
 
 // Chunks are stored under their stream's id, so that neither a read nor a sweep can meet those of a successor.
 std::string chunks_name(const keys::Stream& stream) {
   return hex(static_cast<std::uint64_t>(stream.id), 16);
 }
+
+}  // namespace
 
 KeyedStream stream_of(const ResultRow& row) {
   const std::string_view writers = row.text(9), seq = writers.substr(0, writers.find('\n'));
@@ -51,22 +51,22 @@ KeyedStream stream_of(const ResultRow& row) {
   return {key_of(row.text(0)), std::make_shared<const keys::Stream>(std::move(stream))};
 }
 
-}  // namespace
-
 StreamWrites::StreamWrites(const keys::Write& write)
     : key_(key_text(write.key)), slice_(keys::slice_of(write.key)) {
   std::int64_t room = deleted_at_once;
   for (const keys::StreamPtr& had : keys::streams_of(write.had_streams)) {
     const keys::StreamPtr has = keys::find_stream(write.row.streams, had->name);
     if (has && has->id == had->id) continue;
-    const bool fits = had->tail_start() <= room;
-    add(fits ? delete_stream : abandon_stream, key_text(had->name), {had->id});
-    if (!fits || had->tail_start() == 0) continue;
+    const std::string& name = texts_.emplace_back(key_text(had->name));
     room -= had->tail_start();
-    add(delete_chunks, chunks_name(*had), {had->length});
+    room < 0 ? add(abandon_streams, name, {name}) : add(delete_stream, name, {had->id});
+    if (room >= 0) add(delete_chunks, chunks_name(*had), {had->length});
   }
+  // There may be streams that the key's row does not know of, because a sweep has deleted an earlier row first.
+  if (write.erases) add(abandon_streams, "", {"\x7f"});
   for (const keys::StreamPtr& has : keys::streams_of(write.row.streams)) {
     const keys::StreamPtr had = keys::find_stream(write.had_streams, has->name);
+    if (!had) add(abandon_streams, key_text(has->name), {texts_.emplace_back(key_text(has->name))});
     if (!keys::have_same_content(had, has) || had->expires != has->expires)
       add_stream(*has, had && had->id == has->id ? had->tail_start() : 0);
   }
@@ -94,26 +94,6 @@ void StreamWrites::add_stream(const keys::Stream& stream, std::int64_t stored) {
     }
     add(insert_chunk, chunks_name(stream), {start, Bytes{bytes}});
   }
-}
-
-Answer<std::vector<keys::Row>> SqlStore::add_streams(std::span<const std::string_view> names,
-                                                     std::vector<keys::Row> rows) {
-  std::vector<std::string_view> wanted;
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    if (rows[i].streams) wanted.push_back(names[i]);
-  if (wanted.empty()) return rows;
-  std::map<std::string, std::vector<keys::StreamPtr>> found;
-  auto done =
-      select_of_keys("SELECT " + stream_column_names + " FROM ringside_streams WHERE expires <> 1 AND ",
-                     wanted, [&found](const ResultRow& row) {
-                       KeyedStream each = stream_of(row);
-                       found[std::move(each.key)].push_back(std::move(each.stream));
-                     });
-  if (!done) return std::move(done).error();
-  for (auto& [key, streams] : found) std::ranges::sort(streams, {}, &keys::Stream::name);
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    if (rows[i].streams) rows[i].streams = keys::Streams::make(found[std::string(names[i])]);
-  return rows;
 }
 
 Answer<std::vector<keys::Chunk>> SqlStore::read_chunks(std::string_view key, const keys::Stream& stream,

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 # The tests that take their store from tests/cluster/stores.py.
 OF_STATE = ("state", "state_faults", "state_grpc", "state_rolling", "state_rows", "alarms", "repeats", "stored_responses", "turns", "shared_turns",
-            "response_fields", "computed_times", "stay", "dapr", "dapr_faults", "sends", "transactions")
+            "response_fields", "computed_times", "stay", "dapr", "dapr_faults", "sends", "transactions", "stream_calls", "stream_faults",
+            "stream_stores")
 
 
 @dataclass
@@ -74,6 +75,8 @@ PARTS = {
     "transfers": Part("a million transfers by messages while apps and hosts are killed 200 times, for each store: each is credited once",
                       ["scripts/dev", "test", "tests/cluster/test_transfers.py", "-sv"],
                       {"RINGSIDE_TRANSFERS": "1000000", "RINGSIDE_ACCOUNTS": "1000", "RINGSIDE_KILLS": "200"}),
+    "stream-clients": Part("real clients follow a stream of 10,000 messages while its owner is killed 20 times, for each store",
+                           ["scripts/dev", "test", "tests/interop/test_stream_clients.py", "-sv"], {"RINGSIDE_STREAM_KILLS": "20"}),
     "citus": Part("the tests of Citus, and those of keyed state with Citus as their store; skipped without RINGSIDE_CITUS",
                   ["scripts/dev", "test", "tests/cluster/test_citus.py", "-v", *(f"tests/cluster/test_{name}.py" for name in OF_STATE)],
                   {"RINGSIDE_TEST_STORE": "citus"}),

@@ -1,16 +1,20 @@
--- The requests of wrk_load.py. arguments: METHOD PATH KEYS [PREFIX]
--- The keys are used in turn. With PREFIX each request has an Idempotency-Key of its own.
-local method, path, keys, prefix, body
+-- The requests of wrk_load.py. arguments: METHOD PATH KEYS TEXT [PREFIX]
+-- The keys are used in turn; with 0 a request has none. TEXT is the body, unless it is empty.
+-- With PREFIX each request has an Idempotency-Key of its own.
+local method, path, keys, prefix, body, content_type
 local sent = 0
 
 function init(arguments)
-  method, path, keys, prefix = arguments[1], arguments[2], tonumber(arguments[3]), arguments[4]
+  method, path, keys, prefix = arguments[1], arguments[2], tonumber(arguments[3]), arguments[5]
   body = method == "POST" and "{}" or nil
+  if arguments[4] ~= "" then
+    body, content_type = arguments[4], "text/plain"
+  end
 end
 
 function request()
   sent = sent + 1
-  local headers = {["Ringside-Key"] = "k" .. sent % keys}
+  local headers = {["Ringside-Key"] = keys > 0 and "k" .. sent % keys or nil, ["Content-Type"] = content_type}
   if prefix then
     headers["Idempotency-Key"] = prefix .. "-" .. sent
   end

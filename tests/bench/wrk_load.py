@@ -20,7 +20,7 @@ SCRIPT = pathlib.Path(__file__).resolve().with_suffix(".lua")
 def run(options):
     """wrk takes whole seconds only, so a signal ends it. It handles that signal from its first line of output on."""
     command = ["stdbuf", "-oL", "wrk", "-t1", f"-c{options.connections}", f"-d{math.ceil(options.seconds) + 1}s", "-s", SCRIPT,
-               f"http://127.0.0.1:{options.port}", "--", options.method, options.path, options.keys]
+               f"http://127.0.0.1:{options.port}", "--", options.method, options.path, options.keys, options.text]
     if options.idempotency_key:
         command.append(secrets.token_hex(4))
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as wrk:
@@ -40,6 +40,7 @@ def main():
     for name in ("pause", "seconds"):
         parser.add_argument(name, type=float)
     parser.add_argument("--idempotency-key", action="store_true")
+    parser.add_argument("--text", default="", help="a body of the type text/plain")
     options = parser.parse_args()
     time.sleep(options.pause)
     result = run(options)

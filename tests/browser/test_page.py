@@ -143,6 +143,18 @@ class Shared(SharedClusterTest):
         self.assertRegex(failing, r"(?s)^order:2\s+order:2\s+<i>x /5000\s+failing\s+app_error")
         self.assertRegex(waiting, r"(?s)^order:1.*waiting")
 
+    def test_streams_are_listed(self):
+        for path, headers in (("room:1", {"Stream-TTL": "3600"}), ("room:1/%3Ci%3Ex", {"Stream-Closed": "true"})):
+            made = self.a.get(f"/v1/stream/{path}", method="PUT", body=b"hello", headers={"Content-Type": "text/plain", **headers},
+                              timeout=WAIT_SECONDS)
+            self.assertEqual(made.status, 201)
+            self.addCleanup(self.a.get, f"/v1/stream/{path}", method="DELETE")
+        page = Page(self, self.a)
+        page.shows("#streams", "room:1")
+        own, named = page.run("return [...document.querySelectorAll('#streams tr')].map(row => row.innerText)")
+        self.assertRegex(own, r"^room:1\s+–\s+text/plain\s+5 \w+\s+open\s+.*\d")
+        self.assertRegex(named, r"^room:1\s+<i>x\s+text/plain\s+5 \w+\s+closed\s+never")
+
     def test_the_page_asks_nobody_else_and_breaks_no_rule(self):
         page = Page(self, self.a)
         page.find_owner("user:42")

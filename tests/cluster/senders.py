@@ -82,7 +82,7 @@ class Apps:
                     lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
                     self.wfile.write(f"HTTP/1.1 {status} -\r\n{lines}Content-Length: 0\r\n\r\n".encode("latin-1"))
 
-            do_POST = do_GET
+            do_HEAD = do_POST = do_GET
 
         host = cluster.add(name, app_address=serve(test, Handler), flags=list(flags), **options)
         return host

@@ -103,7 +103,8 @@ class Distribution(OnCitus):
 
     def test_a_store_without_slices_is_distributed_with_its_values_responses_and_alarms(self):
         self.check_existing_store("DROP TABLE ringside_messages, ringside_streams, ringside_chunks; "
-                                  "ALTER TABLE ringside_state DROP slice, DROP next_message; ALTER TABLE ringside_answers DROP slice")
+                                  "ALTER TABLE ringside_state DROP slice, DROP next_message, DROP streams_until; "
+                                  "ALTER TABLE ringside_answers DROP slice")
 
     def test_a_url_of_a_worker_is_refused(self):
         code, out, _ = run("state", "check", self.database.workers[0].store(), "--write", timeout=WAIT_SECONDS)

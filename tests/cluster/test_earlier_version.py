@@ -1,4 +1,4 @@
-"""Messages, alarms and reminders in a cluster that has a member from before messages. RINGSIDE_OLD_BINARY is its program."""
+"""Messages, streams, alarms and reminders in a cluster that has a member from before messages. RINGSIDE_OLD_BINARY is its program."""
 import os
 import signal
 import subprocess
@@ -6,6 +6,7 @@ import unittest
 
 import pytest
 
+from followers import StreamSteps, stream
 from keyed import WAIT_SECONDS, state
 from senders import OwnMembers, cancel, send
 from test_dapr_faults import App, Sidecar
@@ -54,6 +55,33 @@ class Messages(OwnMembers):
         self.restart(self.a)
         self.wait_states(key)
         self.assertEqual((self.value(key), sorted(each.path for each in self.apps.requests[key])), (b"012", ["/", "/alarm", "/in"]))
+
+
+@needs_earlier
+class Streams(StreamSteps, OwnMembers):
+    def test_an_earlier_member_takes_no_call_of_a_stream_for_one_of_the_value(self):
+        self.a, b = self.add("a"), self.add("b")
+        b.binary = OLD
+        self.restart(self.a, b)
+        key = self.key(b)
+        tag = state(self.a, key, "PUT", b"value")["ETag"]
+        for host, status in ((self.a, 400), (b, 404)):
+            self.assertEqual([stream(host, key, method, body, query=query).status for method, body, query in (
+                ("PUT", b"1", ""), ("POST", b"2", ""), ("POST", None, "?erase=true"), ("DELETE", None, ""), ("GET", None, ""))], [status] * 5)
+        self.assertEqual((self.value(key), state(self.a, key)["ETag"], self.apps.requests[key]), (b"value", tag, []))
+
+    def test_a_stream_and_its_reader_outlast_a_return_of_the_owner_to_the_earlier_version(self):
+        _, b = self.start("ab")
+        key = self.key(b)
+        data, reader = self.fill(key, 250_010), self.follow(key)
+        replace(self.cluster, b, OLD)
+        self.cluster.wait_agreed()
+        self.assertEqual((self.post(key, b"value").status, self.apps.requests[key][0].host), (200, b))
+        replace(self.cluster, b, self.cluster.binary)
+        self.cluster.wait_agreed()
+        self.append(key, b"more")
+        reader.expect(data + b"more")
+        self.assertEqual(self.value(key) + self.content(key), b"value" + data + b"more")
 
 
 @needs_earlier

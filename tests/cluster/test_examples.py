@@ -230,12 +230,12 @@ class Examples(ClusterTest):
         for visitor in (ann, bob):
             visitor.wait_for("Hello", "Grüße\n🎉")
         killed.kill()
-        for visitor in (ann, bob):
-            wait_until(lambda visitor=visitor: visitor.served_by not in (None, killed.name), WAIT_SECONDS, "the visitor has reached the next owner")
+        wait_until(lambda: all(host.owner("room:tea") != killed.name for host in others), WAIT_SECONDS, "the room has its next owner")
         bob.say("Are you there?")
         ann.say("Yes")
         for visitor in (ann, bob, Visitor(self, others)):
             visitor.wait_for("Hello", "Grüße\n🎉", "Are you there?", "Yes")
+        self.assertEqual((ann.connections, bob.connections), (2, 1))
 
     @unittest.skipUnless(shutil.which("ruby"), "ruby is missing here")
     def test_a_cart_and_its_limit_are_the_same_through_all_members(self):
@@ -286,11 +286,11 @@ class Visitor:
 
     def __init__(self, test, hosts):
         self.test, self.hosts, self.messages = test, hosts, []
-        self.last = self.served_by = None
+        self.last, self.connections = None, 0
         self.ended = threading.Event()
         test.addCleanup(self.ended.set)
         threading.Thread(target=self.receive, daemon=True).start()
-        wait_until(lambda: self.served_by, WAIT_SECONDS, "the visitor is in the room")
+        wait_until(lambda: self.connections, WAIT_SECONDS, "the visitor is in the room")
 
     def receive(self):
         for host in itertools.cycle(self.hosts):
@@ -305,18 +305,17 @@ class Visitor:
                     self.read(response)
             except (OSError, http.client.HTTPException):
                 pass
-            self.served_by = None
             connection.close()
 
     def read(self, response):
+        self.connections += 1
+        event = {}
         for line in response:
-            name, _, value = line.decode().rstrip("\n").partition(": ")
-            if name == "retry":  # the first line
-                self.served_by = response.headers["Ringside-Served-By"]
-            elif name == "id":
-                self.last = value
-            elif name == "data":
-                self.messages.append(json.loads(value))
+            name, _, event[name] = line.decode().rstrip("\n").partition(":")
+            if line == b"\n":
+                self.last = event["id"]
+                if event["event"].strip() == "data":
+                    self.messages += json.loads(event["data"])
 
     def say(self, text):
         host = next(host for host in self.hosts if host.daemon.running())

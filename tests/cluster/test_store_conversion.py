@@ -98,7 +98,7 @@ class Conversion:
         self.assertEqual((self.tables(), self.select("SELECT * FROM ringside_state ORDER BY key").splitlines()), (tables, rows))
         self.assertEqual(run("state", "check", "--write", self.store)[0], 0)
         converted = self.select("SELECT * FROM ringside_state ORDER BY key").splitlines()
-        self.assertEqual([row.rsplit("|", 3)[0] for row in converted], rows)
+        self.assertEqual([row.rsplit("|", 4)[0] for row in converted], rows)
 
 
 class File(Conversion, FileTest):

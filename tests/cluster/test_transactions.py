@@ -2,7 +2,6 @@
 import select
 import socket
 import threading
-import unittest
 
 import pytest
 
@@ -241,6 +240,11 @@ class Calls(Core, SharedMembers):
         state(self.a, key, "PUT", b"old")
         self.assertEqual(outcome(self.turn(key, handler)), CHANGED)
         self.assert_nothing_sent(key, receiver)
+
+    def test_a_response_that_removes_the_alarm_conflicts_with_the_erasure_by_another_client(self):
+        key = self.key(handler=lambda _: call(self.a, "POST", f"/v1/state/{key}?erase=true") and (200, {"Ringside-Alarm": "off"}))
+        state(self.a, key, "PUT", b"old", Ringside_Alarm="1h")
+        self.assertEqual(outcome(self.post(key)), CHANGED)
 
     def test_a_turn_that_erases_its_own_key_can_report_that(self):
         def handler(request):
@@ -594,7 +598,3 @@ class Streams(TwoHosts):
         statuses, host = [], self.start_alone(answer)
         self.assertEqual(call(host, "GET", route("k"), Accept="text/event-stream").status, 500)
         self.assertEqual((statuses, state(host, "k").body), ([204], b"kept"))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -88,6 +88,7 @@ def is_installed(framework):
 def missing_framework(played):
     """Why the programs among these blocks cannot run on this machine; None: they can."""
     programs = "".join(block.text for block in played if block.kind in PROGRAMS)
+    programs += "fastapi" if any("uvicorn " in block.text for block in played) else ""  # the app may be a file of config/examples
     missing = [name for name in FRAMEWORKS if name in programs and not is_installed(name)]
     return f"{' and '.join(missing)} is not installed (scripts/bootstrap test)" if missing else None
 

@@ -1,6 +1,6 @@
 """The real peers, installed on first use: ringpop-node, npm's tchannel, ringpop-go's testpop, the tool ringpop-admin, porcupine (a
 checker of histories, which linearizable/ uses), OpenTelemetry's protobuf definitions, the stateful frameworks of frameworks/,
-and Restate, which a benchmark compares with.
+the conformance suite and clients of Durable Streams, and its reference server and Restate, which benchmarks compare with.
 
 None of them is in this repository. Packages from npm go to build/interop (or $RINGSIDE_BUILD/interop) and are installed again
 when tests/interop/npm changes. ringpop-go has no module file and old dependencies, so it is not fetched here:
@@ -8,9 +8,10 @@ RINGSIDE_TESTPOP_GO names a built testpop; or its sources and dependencies are o
 never published: RINGSIDE_RINGPOP_ADMIN names a checkout, or it is fetched from GitHub. If a peer is not available, the tests
 that need it are skipped with the reason.
 
-The packages of OpenTelemetry, Restate and the frameworks are in ~/.cache/ringside (or $XDG_CACHE_HOME/ringside), which outlives a clean build.
+The packages of OpenTelemetry, Durable Streams, Restate and the frameworks are in ~/.cache/ringside (or $XDG_CACHE_HOME/ringside), which
+outlives a clean build.
 
-As a program it installs all of them but the frameworks and Restate, and prints those that are not available, as JSON. scripts/test runs it
+As a program it installs those without a slash in their name, and prints the missing ones, as JSON. scripts/test runs it
 once and passes the result on in RINGSIDE_MISSING_PEERS. Otherwise each test file would wait again for a registry that cannot be
 reached. Each framework is needed by one test file only, which installs it.
 """
@@ -114,8 +115,8 @@ def _fetch_admin():
 
 
 def _install_frameworks(what, source=FRAMEWORKS):
-    """The packages of WHAT.txt in `source` from PyPI, or (npm, restate) those of its package.json."""
-    from_npm = what in ("npm", "restate")
+    """The packages of WHAT.txt in `source` from PyPI, or, without that file, those of its package.json."""
+    from_npm = not (source / f"{what}.txt").exists()
     files = [source / name for name in (["package.json", "package-lock.json"] if from_npm else [f"{what}.txt"])]
     stamp = hashlib.sha256(b"\0".join([sys.version.encode(), *(file.read_bytes() for file in files)])).hexdigest()[:12]
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ringside"
@@ -129,7 +130,7 @@ def _install_frameworks(what, source=FRAMEWORKS):
             if from_npm:
                 for file in files:
                     shutil.copy(file, new)
-                _npm_ci(new, optional=what == "restate")
+                _npm_ci(new, optional=what != "npm")
             else:
                 _run([sys.executable, "-m", "pip", "install", "--quiet", "--no-warn-conflicts", "--root-user-action=ignore",
                       "--only-binary=:all:", "--retries=1", "--timeout=20", "--target", new, "-r", files[0]], timeout=300)
@@ -152,6 +153,8 @@ def _find_tomcat():
 _recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin": _fetch_admin, "porcupine": _build_checker,
             "otlp": functools.partial(_install_frameworks, "otlp"), "frameworks/tomcat": _find_tomcat,
             "bench/restate": functools.partial(_install_frameworks, "restate", ROOT / "tests" / "bench" / "restate"),
+            "bench/durable_streams": functools.partial(_install_frameworks, "durable_streams", ROOT / "tests" / "bench" / "durable_streams"),
+            **{f"streams/{what}": functools.partial(_install_frameworks, f"streams-{what}", HERE / "streams") for what in ("js", "python")},
             **{f"frameworks/{what}": functools.partial(_install_frameworks, what)
                for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "a2a", "counter", "llama", "fastapi")}}
 

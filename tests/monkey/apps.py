@@ -129,7 +129,7 @@ class App:
             if script.route != "alarm":
                 check_run(context, script, asked, body)
             self.turns.begin(turn)
-        if script.call.startswith("send-"):
+        if script.call.startswith(("send-", "append-")):
             if key and self.mail.is_on and context.playing:
                 await self.mail.send_from_script(self.member, script, asked)
         elif script.call != PLAIN and script.depth < DEEPEST_CALL and key:

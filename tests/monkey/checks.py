@@ -115,7 +115,7 @@ def check_answer(context, script, answer):
     elif script.route == "dapr":
         nonce = answer.fields.get("x-nonce", script.nonce)
         context.check(nonce == script.nonce, f"the answer of another request: {answer}", script)
-    elif answer.status and script.route not in ("page", "mail"):
+    elif answer.status and script.route not in ("page", "mail") and not script.on_answer:
         check_answer_of_app(context, script, answer)
 
 
@@ -124,7 +124,8 @@ def check_error(context, script, answer):
     context.check(answer.error != "internal", f"an internal error: {answer}", script)
     if script.route in JSON_ROUTES and answer.error in REFUSALS.values():
         context.check(answer.error == script.refusal, f"the body deserves {script.refusal or 'no error'}: {answer}", script)
-    if answer.fields.get("ringside-executed") == "no":
+    # The error of a read that follows the app's Ringside-Stream speaks only of that read.
+    if answer.fields.get("ringside-executed") == "no" and not script.stream:
         script.refused = answer.error
         context.check(not script.runs, f"`executed: no`, but the app ran it: {answer}", script)
 
@@ -160,6 +161,8 @@ def check_answer_of_app(context, script, answer):
 
 def unexpected(context, since, script, answer, what):
     """Reports an answer that a well-behaved request should not get, unless load or a disturbance explains it."""
+    if answer.was_left:  # a client may leave after a second, and a slow disk can take longer
+        return
     if answer.error not in LOAD_ERRORS and time.monotonic() < script.sent_at + FORWARD_TIMEOUT - TIMER_SLACK:
         context.fail_if_calm(since, f"{what}: {answer}", script)
     # Nobody else uses its key, and only app.max_concurrency lets other keys delay it.

@@ -58,7 +58,7 @@ REQUEST = {
     "state": "plain*8 state*10 state-empty state-large state-twice",
     "ttl": "plain*32 ttl*6 ttl-invalid*2 ttl-twice",
     "alarm": "plain*48 alarm*6 alarm-off*2 alarm-invalid*2 alarm-twice",
-    "call": "plain*18 call-own call-other put-state read-state send-to-sink send-to-random",
+    "call": "plain*18 call-own call-other put-state read-state send-to-sink send-to-random append-to-stream",
     "chain": "plain chain*2",
 }
 # Drawn for each story about one rule of keyed state or of placement. stories.py has a function for each.
@@ -69,14 +69,25 @@ STORY = {
 # Drawn in the play with messages (mail.py).
 MAIL = {
     "errand": "plain*6 send-outside*4 cancel-outside retry-outside listing",  # of a client; plain: a request, whose turn has steps
-    "step": "plain*6 cancel-inside retry-inside",  # plain: a send
+    "step": "plain*6 cancel-inside retry-inside append-inside*4",  # plain: a send
     "saving": "plain*2 put-in-turn",  # plain: by Ringside-State
     "ending": "plain*28 fails*3 refuses*3 crashes*2 hangs saves-twice",  # of a handler, after its steps
-    "afterwards": "plain*10 late-send late-put",
+    "afterwards": "plain*10 late-send late-put late-append",
     "timing": "plain*12 delayed*2 far-message*2 repeating",  # this and the following are drawn for each message
     "naming": "plain*8 own-name*2 shared-name",
     "content": "plain*6 odd-content grpc-content*2",
     "sending": "plain*8 sent-twice*2 invalid-send",
+}
+# Drawn in the play with streams (streaming.py).
+STREAM = {
+    "fate": "plain*5 long-ttl removable*2 short-ttl expires-at",  # of a stream
+    "stream_errand": "plain*9 producer*2 follower*8 one-connection*2 create-stream delete-stream erase-streams invalid-read "
+                     "list-streams",  # plain: an append
+    "appending": "plain*16 appended-twice*8 odd-type*2 invalid-append*3 closing-append",
+    "append_size": "plain*9 near-tail*4 some-chunks*2 beyond-cache",
+    "read_mode": "plain*3 long-poll*2 sse*3 event-source metadata",  # plain: a catch-up read
+    "read_path": "plain*3 named-by-app*2",
+    "manners": "plain odd-manners",  # the client or the app follows choices of REQUEST
 }
 # Drawn for each request to listen.dapr (actors.py).
 ACTOR = {
@@ -93,6 +104,7 @@ SWITCHES = {
     "poison": "glibc overwrites freed memory",
     "operator": "an operator asks about the cluster and its keys",
     "messages": "clients and apps send messages",
+    "streams": "clients and apps use streams",
     "turns": "the check that only reads of a key run together",
     "failed-state": "the check that no value of a failed response is stored",
 }
@@ -104,7 +116,7 @@ def parse(line):
     return {name: int(weight or 1) for name, _, weight in words}
 
 
-GROUPS = {group: parse(line) for table in (CLUSTER, MEMBER, FAULT, CONNECTION, REQUEST, STORY, MAIL, ACTOR)
+GROUPS = {group: parse(line) for table in (CLUSTER, MEMBER, FAULT, CONNECTION, REQUEST, STORY, MAIL, STREAM, ACTOR)
           for group, line in table.items()}
 NAMES = {name for weights in GROUPS.values() for name in weights} - {PLAIN}
 

@@ -54,10 +54,13 @@ async def receive(context, channel, script, may_continue, may_never_end):
             with contextlib.suppress(*BROKEN):
                 await channel.read_answer(script, answer, may_continue)
     except TimeoutError:
+        answer.was_left = True
         context.check(may_never_end, f"no complete answer within {WAIT_SECONDS} s: {answer}", script)
     except Malformed as error:
         context.fail(f"a malformed answer: {error}", script)
     check_answer(context, script, answer)
+    if script.on_answer:
+        script.on_answer(script, answer)
     return answer
 
 

@@ -80,9 +80,13 @@ def runs_in(value):
     return [int(number) for number in value.partition(":")[2].split(",") if number.isdigit()]
 
 
-def judge(context, letters, runs, values, listed):
-    """`values`: the last one of each key. `listed`: each letter that is still stored, with its entry."""
-    places = {runs[number]: place for value in values.values() for place, number in enumerate(runs_in(value))}
+def commits_in(values, runs):
+    """The place of each committed run among those of its key."""
+    return {runs[number]: place for value in values.values() for place, number in enumerate(runs_in(value))}
+
+
+def judge(context, letters, runs, places, listed):
+    """`places`: from commits_in(). `listed`: each letter that is still stored, with its entry."""
     erased = {script.key for script in context.scripts.values() if script.route == "state-api" and script.verb == "POST"}
 
     def is_committed(run):

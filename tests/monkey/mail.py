@@ -14,7 +14,7 @@ import urllib.parse
 from checks import seconds_left, unexpected
 from choices import PLAIN
 from clients import talk
-from letters import REPETITIONS, Letter, Run, judge, runs_in
+from letters import REPETITIONS, Letter, Run, commits_in, judge, runs_in
 from messages import ALARM_PATH
 from replies import FAILED
 from script import grpc_message, plain_script
@@ -46,14 +46,15 @@ def number_in(target):
 
 
 class Mail:
-    def __init__(self, context, seed):
-        self.context, self.rng = context, random.Random(seed)
+    def __init__(self, context, streams, seed):
+        self.context, self.streams, self.rng = context, streams, random.Random(seed)
         self.pick = context.choices.pick
         self.is_on = context.has_store and context.choices.is_on("messages")
         self.letters, self.runs = [], []  # by their numbers
         self.groups = {}  # of each key: the keys of its group, and their letters
         self.handlers = 0  # that are running
         self.listed = None  # the latest listing after the play
+        self.commits = {}  # known after the play
 
     # --- calls of the API
 
@@ -195,11 +196,14 @@ class Mail:
                 await talk(self.context, rng.choice(self.context.members), [script])
 
     async def send_from_script(self, member, script, asked):
-        """The handler of a random request sends a message, whatever else its script makes it do."""
+        """The handler of a random request sends a message or appends to a stream, whatever else its script makes it do."""
         key, run, rng = asked["ringside-key"], None, random.Random(self.rng.random())  # a second run needs another Idempotency-Key
         if script.chain != PLAIN and "ringside-call-chain" in asked:
             run = Run(None, key, member, asked["ringside-call-chain"], request=script, has_turn=script.has_transaction,
                       must_abort=script.has_transaction and script.surely_fails)
+        if script.call == "append-to-stream":
+            await self.streams.append_from_handler(rng, key, run)
+            return
         if script.call == "send-to-random":
             await self.send(rng, rng.choice([key, f"k{rng.randrange(20)}"]), run, is_random=True)
             return
@@ -279,6 +283,7 @@ class Mail:
         for _ in range(steps):
             step = self.pick(rng, "step")
             if not await (self.send(rng, rng.choice(self.groups[run.key][0]), run) if step == PLAIN else
+                          self.streams.append_from_handler(rng, run.key, run) if step == "append-inside" else
                           self.change_any(rng, run.key, run, retries=step == "retry-inside")):
                 return False
         if value is None:
@@ -299,6 +304,8 @@ class Mail:
             self.context.counts["late calls"] += 1
             if late == "late-send":
                 await self.send(rng, rng.choice(self.groups[run.key][0]), run, is_late=True)
+            elif late == "late-append":
+                await self.streams.append_from_handler(rng, run.key, run, is_late=True)
             elif run.must_abort:
                 script, answer = await self.call(rng, run.key, run, path=f"/v1/state/{run.key}", method="put",
                                                  content=f"{run.key}:{FAILED}".encode())
@@ -341,7 +348,8 @@ class Mail:
                 await self.context.until(lambda key=keys.pop(): unread(key), "a key with messages is not served")
 
         await asyncio.gather(*(read_some() for _ in range(KEYS_AT_ONCE)))
-        judge(self.context, self.letters, self.runs, values, self.listed)
+        self.commits = commits_in(values, self.runs)
+        judge(self.context, self.letters, self.runs, self.commits, self.listed)
 
 
 def response(rng, letter, ending, fields, value):

@@ -23,7 +23,7 @@ POISON = "glibc.malloc.tcache_count=0:glibc.malloc.perturb=165"
 # A daemon that goes on after a report may be killed later, and then its exit code tells nothing.
 SANITIZER_OPTIONS = {"UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1", "TSAN_OPTIONS": "halt_on_error=1"}
 BUSY_GAUGES = ("requests_in_flight", "request_streams", "app_requests", "app_requests_open", "app_streams", "app_queue",
-               "app_waiting", "owner_waiting", "app_connections", "upgraded_connections", "state_unstored")
+               "app_waiting", "owner_waiting", "app_connections", "upgraded_connections", "state_unstored", "stream_readers")
 LATE_FILES = 12  # pipes and files of the store are opened at their first use, and may stay
 TCP_LISTEN = "0A"
 

@@ -60,6 +60,13 @@ FAULTS = {
         ("keys/transaction.cpp", "return aborted_.contains(ticket) ?", "return !PLANTED && aborted_.contains(ticket) ?")],
     "a message overtakes an earlier one that waits for its next attempt": [
         ("keys/outbox.cpp", "(!message->keeps_order || receivers", "(PLANTED || !message->keeps_order || receivers")],
+    "a producer's last append is stored again when it is repeated": [
+        ("keys/stream.cpp", "  return sent.seq <= known.seq ?", "  if (PLANTED && sent.seq == known.seq) return applies;\n  return sent.seq <= known.seq ?")],
+    "a turn that sends a message loses its appends": [
+        ("keys/transaction.cpp", "  response.streams = ", "  if (!PLANTED || response.messages.empty()) response.streams = ")],
+    "a reader that is slow loses the rest of its page": [
+        ("worker/downstream/stream_reader.cpp", "    if (piece.empty()) return;\n",
+         "    if (PLANTED && piece.empty()) break;\n    if (piece.empty()) return;\n")],
 }
 
 

@@ -38,6 +38,8 @@ def reply(script, method, asked, rng):
     if script.made == "made-in-header":
         seen.append(("X-Made", script.made_key))
     own = ringside_fields(script, asked.get("ringside-key", "none"), value, rng)
+    if script.stream:
+        own.append(("Ringside-Stream", script.stream))
     if script.is_grpc:
         return grpc_reply(script, seen, own)
     content_type = "text/event-stream" if script.answer == "event-stream" else "text/plain"

@@ -16,6 +16,7 @@ from mail import Mail
 from members import Member, settings
 from observers import check_spans, operator
 from stories import canary, tell_stories
+from streaming import Streams
 
 MEMBERS, CANARIES, STORYTELLERS = 3, 3, 2
 KEYS_AT_ONCE = 8  # in the last check
@@ -42,7 +43,8 @@ class Round:
         self.receiver = receiver
         self.lasting_ports = {server.port for server in (postgres, receiver) if server}
         self.actors, turns = Actors(context, rng.random()), Turns(context)
-        self.mail = Mail(context, rng.random())
+        self.streams = Streams(context, rng.random())
+        self.mail = Mail(context, self.streams, rng.random())
         self.apps = [App(context, member, turns, self.actors, self.mail, rng.random()) for member in self.members]
         self.faults = Faults(context, self.apps, postgres, folder / "state.db", rng.random())
         self.began = time.monotonic()
@@ -70,6 +72,7 @@ class Round:
         await self.play(seconds)
         await self.context.until(self.unsound_members, "the cluster has not recovered")
         await self.mail.check()
+        await self.streams.check(self.mail.commits)
         await self.context.until(self.leftovers, "the members are not idle")
         await self.check_keys()
         await asyncio.gather(*(member.stop() for member in self.members))
@@ -83,7 +86,7 @@ class Round:
         players = [traffic(context, rng.random()), self.faults.play(), operator(context, rng.random()),
                    *(canary(context, f"canary{number}", rng.random()) for number in range(CANARIES if context.has_store else 0)),
                    *(tell_stories(context, f"story{number}", rng.random()) for number in range(STORYTELLERS)),
-                   *self.mail.players(rng),
+                   *self.mail.players(rng), self.streams.player(rng.random()),
                    *(self.actors.players(rng) if context.setup["kind"] == "dapr" else [])]
         tasks = [context.spawn(player) for player in players]
         await asyncio.sleep(seconds)

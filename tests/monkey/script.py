@@ -33,6 +33,9 @@ DEFAULTS = {
     "path": None,  # replaces the path that the route gives
     "content": None,  # replaces the body of the request
     "actor_data": None,  # what the actor gets, if that is not the body of the request
+    "stream": None,  # the value of Ringside-Stream in the app's response
+    "follows": False,  # the request waits for a stream's appends, until its client leaves
+    "on_answer": None,  # gets the script and the answer, and replaces the checks of a successful answer
     "id": None,  # this and the following belong to one sending of the script
     "sent_at": None,
     "arrivals": 0,  # at an app; a run also needs the whole body
@@ -55,7 +58,7 @@ class Script(types.SimpleNamespace):
         return Script(**{**vars(self), **changes})
 
     def __str__(self):
-        unusual = {name: value for name, value in vars(self).items() if value not in (PLAIN, None, (), 0) and name != "turn"}
+        unusual = {name: value for name, value in vars(self).items() if value not in (PLAIN, None, (), 0) and name not in ("turn", "on_answer")}
         return json.dumps(unusual, default=lambda content: repr(content[:200]))
 
     @property
@@ -91,7 +94,8 @@ class Script(types.SimpleNamespace):
     @property
     def may_never_end(self):
         """Whether ringside has no time limit for the request or its answer."""
-        return self.is_held or self.route == "held" or self.answer == "event-stream" or (self.is_grpc and self.app == "app-hang")
+        return (self.is_held or self.follows or self.route == "held" or self.answer == "event-stream"
+                or (self.is_grpc and self.app == "app-hang"))
 
     @property
     def variant(self):

@@ -39,6 +39,7 @@ class Answer:
     fields: dict = dataclasses.field(default_factory=dict)
     body: bytearray = dataclasses.field(default_factory=bytearray)
     whole: bool = False
+    was_left: bool = False  # the client has stopped waiting
 
     @property
     def error(self):

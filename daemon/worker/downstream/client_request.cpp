@@ -254,11 +254,10 @@ void ClientRequest::answer_api() {
 
 // --- the response
 
-void ClientRequest::serve_stream(const std::string& key, const std::string& name, const api::StreamRead& read,
-                                 const StreamReader::Fields& fields) {
+void ClientRequest::serve_stream(const api::StreamRead& read) {
   if (kind_ != Kind::exchange) return connection_.abort_reply();  // the adapter's API has no streams
   kind_ = Kind::stream;
-  reader_ = std::make_unique<StreamReader>(context_, connection_, key, name, read, fields);
+  reader_ = std::make_unique<StreamReader>(context_, connection_, read);
   if (reader_->is_live()) exchange_.shed();
 }
 

@@ -108,9 +108,7 @@ class ClientRequest {
     if (kind_ == Kind::adapter) adapter_->cut(what);
     if (kind_ == Kind::stream && what == Cut::all) reader_->abort();
   }
-  // As Downstream::serve_stream().
-  void serve_stream(const std::string& key, const std::string& name, const api::StreamRead&,
-                    const StreamReader::Fields&);
+  void serve_stream(const api::StreamRead&);  // as in Downstream
 
   // --- what the connection has sent
   void continue_sent();  // 100 Continue was sent; restarts the body's timeout

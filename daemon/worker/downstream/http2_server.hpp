@@ -48,10 +48,7 @@ class ServedStream final : public Downstream {
   void send_reply_body_of(net::Pipe&) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override;
-  void serve_stream(const std::string& key, const std::string& name, const api::StreamRead& read,
-                    const StreamReader::Fields& fields) override {
-    request_.serve_stream(key, name, read, fields);
-  }
+  void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
   [[nodiscard]] std::size_t reply_backlog() const override;
   [[nodiscard]] std::size_t reply_room() const override;
   void more_body() override;

@@ -7,14 +7,10 @@ namespace ringside::worker {
 
 // --- one reader
 
-StreamReader::StreamReader(Context& context, Downstream& client, std::string key, std::string_view name,
-                           api::StreamRead read, Fields fields)
+StreamReader::StreamReader(Context& context, Downstream& client, api::StreamRead read)
     : context_(context),
       client_(client),
-      key_(std::move(key)),
-      path_(std::string(api::stream_prefix) + http::percent_encode(key_) + "/" + http::percent_encode(name)),
       read_(std::move(read)),
-      fields_(std::move(fields)),
       timer_(context.timers, [this] { on_timer(); }) {
   read_.cursor = api::next_cursor(read_.cursor, net::wall_now(), context.rng);
   context_.metrics.stream_readers.add(1);
@@ -24,7 +20,6 @@ StreamReader::StreamReader(Context& context, Downstream& client, std::string key
 
 void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   page_ = std::move(page);
-  moved_at_ = Clock::now();
   const bool is_first = !until_;
   if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
     timer_.after(limits::stream_poll_time);
@@ -44,10 +39,12 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
 void StreamReader::begin_response() {
   until_ = read_.mode == Mode::catch_up ? page_->stream.length : page_->end();
   api::Response response = api::read_response(read_, *page_, *until_);
-  for (const auto& field : fields_)
-    std::erase_if(response.headers,
-                  [&](const auto& own) { return http::equals_ignore_case(own.first, field.first); });
-  std::ranges::move(std::exchange(fields_, {}), std::back_inserter(response.headers));
+  // The app's fields replace ours. But a browser obeys each policy, and a middleware must not lift the sandbox.
+  for (const auto& field : read_.fields)
+    std::erase_if(response.headers, [&](const auto& own) {
+      return http::equals_ignore_case(own.first, field.first) && own.first != "Content-Security-Policy";
+    });
+  std::ranges::move(std::exchange(read_.fields, {}), std::back_inserter(response.headers));
   http::ResponseHead head = head_of(response);
   if (response.status == 200) head.framing.kind = http::BodyKind::chunked;
   const bool is_whole = response.status != 200 || read_.mode == Mode::metadata;
@@ -67,6 +64,7 @@ void StreamReader::drained() {
     send(piece);
   }
   const auto page = std::move(page_);
+  moved_at_ = Clock::now();
   std::string().swap(part_);
   if (read_.mode == Mode::events) send(api::control_event(*page, read_.cursor));
   if (read_.mode == Mode::events ? page->is_last() || context_.draining : page->end() >= *until_)
@@ -83,9 +81,9 @@ void StreamReader::send(std::string_view piece) {
 // is broken off, because some clients take its end for the end of the stream.
 void StreamReader::on_error(api::Response error, bool is_final) {
   const bool waits = read_.mode == Mode::events || Clock::now() - moved_at_ < limits::stream_retry_time;
-  if (!is_final && waits && !context_.draining) return;
+  if (!is_final && (waits || page_) && !context_.draining) return;
   if (until_ || (!is_final && read_.mode == Mode::events)) return abort();
-  for (auto& field : fields_)
+  for (auto& field : read_.fields)
     if (!http::equals_ignore_case(field.first, "cache-control")) error.headers.push_back(std::move(field));
   cancel();
   send_whole(client_, error, read_.mode == Mode::metadata);
@@ -104,11 +102,6 @@ void StreamReader::on_timer() {
   }
   if (read_.mode == Mode::events && !page_ && backlog == 0) send(":\n");
   timer_.after(std::min<Duration>(limits::event_comment_time, patience));
-}
-
-void StreamReader::depart() {
-  if (!until_ && page_) return begin_response();
-  if (until_ && !page_ && read_.mode == Mode::events) finish();
 }
 
 void StreamReader::finish() {
@@ -134,7 +127,7 @@ void StreamReader::cancel() {
 
 PageFetch::PageFetch(Context& context, const StreamReader& reader, std::string target)
     : context_(context),
-      key_(reader.key_),
+      key_(reader.read_.key),
       target_(std::move(target)),
       is_head_(reader.read_.mode == StreamReader::Mode::metadata),
       timer_(context.timers, [this] { on_timer(); }),
@@ -157,12 +150,13 @@ void PageFetch::ask() {
 void PageFetch::send_reply(const http::ResponseHead& head, bool end) {
   if (auto page = api::parse_page(head))
     response_.page = std::make_shared<SharedPage>(SharedPage{std::move(*page)});
-  response_.error = api::find_row(http::find(head.fields, "ringside-error").value_or(""));
+  else if (head.status != 204)
+    response_.error = api::find_row(http::find(head.fields, "ringside-error").value_or("peer_unreachable"));
   if (end) send_reply_end({});
 }
 
 void PageFetch::abort_reply() {
-  response_ = {};
+  response_ = {nullptr, &api::row(api::Code::peer_unreachable), {}};
   send_reply_end({});
 }
 
@@ -188,7 +182,7 @@ void PageFetch::on_timer() {
     using enum api::Code;
     api::Response refusal =
         api::render({.code = error->code, .fields = {{"X-Content-Type-Options", "nosniff"}}});
-    refusal.body = body;
+    if (error->code != peer_unreachable) refusal.body = body;  // that may be no response of a ringside
     const bool is_final = error->code == no_stream || error->code == bad_offset || error->code == stream_gone;
     for (auto next = readers_.begin(); next != readers_.end();) next++->on_error(refusal, is_final);
     if (readers_.empty()) return void(all.erase(place_));
@@ -204,7 +198,8 @@ void PageFetch::on_timer() {
 // --- all readers
 
 void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is_first) {
-  const std::string target = reader.path_ + "?offset=" + std::string(offset);
+  const std::string target = std::string(api::stream_prefix) + http::percent_encode(reader.read_.key) + "/" +
+                             http::percent_encode(reader.read_.name) + "?offset=" + std::string(offset);
   if (const auto shared = is_first ? fetches_.end() : fetches_.find(target); shared != fetches_.end())
     return shared->second.readers_.push_back(reader);
   const auto place = fetches_.emplace(std::piecewise_construct, std::tuple(is_first ? "" : target),
@@ -215,7 +210,11 @@ void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is
 }
 
 void StreamReaders::drain() {
-  for (auto next = readers_.begin(); next != readers_.end();) next++->depart();
+  for (auto next = readers_.begin(); next != readers_.end();) {
+    StreamReader& reader = *next++;
+    if (!reader.until_ && reader.page_) reader.begin_response();
+    if (reader.until_ && !reader.page_ && reader.read_.mode == StreamReader::Mode::events) reader.finish();
+  }
 }
 
 }  // namespace ringside::worker

@@ -19,10 +19,8 @@ struct SharedPage : api::StreamPage {
 
 class StreamReader {
  public:
-  using Fields = std::vector<std::pair<std::string, std::string>>;
-
-  // The response gets `fields` too. The Downstream is not called before the constructor has returned.
-  StreamReader(Context&, Downstream&, std::string key, std::string_view name, api::StreamRead, Fields fields);
+  // The Downstream is not called before the constructor has returned.
+  StreamReader(Context&, Downstream&, api::StreamRead);
   ~StreamReader() { cancel(); }
 
   // --- from the connection
@@ -43,16 +41,13 @@ class StreamReader {
   void on_page(std::shared_ptr<SharedPage>);
   void on_error(api::Response, bool is_final);
   void on_timer();
-  void depart();  // this node leaves: a live read ends where its client can resume it
   void begin_response();
   void send(std::string_view);
   void finish();
 
   Context& context_;
   Downstream& client_;
-  const std::string key_, path_;
   api::StreamRead read_;
-  Fields fields_;
   std::shared_ptr<SharedPage> page_;  // is being sent, or is the response of a long poll unless another comes
   std::string part_;                  // api::body_part() of page_
   std::string_view unsent_;           // of part_, or of the page's event
@@ -88,7 +83,7 @@ class PageFetch final : Downstream {
   StreamReader::List<&StreamReader::in_fetch_> readers_;
   struct Outcome {
     std::shared_ptr<SharedPage> page;
-    const api::CodeRow* error;
+    const api::CodeRow* error;  // null: the owner has sent a page, or 204
     std::string body;
   } response_{};
   Instant asked_{};
@@ -100,7 +95,7 @@ class PageFetch final : Downstream {
 // The readers of one worker.
 class StreamReaders {
  public:
-  void drain();
+  void drain();  // this node leaves: each live read ends where its client can resume it
 
  private:
   friend class StreamReader;

@@ -198,8 +198,8 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   }
   [[nodiscard]] http2::Settings peer_settings(const std::string& server) const {
     http2::Settings settings = link_settings;
-    // A remote worker sends all its requests over one link, so the link must allow the sum of both limits.
-    settings.streams_max = static_cast<std::uint32_t>(config.forward.streams + config.forward.in_flight);
+    // A remote worker sends all its requests over one link, so the link must allow the sum of the limits.
+    settings.streams_max = static_cast<std::uint32_t>(2 * config.forward.streams + config.forward.in_flight);
     settings.mark = cluster_mark(server);
     return settings;
   }
@@ -236,6 +236,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   api::ViewPtr view;                    // latest membership and ring; replaced only between handlers
   std::string_view self_address;        // this node's address in the ring, as of `view`
   std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
+  int held_pages = 0;                   // requests that wait for a page of a stream
   std::size_t key_body_bytes = 0;       // memory of the request bodies that were read for their key
   // Where the new sessions of some HTTP/2 connections begin, by the hash of their generated key.
   struct SessionHost {

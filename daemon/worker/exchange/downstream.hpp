@@ -38,11 +38,8 @@ class Downstream {
   virtual void send_reply_body_of(net::Pipe& pipe) { send_reply_body(content_of(pipe)); }
   virtual void send_reply_end(const http::Trailers&) {}
   virtual void abort_reply() {}  // breaks off the response, so that the client sees it as incomplete
-  // The exchange has ended, and the response is this stream, with these further fields. Only a client can get one.
-  virtual void serve_stream(const std::string& /*key*/, const std::string& /*name*/, const api::StreamRead&,
-                            const std::vector<std::pair<std::string, std::string>>&) {
-    abort_reply();
-  }
+  // The exchange has ended, and the response is this stream. Only a client can get one.
+  virtual void serve_stream(const api::StreamRead&) { abort_reply(); }
   // Returns the bytes of the response that the client has not read yet.
   [[nodiscard]] virtual std::size_t reply_backlog() const { return 0; }
   // Returns how many more bytes of the response can be sent now.

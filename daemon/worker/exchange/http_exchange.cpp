@@ -232,7 +232,7 @@ void HttpExchange::resume(const Stage& stage, Response& response) {
 
 void HttpExchange::pass_on(const Response& response) {
   const Instant now = Clock::now();
-  if (!request_.is_page_poll()) context_.metrics.request_seconds.observe(now - started_);
+  if (!request_.asks_for_page()) context_.metrics.request_seconds.observe(now - started_);
   context_.dispatcher->answered(*this);
   if (response.end) {
     finish();

@@ -81,9 +81,9 @@ struct IncomingRequest {
   [[nodiscard]] bool is_stream_call() const {
     return metadata.of_state && http().target.starts_with(api::stream_prefix);
   }
-  // Whether a member asks for the next page for its readers. It asks again after any failure, which no client sees.
-  [[nodiscard]] bool is_page_poll() const {
-    return metadata.held && (is_own_ || from_member) && is_stream_call();
+  // Whether a member asks for a page for its readers. It asks again after a failure.
+  [[nodiscard]] bool asks_for_page() const {
+    return is_stream_call() && is_read() && (is_own_ || from_member);
   }
 
   // --- sessions (routes/session.hpp)

@@ -67,7 +67,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   // The refusal of an offer and the name of a holder are usual steps of placement.
   const bool is_step =
       problem.code == Code::not_owner && (request.metadata.offer || !request.named_holder.empty());
-  if (!is_step && !request.is_page_poll())
+  if (!is_step && !request.asks_for_page())
     (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no)
         .add();
 

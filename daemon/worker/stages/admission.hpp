@@ -56,7 +56,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
 
  private:
-  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting };
+  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting, held_page };
 
   Next refuse(obs::Counter& limit, std::string why) {
     exchange_.refuse(api::Code::overloaded, limit, std::move(why));
@@ -67,13 +67,16 @@ class AdmissionStage final : public Stage, RingWaiter {
     const Count before = std::exchange(count_, count);
     context_.metrics.in_flight.add((count == Count::in_flight) - (before == Count::in_flight));
     context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
+    context_.held_pages += (count == Count::held_page) - (before == Count::held_page);
   }
 
   // Returns false if forward.in_flight is reached. A held request is mostly idle, so it counts as a stream.
   [[nodiscard]] bool admit() {
-    if (request_.metadata.held && become_stream()) return true;
-    if (request_.is_page_poll())
-      request_.metadata.held = false;  // idle readers must not use up forward.in_flight
+    // Idle readers of streams must leave room for others. Beyond their own limit they poll without waiting.
+    bool& is_held = request_.metadata.held;
+    if (is_held && request_.asks_for_page()) is_held = context_.held_pages < context_.config.forward.streams;
+    if (is_held && request_.asks_for_page()) count_as(Count::held_page);
+    if (is_held && (count_ == Count::held_page || become_stream())) return true;
     if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
     count_as(Count::in_flight);
     return true;
@@ -125,7 +128,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   Next wait_for_owner() {
     assert(!exchange_.attempt().active());
     // Thousands of readers would leave no room for other requests.
-    if (request_.is_page_poll()) return answer({api::Code::no_owner, "the key is moving to another member"});
+    if (request_.asks_for_page()) return answer({api::Code::no_owner, "the key is moving to another member"});
     count_as(Count::waiting);
     if (RingWaiters::contains(*this) || context_.ring_waiters.enter(*this, bytes_held_by(exchange_)))
       return Next::go;

@@ -17,7 +17,7 @@ class StreamStage final : public Stage {
   }
 
   // `fields` are added to the response, also to a refusal: a page of another origin could not see it otherwise.
-  Next serve(std::string_view encoded_name, std::vector<std::pair<std::string, std::string>> fields = {}) {
+  Next serve(std::string_view encoded_name, api::Fields fields = {}) {
     const auto name = api::stream_name(request_.key, encoded_name);
     auto read = name ? api::parse_stream_read(request_.http()) : name.error();
     if (context_.store == nullptr) read = no_store();
@@ -29,11 +29,12 @@ class StreamStage final : public Stage {
       refusal.fields.insert(refusal.fields.end(), fields.begin(), fields.end());
       return answer(std::move(refusal));
     }
+    std::tie(read->key, read->name, read->fields) = std::tie(request_.key, *name, fields);
     exchange_.finish();
     if (read->offset == api::last_event)
       send_whole(exchange_.downstream(), {.status = 204, .headers = std::move(fields)}, false);
     else
-      exchange_.downstream().serve_stream(request_.key, *name, *read, fields);
+      exchange_.downstream().serve_stream(*read);
     return Next::stop;
   }
 
@@ -45,7 +46,7 @@ class StreamStage final : public Stage {
       return Next::go;
     }
     context_.dispatcher->answered(exchange_);
-    std::vector<std::pair<std::string, std::string>> fields;
+    api::Fields fields;
     for (const http::Field& field : response.head.fields) {
       const auto is_it = [&](std::string_view name) { return http::equals_ignore_case(field.name, name); };
       if (std::ranges::none_of(std::array{"content-type", "content-encoding", "etag", "last-modified"},

@@ -34,13 +34,11 @@ void StreamCall::send_end(const http::Trailers&) {
   if (!change) return refuse(change.error());
 
   const auto& settings = context_.config.state;
-  const WallTime now = context_.key_service->now().wall;
   change_ = std::move(*change);
   change_.name = std::move(*name);
-  change_.id = keys::stream_id(now, context_.rng);
   change_.length_max = settings.stream_max;
   record_ = {.id = settings.answer_ttl > Millis::zero() ? repeat_id(head, request().key) : keys::RepeatId(),
-             .expires = now + settings.answer_ttl};
+             .expires = context_.key_service->now().wall + settings.answer_ttl};
   if (record_.id)
     record_.response =
         security::hex(security::sha256(to_string(record_.id) + (change_.closes ? "c" : "o") +
@@ -65,10 +63,11 @@ void StreamCall::run() {
 }
 
 std::optional<keys::Change> StreamCall::edit(const keys::Seen& seen) {
-  streams_ = seen.streams;
+  const WallTime now = context_.key_service->now().wall;
+  const keys::StreamPtr meant = keys::find_stream(streams_ = seen.streams, change_.name, now);
+  change_.id = meant ? meant->id : static_cast<std::int64_t>(context_.rng.next() >> 1);
   earlier_ = seen.response;
-  verdict_ = earlier_ ? keys::StreamVerdict::repeated
-                      : keys::judge(streams_, change_, context_.key_service->now().wall);
+  verdict_ = earlier_ ? keys::StreamVerdict::repeated : keys::judge(streams_, change_, now);
   if (verdict_ != keys::StreamVerdict::applies) return std::nullopt;
   return keys::Change{
       .response = record_.id ? std::make_shared<const keys::StoredResponse>(record_) : nullptr,
@@ -109,7 +108,7 @@ PageCall::PageCall(HttpExchange& owner)
     : KeyCall(owner),
       row_(context_),
       watch_(*context_.leases, *this),
-      timer_(context_.timers, [this] { end(api::Response{.status = 204}); }) {}
+      timer_(context_.timers, [this] { wait(); }) {}
 
 // The watch begins before the read, so that no change falls between them.
 void PageCall::start(const IncomingRequest& call, bool) {
@@ -118,7 +117,7 @@ void PageCall::start(const IncomingRequest& call, bool) {
   if (!wanted) return refuse(wanted.error());
   name_ = std::move(*name);
   offset_ = std::move(wanted->offset);
-  if (call.metadata.held && may_wait()) watch_.watch(call.key, name_);
+  if (call.metadata.held) watch_.watch(call.key, name_);
   read(RowEdit::Kind::read);
 }
 
@@ -149,7 +148,18 @@ void PageCall::on_row(RowEdit::Kind kind) {
   // The next request renews the stream, or finds that it has expired.
   const Millis left =
       stream->lifetime ? *stream->lifetime / 3 : stream->expires - context_.key_service->now().wall;
-  timer_.after(std::min<Millis>(limits::stream_watch_time, left));
+  waits_until_ = Clock::now() + std::min<Millis>(limits::stream_watch_time, left);
+  wait();
+}
+
+// No event tells that a stay has ended, so the key's place is checked now and then. A drain waits for this call.
+void PageCall::wait() {
+  const Instant now = Clock::now();
+  const bool leaves = context_.view->drain.state != api::DrainState::none || context_.draining;
+  if (now >= waits_until_ || leaves ||
+      place_of(context_, request().key).member.address != context_.self_address)
+    return end(api::Response{.status = 204});
+  timer_.at(std::min(waits_until_, now + limits::stream_pause_max));
 }
 
 void PageCall::read_chunks(const keys::StreamPtr& stream, std::int64_t from) {
@@ -165,12 +175,6 @@ void PageCall::read_chunks(const keys::StreamPtr& stream, std::int64_t from) {
                               });
 }
 
-// A drain waits for the requests at this node.
-bool PageCall::may_wait() const {
-  return context_.view->drain.state == api::DrainState::none && !context_.draining &&
-         place_of(context_, request().key).member.address == context_.self_address;
-}
-
 void PageCall::on_settled(const keys::Settled&) {
   has_news_ = true;
   if (!timer_.pending()) return;
@@ -179,7 +183,7 @@ void PageCall::on_settled(const keys::Settled&) {
 }
 
 void PageCall::on_ring_change(bool) {
-  if (!may_wait()) end(api::Response{.status = 204});
+  if (timer_.pending()) wait();
 }
 
 void PageCall::end(Result<api::Response, api::Problem> result) {

@@ -52,7 +52,7 @@ class PageCall final : public KeyCall, keys::Lease::Listener {
   void on_row(RowEdit::Kind);
   void read_chunks(const keys::StreamPtr&, std::int64_t from);
   void end(Result<api::Response, api::Problem>);
-  [[nodiscard]] bool may_wait() const;
+  void wait();
 
   void on_granted(keys::Seen&&) override {}
   void on_store_unavailable() override {}
@@ -65,6 +65,7 @@ class PageCall final : public KeyCall, keys::Lease::Listener {
   bool has_news_ = false;  // the stream has changed since that read began
   RowEdit row_;
   keys::Lease watch_;
+  Instant waits_until_{};
   net::Timer timer_;  // is pending while the call waits for a change
   std::shared_ptr<OnChunks> on_chunks_;
 };
