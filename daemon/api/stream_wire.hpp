@@ -40,8 +40,9 @@ struct StreamRead {
   std::string offset{};  // "-1", "now", a StreamOffset, or last_event
   std::int64_t cursor = 0;
   std::string if_none_match{};
-  std::string key{}, name{};  // these and `fields` are set by the caller of parse_stream_read()
+  std::string key{}, name{};  // these and the next two are set by the caller of parse_stream_read()
   Fields fields{};            // further ones for the response
+  Millis timeout{};           // the longest wait for a page, except for events
 };
 // The id of a closed stream's last event. A browser that reconnects with it is told to stop.
 inline constexpr std::string_view last_event = "closed";

@@ -446,11 +446,10 @@ inline constexpr std::size_t streams_unstored_bytes = 32 << 20;  // with more ch
 inline constexpr std::size_t turn_appends = 1000, turn_append_bytes = 8 << 20;
 inline constexpr std::int64_t stream_page_bytes = 128 << 10;  // a page ends with the chunk that reaches this
 inline constexpr std::size_t stream_page_reads = 32;          // most that wait for one server of the store
-inline constexpr std::int64_t stream_readers = 50'000;        // of one worker
+inline constexpr std::int64_t stream_readers = 50'000, stream_readers_bytes = 256 << 20;  // of one worker
 inline constexpr auto stream_poll_time = 3s;    // a client's long poll; the conformance suite allows no more
 inline constexpr auto stream_watch_time = 20s;  // the owner holds a member's request for a page this long
-inline constexpr auto stream_retry_time =
-    10s;  // a read without events fails if it gets no page for this long
+inline constexpr auto stream_retry_time = 10s;  // a read without events waits this long for a page
 inline constexpr auto stream_pause = 10ms, stream_pause_max = 500ms;  // before a page is requested again
 
 // Actors

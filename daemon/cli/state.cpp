@@ -227,12 +227,9 @@ struct Copy {
       keys::Stream whole = *stream;
       if (is_known) whole.id = static_cast<std::int64_t>(rng.next() >> 1);
       copies.emplace_back();
-      for (keys::Stream part{.name = whole.name,
-                             .id = whole.id,
-                             .type = whole.type,
-                             .seq = whole.seq,
-                             .producers = whole.producers};
-           part.length < whole.tail_start();) {
+      keys::Stream part{whole.name, whole.id, whole.type};
+      std::tie(part.seq, part.producers) = std::tie(whole.seq, whole.producers);
+      while (part.length < whole.tail_start()) {
         part.chunks = must(from.read_chunks(write.key, *stream, part.length));
         if (part.chunks.empty())
           throw Stop(failed, "a stream of the key " + quote(write.key) +

@@ -491,10 +491,8 @@ void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& 
 // Records that the store has `version`, and releases the responses that waited for it or an earlier version.
 void Key::confirm(Version version, WallTime now, KeyContext& context) {
   note_stored(version, now);
-  if (row.streams) {
-    row.streams = Streams::trimmed(row.streams, traffic->stored_streams);
-    if (!has_unstored()) traffic->stored_streams = nullptr;  // it may have many chunks
-  }
+  for (StreamsPtr* each : {&row.streams, &traffic->stored_streams})
+    if (*each) *each = Streams::trimmed(*each, traffic->stored_streams);
   traffic->tried.clear();
   traffic->in_doubt = false;
   if (traffic->erasure && traffic->erasure->count() <= version.count()) {

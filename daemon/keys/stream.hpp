@@ -62,7 +62,7 @@ struct StreamChange {
   bool closes = false;
   std::int64_t length_max = 0;  // of the stream, in bytes
   std::int64_t id = 0;          // of the stream to create, or of the one that is meant; 0: any of this name
-                                // --- only for `create`, as in Stream
+  // --- only for `create`, as in Stream
   std::optional<Millis> lifetime{};
   WallTime expires = WallTime::max();
   // --- only for `append`

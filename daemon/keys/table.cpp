@@ -108,7 +108,7 @@ Committed Table::commit(std::string_view name, AccessId id, const Change* change
 // An unknown `id` is no error: the table may have ended the access by an event that is still in transit.
 void Table::end(std::string_view name, AccessId id, Now now) {
   for (auto [at, end] = watches_.equal_range(name); at != end; ++at)
-    if (at->second.id == id) return void(watches_.erase(at));
+    if (at->second.second == id) return void(watches_.erase(at));
   Key* const key = find(name);
   if (key == nullptr || !key->traffic) return;
   key->end(id, now, context_);
@@ -121,19 +121,14 @@ void Table::add_heir(std::string_view name, AccessId id, AccessId heir) {
   rest(key);
 }
 
-void Table::end_watches(std::string_view key, const std::function<bool(const Watch&)>& has_news) {
+// Ends the watches of the streams that differ. Without `before` it ends all: another member may change the key.
+void Table::end_watches(std::string_view key, const StreamsPtr& before, const StreamsPtr& after) {
   for (auto [at, end] = watches_.equal_range(key); at != end;) {
-    const bool ends = has_news(at->second);
-    if (ends) context_.events.emplace_back(Settled{at->second.id, CommitResult::stored});
+    const auto& [stream, id] = at->second;
+    const bool ends = !before || !have_same_content(find_stream(before, stream), find_stream(after, stream));
+    if (ends) context_.events.emplace_back(Settled{id, CommitResult::stored});
     at = ends ? watches_.erase(at) : std::next(at);
   }
-}
-
-void Table::end_watches(const Key& key, const StreamsPtr& before) {
-  end_watches(key.name, [&](const Watch& watch) {
-    return !have_same_content(find_stream(before, watch.stream),
-                              find_stream(key.stored_streams(), watch.stream));
-  });
 }
 
 void Table::set_ticket(std::string_view name, AccessId id, std::uint64_t ticket) {
@@ -221,7 +216,7 @@ void Table::read(std::span<const Loaded> rows, Now now, ServerId server) {
   for (Key* key : std::exchange(queue.reading, {})) {
     const StreamsPtr before = key->stored_streams();
     key->read(*row++, now, context_);
-    if (before) end_watches(*key, before);
+    if (before) end_watches(key->name, before, key->stored_streams());
     rest(*key);
   }
 }
@@ -327,7 +322,7 @@ void Table::written(std::span<const Written> results, Now now, ServerId server, 
   for (Key* key : keys) {
     const StreamsPtr before = key->stored_streams();
     key->written(*result, now, context_);
-    if (before) end_watches(*key, before);
+    if (before) end_watches(key->name, before, key->stored_streams());
     const WallTime alarm = key->row.alarm;
     const bool may_be_due =
         key->row.outbox || (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);
@@ -351,8 +346,7 @@ void Table::use_stay(std::string_view name, Instant now, const std::function<voi
   stays_.use(name, now, [&](Stay& stay) {
     use(stay);
     if (Key* const key = find(name); key != nullptr && !stay.holder(now).member.empty()) key->doubt();
-    if (!watches_.empty() && !stay.holder(now).member.empty())
-      end_watches(name, [](const Watch&) { return true; });
+    if (!watches_.empty() && !stay.holder(now).member.empty()) end_watches(name);
   });
 }
 
@@ -367,6 +361,7 @@ void Table::set_handover(std::span<const std::string> names, Handover handover, 
   }
   for (Key* key : former) {
     if (key->handover != Handover::awaited) key->end_handover_wait(now, context_);
+    end_watches(key->name);
     tidy(*key);
   }
 }

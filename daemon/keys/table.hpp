@@ -35,9 +35,9 @@ class Table {
   void end(std::string_view key, AccessId, Now);
   // Begins the access `heir`, which gets the turn of a running access when that one ends. It can only be ended.
   void add_heir(std::string_view key, AccessId, AccessId heir);
-  // Begins an access that gets Settled when a change of the stream is stored, or when another member holds the key.
+  // Begins an access that gets Settled when a change of the stream is stored, or when another member uses the key.
   // It keeps no record in memory.
-  void watch(std::string key, std::string stream, AccessId id) { watches_.emplace(key, Watch{stream, id}); }
+  void watch(std::string key, std::string stream, AccessId id) { watches_.insert({key, {stream, id}}); }
   void set_ticket(std::string_view key, AccessId, std::uint64_t ticket);  // of a running access
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
@@ -151,10 +151,6 @@ class Table {
     bool operator()(const Entry& a, const Entry& b) const { return a.key == b.key; }
     bool operator()(std::string_view name, const Entry& entry) const { return name == entry.key->name; }
   };
-  struct Watch {
-    std::string stream;
-    AccessId id;
-  };
   template <auto hook>
   using KeyList =
       boost::intrusive::list<Key,
@@ -167,8 +163,7 @@ class Table {
   void evict(Key&);
   void tidy(Key&);
   void use_timer(Key&, const std::function<void(OutboxTimer&)>& use);
-  void end_watches(std::string_view key, const std::function<bool(const Watch&)>& has_news);
-  void end_watches(const Key&, const StreamsPtr& before);
+  void end_watches(std::string_view key, const StreamsPtr& before = {}, const StreamsPtr& after = {});
   void end_lookups(ServerQueue&, Now);
 
   KeyContext context_;
@@ -177,7 +172,7 @@ class Table {
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;
   std::vector<Key*> handing_over_;
-  std::multimap<std::string, Watch, std::less<>> watches_;  // by key
+  std::multimap<std::string, std::pair<std::string, AccessId>, std::less<>> watches_;  // by key, as watch()
   Stays stays_;
   std::vector<std::unique_ptr<Traffic>> spare_;
   std::size_t bytes_ = 0, alarms_ = 0, failing_alarms_ = 0;

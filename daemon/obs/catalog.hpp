@@ -60,7 +60,7 @@ struct WorkerMetrics {
   Counter messages_delivered, messages_failed, messages_dead;  // attempts, by their result
   Counter stream_appends, stream_appended_bytes;               // at the owner of their key
   Gauge stream_readers;                                        // whose connection this worker has
-  Counter stream_readers_slow;                                 // disconnected after forward.idle_timeout
+  Counter stream_readers_slow;                                 // disconnected for not reading
   // Requests refused because of overload, by the limit that was reached.
   Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait;
   Histogram refusal_seconds;  // time from request head to refusal; omits full_queue_wait refusals

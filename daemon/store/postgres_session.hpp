@@ -23,7 +23,7 @@ class PgDatabase {
     CitusShardsPtr shards{};     // null: the tables are not distributed by slices
     bool has_key_index = false;  // ringside_answers has a valid index by key
     bool has_messages = false,
-         has_streams = false;     // false only for a store of an earlier version, opened for reading
+         has_streams = false;     // false: an earlier store, opened for reading
     bool is_distributed = false;  // by slices, or in another way, as in a distributed schema
   };
 

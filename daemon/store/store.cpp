@@ -172,7 +172,7 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
          WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
            AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))" +
                           std::string(has_messages() ? " OR next_message > 0" : "") +
-                          (has_streams() ? " OR streams_until > $5" : "") + ") ORDER BY key LIMIT $6";
+                          (has_streams() ? " OR streams_until > 0" : "") + ") ORDER BY key LIMIT $6";
   const std::string begin = key_text(prefix), last = key_text(after);
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;

@@ -97,6 +97,7 @@ class Store {
   // Failure: its result names the obstacle, and the other rows are written in several transactions.
   virtual Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) = 0;
   // Returns up to `most` keys after `after` that have a value, an alarm, messages or streams, by their encoded text.
+  // Expired streams count until they are deleted, so that an erasure by prefix finds them.
   virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) = 0;
   // Returns up to `most` keys that have responses which are not erased, in the order of the database. They

@@ -7,9 +7,9 @@ import unittest
 
 import pytest
 
-from followers import MIB, Follower, StreamSteps, path_of, producer, stream
+from followers import MIB, Follower, StreamSteps, in_turn, path_of, producer, stream
 from keyed import WAIT_SECONDS
-from senders import OwnMembers, call, outcome
+from senders import PATIENT, Hold, OwnMembers, call, outcome
 from store_case import needs_postgres
 from stores import new_server
 from support import fetch, free_port, metric, route
@@ -51,6 +51,63 @@ class Faults(StreamSteps, OwnMembers):
             self.append(key, b"1")
             stayed.expect(b"01")
             self.follow(key, offset=left.ids[-1]).expect(b"1")
+
+    def test_the_appends_of_a_handler_do_not_fail_its_turn_when_the_key_has_moved(self):
+        a, b = self.start("ab", "--drain-notice", "0s", *PATIENT)
+        key = self.key(b, hold := Hold(self))
+        self.create(key)
+        reader, turn = self.follow(key), self.in_background(self.post, key, b"value")
+        hold.arrived()
+        call(b, "POST", "/v1/drain", b'{"timeout":"10m"}')
+        self.wait(lambda: a.owner(key) == b.owner(key) == "a", "the key has moved")
+        self.assertEqual(stream(b, key, "POST", b"token").status, 204)
+        slow = http.client.HTTPConnection("127.0.0.1", b.api_port, timeout=WAIT_SECONDS)  # its body comes after the turn
+        self.addCleanup(slow.close)
+        slow.request("POST", path_of(key), headers={"Content-Type": "text/plain", "Content-Length": "1", "Expect": "100-continue"})
+        self.assertIn(b" 100 ", slow.sock.recv(100))
+        hold.release()
+        self.assertEqual((turn.result().status, self.value(key)), (200, b"value"))
+        reader.expect(b"token")
+        slow.send(b"!")
+        self.assertEqual(slow.getresponse().headers["Ringside-Served-By"], "a")
+        reader.expect(b"token!")
+
+    def test_a_turn_does_not_append_to_a_later_stream_of_the_same_name(self):
+        def handler(request):
+            self.assertEqual(in_turn(request, "POST", b"old").status, 202)
+            self.assertEqual(stream(self.a, "k", "DELETE").status, 204)
+            self.create("k", b"new")
+
+        self.start()
+        self.create("k")
+        self.assertEqual((outcome(self.turn("k", handler)), self.content("k")), ((409, "state_changed"), b"new"))
+
+    def test_a_key_with_only_an_expired_stream_is_listed_so_that_it_can_be_erased(self):
+        self.start()
+        self.create("k", b"secret", Stream_TTL="0")
+        self.assertEqual([each["key"] for each in call(self.a, "GET", "/v1/state").json()["keys"]], ["k"])
+
+    def test_the_policy_of_the_app_does_not_replace_the_sandbox(self):
+        self.start()
+        key = self.key(handler=lambda _: (200, {"Ringside-Stream": "/", "Content-Security-Policy": "img-src *"}))
+        self.create(key)
+        connection = http.client.HTTPConnection("127.0.0.1", self.a.api_port, timeout=WAIT_SECONDS)
+        self.addCleanup(connection.close)
+        connection.request("GET", route(key))
+        self.assertEqual(connection.getresponse().headers.get_all("Content-Security-Policy"), ["sandbox", "img-src *"])
+
+    @pytest.mark.release_only
+    def test_stalled_readers_are_disconnected_when_their_pages_exceed_the_limit(self):
+        self.a = self.add("a")
+        self.a.flags[self.a.flags.index("--workers") + 1] = "1"  # a worker checks its limit only when it gets a page
+        self.restart(self.a)
+        self.create("k", b"\n" * 2 * MIB)  # a page of 14 MiB as events, so 18 readers of one worker fit
+        for _ in range(22):
+            client = self.enterContext(socket.create_connection(("127.0.0.1", self.a.api_port), WAIT_SECONDS))
+            client.sendall(f"GET {path_of('k')}?offset=-1&live=sse HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            client.recv(1)
+        self.wait(lambda: self.content("k", "now") == b"" and metric(self.a, "ringside_stream_slow_readers_total") >= 4, "some are dropped")
+        self.assertGreaterEqual(metric(self.a, "ringside_stream_readers"), 18)
 
     def test_producers_that_never_retry_append_exactly_once_across_the_death_of_the_owner(self):
         def produce(name):

@@ -20,9 +20,10 @@ StreamReader::StreamReader(Context& context, Downstream& client, api::StreamRead
 
 void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   page_ = std::move(page);
+  moved_at_ = Clock::now();
   const bool is_first = !until_;
   if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
-    timer_.after(limits::stream_poll_time);
+    timer_.after(std::min<Millis>(limits::stream_poll_time, read_.timeout));
     return context_.readers->fetch(*this, api::to_string({page_->stream.id, page_->end()}), false);
   }
   if (is_first) begin_response();
@@ -80,7 +81,7 @@ void StreamReader::send(std::string_view piece) {
 // An EventSource never comes back after an error, so events wait for as long as it takes. A response that has begun
 // is broken off, because some clients take its end for the end of the stream.
 void StreamReader::on_error(api::Response error, bool is_final) {
-  const bool waits = read_.mode == Mode::events || Clock::now() - moved_at_ < limits::stream_retry_time;
+  const bool waits = read_.mode == Mode::events || Clock::now() - moved_at_ < read_.timeout;
   if (!is_final && (waits || page_) && !context_.draining) return;
   if (until_ || (!is_final && read_.mode == Mode::events)) return abort();
   for (auto& field : read_.fields)
@@ -96,12 +97,10 @@ void StreamReader::on_timer() {
   const Millis patience = context_.config.forward.idle_timeout;
   const std::size_t backlog = client_.reply_backlog(), taken = sent_ - std::min(sent_, backlog);
   if (std::exchange(taken_, taken) < taken) moved_at_ = now;
-  if (backlog > 0 && now - moved_at_ >= patience) {
-    context_.metrics.stream_readers_slow.add();
-    return abort();
-  }
+  if (backlog > 0 && now - moved_at_ >= patience) return abort(true);
   if (read_.mode == Mode::events && !page_ && backlog == 0) send(":\n");
   timer_.after(std::min<Duration>(limits::event_comment_time, patience));
+  if (backlog > 0) context_.readers->limit_memory();
 }
 
 void StreamReader::finish() {
@@ -109,7 +108,8 @@ void StreamReader::finish() {
   client_.send_reply_end({});
 }
 
-void StreamReader::abort() {
+void StreamReader::abort(bool is_slow) {
+  if (is_slow) context_.metrics.stream_readers_slow.add();
   cancel();
   client_.abort_reply();
 }
@@ -176,7 +176,7 @@ void PageFetch::on_timer() {
       readers_.pop_front();
       reader.on_page(page);
     }
-    return;
+    return context_.readers->limit_memory();
   }
   if (error != nullptr) {
     using enum api::Code;
@@ -207,6 +207,22 @@ void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is
   place->second.place_ = place;
   place->second.readers_.push_back(reader);
   place->second.ask();
+}
+
+// Disconnects the slow readers whose unsent data is beyond limits::stream_readers_bytes, which are the newest.
+void StreamReaders::limit_memory() {
+  const Instant now = Clock::now(), recent = now - limits::stream_pause_max;
+  if (limited_at_ > recent) return;
+  limited_at_ = now;
+  std::int64_t bytes = 0;
+  for (auto next = readers_.begin(); next != readers_.end();) {
+    StreamReader& reader = *next++;
+    const auto& page = reader.page_;
+    if (reader.unsent_.empty() || reader.moved_at_ > recent) continue;
+    bytes +=
+        std::ssize(reader.part_) + (std::ssize(page->bytes) + std::ssize(page->event)) / page.use_count();
+    if (bytes > limits::stream_readers_bytes) reader.abort(true);
+  }
 }
 
 void StreamReaders::drain() {

@@ -26,7 +26,7 @@ class StreamReader {
   // --- from the connection
   void drained();  // it has room for more of the response
   void cancel();   // the client is gone
-  void abort();
+  void abort(bool is_slow = false);
   [[nodiscard]] bool is_live() const { return read_.mode == Mode::long_poll || read_.mode == Mode::events; }
 
  private:
@@ -103,7 +103,9 @@ class StreamReaders {
 
   // A first page is not shared: a request in flight could miss an append that the client knows of.
   void fetch(StreamReader&, std::string_view offset, bool is_first);
+  void limit_memory();
 
+  Instant limited_at_{};
   StreamReader::List<&StreamReader::in_worker_> readers_;
   PageFetch::All fetches_;
 };

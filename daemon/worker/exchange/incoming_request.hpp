@@ -85,6 +85,10 @@ struct IncomingRequest {
   [[nodiscard]] bool asks_for_page() const {
     return is_stream_call() && is_read() && (is_own_ || from_member);
   }
+  // A stream would have recognised a producer's repeat. The producer needs the conflict, to reorder its appends.
+  [[nodiscard]] bool refuses_all_attempts(api::Code code) const {
+    return code == api::Code::stream_conflict && http::find(http().fields, "producer-id");
+  }
 
   // --- sessions (routes/session.hpp)
   // Whether the request's session is at this node's app.

@@ -39,10 +39,6 @@ void add_routing_fields(std::vector<http::Field>& fields, const api::View& view,
   fields.push_back({"Ringside-Version", view.ring_version, http::Name::ringside});
 }
 
-bool is_verdict_of_stream(Code code) {
-  return code >= Code::no_stream && code <= Code::stream_full;
-}
-
 void forbid_retry(std::vector<http::Field>& fields, const IncomingRequest& request) {
   if (!request.from_member && !request.metadata.repeatable) fields.push_back({"X-Should-Retry", "false"});
 }
@@ -54,7 +50,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   // outdated message keeps state_differs, because the Scheduler recognises it by that code.
   const bool is_stale_message = request.ends_message && problem.code == Code::state_differs;
   if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_message &&
-      !is_verdict_of_stream(problem.code)) {
+      !request.refuses_all_attempts(problem.code)) {
     problem.code = Code::app_error;
     problem.detail = "an earlier attempt may have run; then " + problem.detail;
     problem.remedy = {};

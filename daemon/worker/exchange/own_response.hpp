@@ -22,9 +22,6 @@ void add_routing_fields(std::vector<http::Field>&, const api::View&, const Incom
                                     const forward::Routing&, const std::string& last_failure);
 // Names the member that the last attempt was for, as in "the owner b".
 [[nodiscard]] std::string receiver_of(const IncomingRequest&, const forward::Routing&);
-// Whether a stream has refused the request. That holds for earlier attempts too, because the stream recognises a
-// repeat. A producer needs the refusal unchanged, to put its appends in order again.
-[[nodiscard]] bool is_verdict_of_stream(api::Code);
 // For an error with `executed: maybe`. Clients like OpenAI's repeat every request after a 5xx unless the
 // response has X-Should-Retry: false. Adds that field if a repeat is not harmless.
 void forbid_retry(std::vector<http::Field>&, const IncomingRequest&);

@@ -74,9 +74,10 @@ class AdmissionStage final : public Stage, RingWaiter {
   [[nodiscard]] bool admit() {
     // Idle readers of streams must leave room for others. Beyond their own limit they poll without waiting.
     bool& is_held = request_.metadata.held;
-    if (is_held && request_.asks_for_page()) is_held = context_.held_pages < context_.config.forward.streams;
-    if (is_held && request_.asks_for_page()) count_as(Count::held_page);
-    if (is_held && (count_ == Count::held_page || become_stream())) return true;
+    const bool is_page = is_held && request_.asks_for_page();
+    if (is_page) is_held = context_.held_pages < context_.config.forward.streams;
+    if (is_page && is_held) count_as(Count::held_page);
+    if (is_held && (is_page || become_stream())) return true;
     if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
     count_as(Count::in_flight);
     return true;

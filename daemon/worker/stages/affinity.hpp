@@ -3,7 +3,6 @@
 // refuses it.
 #pragma once
 
-#include "daemon/worker/exchange/own_response.hpp"
 #include "daemon/worker/stages/stay.hpp"
 
 namespace ringside::worker {
@@ -216,7 +215,8 @@ class AffinityStage final : public Stage {
     if (too_many && routing.has_waited() && exchange_.request_body().replayable())
       return retry(forward::Outcome::not_executed);
     // The refusal says "executed: no". If an earlier attempt may have run, answer() sends app_error instead.
-    if (refusal.executed_maybe || !routing.executed_maybe() || is_verdict_of_stream(code)) return Next::go;
+    if (refusal.executed_maybe || !routing.executed_maybe() || request_.refuses_all_attempts(code))
+      return Next::go;
     return answer({code, "an earlier try was lost in flight, and " + routing.owner() +
                              " answered the last one with " + std::string(refusal.name)});
   }

@@ -22,14 +22,14 @@ class StreamStage final : public Stage {
     auto read = name ? api::parse_stream_read(request_.http()) : name.error();
     if (context_.store == nullptr) read = no_store();
     if (context_.metrics.stream_readers.value() >= limits::stream_readers)
-      read = api::Problem{api::Code::overloaded, "this worker has " + std::to_string(limits::stream_readers) +
-                                                     " readers of streams"};
+      read = api::Problem{api::Code::overloaded, "this worker has too many readers of streams"};
     if (!read) {
       api::Problem refusal = read.error();
       refusal.fields.insert(refusal.fields.end(), fields.begin(), fields.end());
       return answer(std::move(refusal));
     }
     std::tie(read->key, read->name, read->fields) = std::tie(request_.key, *name, fields);
+    read->timeout = request_.is_limited() ? request_.metadata.timeout : limits::stream_retry_time;
     exchange_.finish();
     if (read->offset == api::last_event)
       send_whole(exchange_.downstream(), {.status = 204, .headers = std::move(fields)}, false);

@@ -83,8 +83,7 @@ Result<api::Response, api::Problem> StreamCall::response() const {
     return api::Problem{api::Code::idempotency_mismatch,
                         "this Idempotency-Key has been sent with other data"};
   auto result = api::stream_response(change_, verdict_, keys::find_stream(streams_, change_.name));
-  if (request().turn.ticket != 0 && result)
-    return api::Response{.status = 202};  // the commit gives the offsets
+  if (request().turn.ticket != 0 && result) return api::Response{.status = 202};  // no offset is known yet
   const http::RequestHead& head = request().http();
   if (result && result->status == 201 && !head.authority.empty())
     result->headers.emplace_back(

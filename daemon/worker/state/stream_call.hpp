@@ -25,8 +25,7 @@ class StreamCall final : public KeyCall {
   std::string body_;
   bool is_too_large_ = false;
   keys::StreamChange change_;
-  keys::StoredResponse
-      record_;  // for the Idempotency-Key: a digest of the request. Its id is zero without one
+  keys::StoredResponse record_;  // the request's digest for its Idempotency-Key; id 0: it has none
   // What the last edit has found. If the change applies, the commit replaces `streams_`.
   keys::StreamVerdict verdict_{};
   keys::StreamsPtr streams_;

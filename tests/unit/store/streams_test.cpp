@@ -169,7 +169,7 @@ TEST_CASE("a sweep deletes a stream a day after its expiry, and its row after th
   CHECK(keys::streams_of(logs.read("b").streams).size() == 1);
 }
 
-TEST_CASE("streams and their keys are listed in pages until they expire") {
+TEST_CASE("streams are listed in pages until they expire, and their keys until the sweep") {
   Logs logs(GENERATE(from_range(test::engines())));
   logs.change("b", {logs.creation("", now + 1h)});
   logs.change("a", {logs.creation("y"), logs.creation(), logs.creation("x")});
@@ -177,7 +177,9 @@ TEST_CASE("streams and their keys are listed in pages until they expire") {
   CHECK(logs.list("a", "x") == "a/y;b/;");
   CHECK(logs.list("a", "", 99, now + 1h) == "a/x;a/y;");
   CHECK(logs.store->list("", "", 99, now)->size() == 2);
-  CHECK(logs.store->list("", "", 99, now + 1h)->size() == 1);
+  CHECK(logs.store->list("", "", 99, now + 1h)->size() == 2);  // an erasure by prefix must find "b"
+  logs.sweep(now + 74h);
+  CHECK(logs.store->list("", "", 99, now + 74h)->size() == 1);
 }
 
 TEST_CASE("a store with messages but without streams can be the source of a copy") {
