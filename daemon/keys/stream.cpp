@@ -127,7 +127,7 @@ StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
                   each->chunks.capacity() * (sizeof(Chunk) + allocation);
     all->expires = std::max(all->expires, each->expires);
   }
-  all->bytes = (all->bytes + all->chunk_bytes) * 4 / 3;  // blocks of all sizes fragment the heap
+  all->bytes = 2 * (all->bytes + all->chunk_bytes);  // one arena of malloc cannot use what the other frees
   all->streams = std::move(ascending);
   return all;
 }

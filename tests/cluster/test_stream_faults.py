@@ -1,4 +1,5 @@
 """Readers and producers of streams while keys move, members die, the store is away, or another reader stalls."""
+import contextlib
 import http.client
 import signal
 import socket
@@ -105,7 +106,8 @@ class Faults(StreamSteps, OwnMembers):
         for _ in range(22):
             client = self.enterContext(socket.create_connection(("127.0.0.1", self.a.api_port), WAIT_SECONDS))
             client.sendall(f"GET {path_of('k')}?offset=-1&live=sse HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-            client.recv(1)
+            with contextlib.suppress(ConnectionResetError):  # on a busy machine a reader beyond the limit is dropped before its first byte
+                client.recv(1)
         self.wait(lambda: self.content("k", "now") == b"" and metric(self.a, "ringside_stream_slow_readers_total") >= 4, "some are dropped")
         self.assertGreaterEqual(metric(self.a, "ringside_stream_readers"), 18)
 
