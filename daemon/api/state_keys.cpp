@@ -91,7 +91,7 @@ std::string state_streams(const std::vector<store::KeyedStream>& listed, int lim
     each["name"] = stream->name;
     each["type"] = stream->type;
     each["bytes"] = stream->length;
-    each["offset"] = to_string({stream->id, stream->length});
+    each["offset"] = to_string({stream->offset_id(), stream->length});
     each["state"] = stream->is_closed ? "closed" : "open";
     if (stream->expires != WallTime::max()) each["expires"] = rfc3339(stream->expires);
   }

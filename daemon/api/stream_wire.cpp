@@ -112,7 +112,7 @@ std::optional<Problem> read_producer(const std::vector<http::Field>& fields, Str
 }
 
 void add_end(Fields& fields, const keys::Stream& stream, std::int64_t end) {
-  fields.emplace_back("Stream-Next-Offset", to_string({stream.id, end}));
+  fields.emplace_back("Stream-Next-Offset", to_string({stream.offset_id(), end}));
   if (stream.is_closed && end == stream.length) fields.emplace_back("Stream-Closed", "true");
 }
 
@@ -291,9 +291,10 @@ Result<std::int64_t, Problem> position_in(const keys::StreamPtr& stream, std::st
   if (!stream) return missing_stream();
   const auto named = parse_offset(offset);
   if (!named) return offset == "now" ? stream->length : 0;
-  if (named->id != stream->id)
+  if (!stream->has_offset(named->id, named->position))
     return stream_problem(Code::stream_gone,
-                          "the offset is of another stream, or of an earlier one with this name");
+                          "the offset is of another stream, of an earlier one with this name, or of appends "
+                          "that a restore has undone");
   if (named->position > stream->length)
     return stream_problem(Code::bad_offset, "the offset is beyond the end of the stream");
   return named->position;

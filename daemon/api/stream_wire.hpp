@@ -12,7 +12,7 @@ namespace ringside::api {
 
 // A position in one stream (section 8).
 struct StreamOffset {
-  std::int64_t id = 0, position = 0;  // keys::Stream::id, and bytes from the start
+  std::int64_t id = 0, position = 0;  // keys::Stream::offset_id(), and bytes from the start
 };
 [[nodiscard]] std::string to_string(StreamOffset);
 [[nodiscard]] std::optional<StreamOffset> parse_offset(std::string_view);
@@ -53,7 +53,7 @@ inline constexpr std::string_view last_event = "closed";
 
 // What the owner of a key gives the member of a reader: some of a stream's bytes, as they are stored.
 struct StreamPage {
-  keys::Stream stream{};  // only `id` to `is_closed`
+  keys::Stream stream{};  // only `id` to `is_closed`; `id` is that of its offsets
   std::int64_t start = 0;
   std::string bytes{};
 

@@ -168,17 +168,22 @@ node at --addr; without a node it is unknown. Exit code 1 if the request would b
       --response DATA         a response as `curl -i` prints it, or @FILE; shows the keys that `learn` finds in it
 )",
             .settings = true},
-    Command{.run = state, .text = R"(state get|set|rm|ls|check|copy|import [KEY|PREFIX] [VALUE...]
-read or change the state of keys, check or copy a store, or take over the actors of Dapr
+    Command{.run = state,
+            .text = R"(state get|set|rm|ls|check|copy|restore|renew|import [KEY|PREFIX] [VALUE...]
+read or change the state of keys, check, back up or restore a store, or import from Dapr
 
 `rm` deletes the value and the alarm. To remove a person's data, add --all. Exit code 4 if there was nothing to remove.
 
 `check` takes a store as state.store names it, and needs no node. It says whether members can use the store from this host
 and as this user, and whether a failover can lose changes. Exit code 1 if the store is not fit for use.
 
-`copy` takes two stores as state.store names them, and needs no node. It moves the state from a file into a database, and
-makes a backup while the store is in use: each key is copied as it is at that moment. Before a backup is taken back, stop
-the ringsides that use the store.
+`copy` takes two stores, and needs no node. It makes the second one equal to one snapshot of the first: a backup, a
+restore, or a move from a file into a database. The first may be in use, unless it is on Citus. The second must not be.
+
+`restore` takes a backup and a key. It sets the key's value and streams in the running cluster to those of the backup.
+
+`renew` takes a store that the database's own tools have restored. Members then discard what they know of it, and readers
+of streams get 410 for offsets that it has lost.
 
 `import` reads the actors of one app from the stores of Dapr: their state from dapr-redis://HOST:PORT/DB or
 dapr-postgres://USER@HOST/DATABASE, their reminders from the etcd of its scheduler, dapr-scheduler://HOST:PORT. Redis takes a
@@ -194,15 +199,19 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
   ringside state check postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db file:/backup/monday.db
+  ringside state get user:42 --from file:/backup/monday.db
+  ringside state restore file:/backup/monday.db user:42
+  ringside state renew postgres://app@db/shop
   ringside state import dapr-redis://localhost:6379 file:/var/lib/ringside/shop/state.db --dapr-app shop
 
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
       --all                   with rm: also erase its messages, streams, and the answers that are stored for repeated requests
-      --prefix PREFIX         with rm: every key that has this prefix, one after the other
-      --replace               with copy: make a target that has keys already the same as the source; with import:
+      --prefix PREFIX         with rm and restore: every key that has this prefix, one after the other
+      --from STORE            with get and ls: read this backup, and not the cluster
+      --replace               with copy: overwrite a target that has keys; with restore: also empty keys that the backup lacks; with import:
                               replace actors that it has already
-      --password-file FILE    with check, copy and import: as state.password_file
+      --password-file FILE    with get, ls, check, copy, restore, renew and import: as state.password_file
       --dapr-app ID           with import: the app, as Dapr knows it (app-id)
       --write                 with import: write the actors into the store; with check: create or convert its tables first
       --incomplete            with import: write what can be taken over although there are problems; it fails all the same
@@ -237,6 +246,8 @@ Without NAME it is the key's own stream. A JSON stream is printed as arrays of m
   ringside stream tail KEY [NAME]   what is appended from now on, until the stream is closed
 
       --offset OFFSET         with cat and tail: begin at this offset; -1 is the start
+      --from STORE            with ls and cat: read this backup, and not the cluster
+      --password-file FILE    with --from: as state.password_file
 )"},
 
     Command{.run = status,

@@ -1,14 +1,13 @@
-// `ringside state` reads and changes the state of keys through a node. `check` and `copy` open stores directly.
+// `ringside state` reads and changes the state of keys through a node. `check` and backups (backup.hpp) open stores directly.
 #include "daemon/cli/state.hpp"
 
 #include <algorithm>
 #include <array>
-#include <filesystem>
-#include <random>
 #include <set>
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/cli/backup.hpp"
 #include "daemon/cli/http_client.hpp"
 #include "daemon/config/syntax.hpp"
 #include "daemon/security/secret.hpp"
@@ -16,10 +15,6 @@
 
 namespace ringside::cli {
 namespace {
-
-void expect_words(const Context& cli, std::size_t count, const std::string& form) {
-  if (cli.words.size() != count + 1) throw Stop(usage, "usage: ringside state " + form);
-}
 
 // Returns the KEY argument. Throws Stop unless `count` words follow the subcommand.
 const std::string& key_argument(const Context& cli, std::size_t count, const char* form) {
@@ -42,7 +37,9 @@ std::string ask_owner(const Context& cli, const HttpRequest& request) {
 }
 
 void get_value(const Context& cli) {
-  cli.out << ask_owner(cli, request_for_key(key_argument(cli, 1, "get KEY"))) << std::flush;
+  const std::string& key = key_argument(cli, 1, "get KEY");
+  auto backup = Backup::of_flag(cli);
+  cli.out << (backup ? backup->value(key) : ask_owner(cli, request_for_key(key))) << std::flush;
 }
 
 void set_value(const Context& cli) {
@@ -67,21 +64,13 @@ Json fetch_page(const Context& cli, const std::string& path, const char* field) 
   return part;
 }
 
-// Fetches all pages of the list at `path`, and returns the entries of each page's array `field`.
-Json fetch_all(const Context& cli, std::string path, const char* field) {
-  Json all = Json::array();
-  while (!path.empty()) {
-    const Json part = fetch_page(cli, path, field);
-    for (const Json& each : part.at(field)) all.push_back(each);
-    path = part.value("next", "");
-  }
-  return all;
+void print_list(const Context& cli, const Json& all, const char* field, const std::vector<Column>& columns) {
+  print(cli, Json{{field, all}}.dump(), field, [&] { return table_of(all, columns); });
 }
 
 void list_all(const Context& cli, const std::string& path, const char* field,
               const std::vector<Column>& columns) {
-  const Json all = fetch_all(cli, path, field);
-  print(cli, Json{{field, all}}.dump(), field, [&] { return table_of(all, columns); });
+  print_list(cli, fetch_all(cli, path, field), field, columns);
 }
 
 // --- removal
@@ -94,11 +83,6 @@ struct KeyList {
   }
 };
 constexpr KeyList keys_with_state{"keys", ""}, keys_with_answers{"answered", "&answered=true"};
-
-std::string listed_key(const Json& entry) {
-  const std::string text = entry.at("key");
-  return entry.contains("key_encoding") ? http::percent_decode(text).value() : text;
-}
 
 // A key sorts before all other keys that begin with it. A list needs all servers of the store, and a removal only one.
 // So a list that fails proves nothing.
@@ -160,136 +144,20 @@ void remove_by_prefix(const Context& cli, const std::string& prefix) {
   cli.err << "removed " << plural(removed, "key") << "\n";
 }
 
-// --- copies of stores
-
-constexpr int page = 1000;
-
-struct Copy {
-  using Rows = std::vector<store::Listed>;
-  store::Store &from, &to;
-  bool replaces;
-  WallTime now = time_of(from);
-  Rng rng{std::random_device{}()};
-  std::uint64_t copied = 0;
-
-  std::uint64_t run() {
-    for_each_page(from, to, &Copy::add);
-    if (replaces) for_each_page(to, from, &Copy::remove_others);
-    for (keys::RepeatId after;;) {
-      const auto answers = must(from.list_answers(after, page, now));
-      if (answers.empty()) return copied;
-      must(to.add_answers(answers));
-      after = answers.back().answer->id;
-    }
-  }
-
-  // Passes each row of `listed`, and that key's row in `other`, to `changes`, which builds writes for `to`.
-  void for_each_page(store::Store& listed, store::Store& other, auto changes) {
-    for (Rows rows = must(listed.list("", "", page, now)); !rows.empty();
-         rows = must(listed.list("", rows.back().key, page, now))) {
-      std::vector<std::string_view> names;
-      for (const auto& row : rows) names.push_back(row.key);
-      const auto whole = must(listed.read(names)), others = must(other.read(names));
-      std::vector<keys::Write> writes;
-      for (std::size_t i = 0; i < rows.size(); ++i) (this->*changes)(names[i], whole[i], others[i], writes);
-      std::ranges::sort(writes, {}, &keys::Write::key);
-      if (!writes.empty()) write_all(to, writes, now);
-    }
-  }
-
-  // Copies a row. Overwriting raises the version, so that a node that has cached the old row cannot write.
-  void add(std::string_view key, keys::Row row, const keys::Row& there, std::vector<keys::Write>& writes) {
-    if (!has_state(row, now)) return;  // it has changed since it was listed
-    if (has_state(there, now) && !replaces)
-      throw Stop(failed,
-                 "the target has state for the key '" + std::string(key) +
-                     "' already, and nothing more was copied; --replace makes it the same as the source");
-    if (there.version.number != 0) row.version = std::max(there.version, row.version).next(rng);
-    writes.push_back(
-        {.key = key, .row = row, .was = there.version, .had = there.outbox, .had_streams = there.streams});
-    if (row.streams) add_chunks(writes.back());
-    // The target may have delivered a message since the backup. That effect is undone, so its receipt must go.
-    std::vector<store::KeyedResponse> receipts;
-    for (const auto& message : replaces ? keys::messages_of(row.outbox) : std::span<const keys::MessagePtr>())
-      receipts.push_back({message->receiver, std::make_shared<const keys::StoredResponse>(message->id)});
-    if (!receipts.empty()) must(to.add_answers(receipts));
-    ++copied;
-  }
-
-  // Stores the chunks of the write's streams a page at a time, as they may not fit in memory. Where the target knows
-  // the key, a stream gets a new id: its readers there may have seen data that the source does not have.
-  void add_chunks(keys::Write& write) {
-    const keys::StreamsPtr source = write.row.streams;
-    const bool is_known = write.was.number != 0;
-    std::vector<keys::StreamPtr> copies;
-    for (const keys::StreamPtr& stream : source->streams) {
-      if (stream->expires <= now) continue;
-      keys::Stream whole = *stream;
-      if (is_known) whole.id = static_cast<std::int64_t>(rng.next() >> 1);
-      copies.emplace_back();
-      keys::Stream part{whole.name, whole.id, whole.type};
-      std::tie(part.seq, part.producers) = std::tie(whole.seq, whole.producers);
-      while (part.length < whole.tail_start()) {
-        part.chunks = must(from.read_chunks(write.key, *stream, part.length));
-        if (part.chunks.empty())
-          throw Stop(failed, "a stream of the key " + quote(write.key) +
-                                 " was deleted during the copy, or is incomplete; "
-                                 "repeat the command with --replace");
-        part.length = part.chunks.back().end();
-        copies.back() = std::make_shared<const keys::Stream>(part);
-        write.row.streams = keys::Streams::make(copies);
-        write_all(to, {&write, 1}, now);
-        std::tie(write.was, write.had, write.had_streams) =
-            std::tie(write.row.version, write.row.outbox, write.row.streams);
-        if (is_known) write.row.version = write.row.version.next(rng);
-      }
-      copies.back() = std::make_shared<const keys::Stream>(std::move(whole));
-    }
-    write.row.streams = keys::Streams::make(copies);
-  }
-
-  void remove_others(std::string_view key, keys::Row there, const keys::Row& source,
-                     std::vector<keys::Write>& writes) {
-    if (!has_state(source, now))
-      writes.push_back({.key = key,
-                        .row = {there.version.next(rng), nullptr, now},
-                        .was = there.version,
-                        .had = there.outbox,
-                        .had_streams = there.streams});
-  }
-};
-
-store::Options options_of(const Context& cli, const std::string& where) {
-  const store::Options options{.where = where};
-  if (const auto file = cli.get("--password-file")) {
-    auto password = security::read_password_file(*file);
-    if (!password) throw Stop(usage, "--password-file: " + password.error());
-    options.password->set(std::move(password->text));
-  }
-  return options;
+void list_keys(const Context& cli, const std::string& prefix) {
+  auto backup = Backup::of_flag(cli);
+  print_list(cli,
+             backup ? backup->list_keys(prefix)
+                    : fetch_all(cli, keys_with_state.path(prefix), keys_with_state.field),
+             keys_with_state.field,
+             {{"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}, {"CHANGED", "changed"}});
 }
 
-void copy_store(const Context& cli) {
-  expect_words(cli, 2, "copy FROM TO");
-  const std::string &from = cli.words[1], &to = cli.words[2];
-  constexpr std::string_view file = "file:";
-  std::error_code missing;  // ignored: if either file is missing, they are not the same file
-  const bool is_same_file =
-      from.starts_with(file) && to.starts_with(file) &&
-      std::filesystem::equivalent(from.substr(file.size()), to.substr(file.size()), missing);
-  if (from == to || is_same_file) throw Stop(usage, "source and target are the same store");
-  if (from.starts_with(file) && !std::filesystem::exists(from.substr(file.size())))
-    throw Stop(not_found, "the source " + from.substr(file.size()) + " does not exist");
-  const auto source = open_store(cli, from, store::Options::Prepares::nothing), target = open_store(cli, to);
-  const std::uint64_t copied = Copy{*source, *target, cli.has("--replace")}.run();
-  must(target->maintain(time_of(*target), keys::all_slices));
-  cli.err << "copied " << plural(copied, "key") << "\n";
-}
+// --- stores
 
 void check_store(const Context& cli) {
   expect_words(cli, 1, "check STORE [--write]");
   const std::string& where = cli.words[1];
-  check_store_name(where);
   const store::Options options = options_of(cli, where);
   std::vector<store::Finding> findings;
   if (cli.has("--write"))
@@ -330,6 +198,25 @@ void refuse_flags_of_other_verbs(const Context& cli, std::string_view verb) {
 
 }  // namespace
 
+void expect_words(const Context& cli, std::size_t count, const std::string& form) {
+  if (cli.words.size() != count + 1) throw Stop(usage, "usage: ringside state " + form);
+}
+
+Json fetch_all(const Context& cli, std::string path, const char* field) {
+  Json all = Json::array();
+  while (!path.empty()) {
+    const Json part = fetch_page(cli, path, field);
+    for (const Json& each : part.at(field)) all.push_back(each);
+    path = part.value("next", "");
+  }
+  return all;
+}
+
+std::string listed_key(const Json& entry) {
+  const std::string text = entry.at("key");
+  return entry.contains("key_encoding") ? http::percent_decode(text).value() : text;
+}
+
 WallTime time_of(store::Store& store) {
   return std::chrono::floor<Millis>(must(store.status()).clock);
 }
@@ -356,9 +243,19 @@ void check_store_name(const std::string& where) {
     throw Stop(usage, fault.empty() ? "name the file: file:/path/state.db" : fault);
 }
 
+store::Options options_of(const Context& cli, const std::string& where) {
+  check_store_name(where);
+  const store::Options options{.where = where};
+  if (const auto file = cli.get("--password-file")) {
+    auto password = security::read_password_file(*file);
+    if (!password) throw Stop(usage, "--password-file: " + password.error());
+    options.password->set(std::move(password->text));
+  }
+  return options;
+}
+
 std::unique_ptr<store::Store> open_store(const Context& cli, const std::string& where,
                                          store::Options::Prepares prepares) {
-  check_store_name(where);
   store::Options options = options_of(cli, where);
   options.prepares = prepares;
   return must(store::open(options));
@@ -399,17 +296,26 @@ void stream(const Context& cli) {
   const std::string& what = words.front();
   if (words.size() > 1 && words[1].empty()) throw Stop(usage, "the key is empty");
   const std::string key = words.size() > 1 ? http::percent_encode(words[1]) : "";
+  auto backup = Backup::of_flag(cli);
   if (what == "ls" && words.size() <= 2 && !cli.has("--offset"))
-    return list_all(cli, key.empty() ? "/v1/streams" : "/v1/streams?key=" + key, "streams",
-                    {{"KEY", "key"},
-                     {"NAME", "name"},
-                     {"TYPE", "type"},
-                     {"BYTES", "bytes"},
-                     {"STATE", "state"},
-                     {"EXPIRES", "expires"}});
+    return print_list(cli,
+                      backup
+                          ? backup->list_streams(key.empty() ? "" : words[1])
+                          : fetch_all(cli, key.empty() ? "/v1/streams" : "/v1/streams?key=" + key, "streams"),
+                      "streams",
+                      {{"KEY", "key"},
+                       {"NAME", "name"},
+                       {"TYPE", "type"},
+                       {"BYTES", "bytes"},
+                       {"STATE", "state"},
+                       {"EXPIRES", "expires"}});
   if ((what != "cat" && what != "tail") || key.empty() || words.size() > 3)
     throw Stop(usage,
                "usage: ringside stream ls [KEY], or ringside stream cat|tail KEY [NAME] [--offset OFFSET]");
+  if (backup && what == "tail") throw Stop(usage, "a backup does not grow; use `ringside stream cat`");
+  if (backup)
+    return backup->print_stream(cli.out, words[1], words.size() == 3 ? words[2] : "",
+                                cli.get("--offset").value_or("-1"));
 
   const std::string path =
       "/v1/stream/" + key + "/" + (words.size() == 3 ? http::percent_encode(words[2]) : "");
@@ -436,13 +342,14 @@ void state(const Context& cli) {
   if (what == "get") return get_value(cli);
   if (what == "set") return set_value(cli);
   if (what == "rm") return prefix ? remove_by_prefix(cli, *prefix) : remove_one(cli);
-  if (what == "ls" && words.size() <= 2)
-    return list_all(cli, keys_with_state.path(words.size() == 2 ? words[1] : ""), keys_with_state.field,
-                    {{"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}, {"CHANGED", "changed"}});
+  if (what == "ls" && words.size() <= 2) return list_keys(cli, words.size() == 2 ? words[1] : "");
   if (what == "check") return check_store(cli);
   if (what == "copy") return copy_store(cli);
+  if (what == "restore") return restore_keys(cli);
+  if (what == "renew") return renew_store(cli);
   if (what == "import") return import_state(cli);
-  throw Stop(usage, "ringside state takes get, set, rm, ls, check, copy or import, not '" + what + "'");
+  throw Stop(usage, "ringside state takes get, set, rm, ls, check, copy, restore, renew or import, not '" +
+                        what + "'");
 }
 
 }  // namespace ringside::cli

@@ -1,14 +1,20 @@
-// What `state copy` and `state import` share: direct access to a store.
+// What the verbs of `ringside state` share: their arguments, lists of keys, and direct access to a store.
 #pragma once
 
 #include <memory>
 #include <span>
 #include <string>
 
-#include "daemon/cli/cli.hpp"
+#include "daemon/cli/output.hpp"
 #include "daemon/store/store.hpp"
 
 namespace ringside::cli {
+
+// Throws Stop unless `count` words follow the verb. `form` is its usage.
+void expect_words(const Context&, std::size_t count, const std::string& form);
+// Fetches all pages of the list at `path`, and returns the entries of each page's array `field`.
+[[nodiscard]] Json fetch_all(const Context&, std::string path, const char* field);
+[[nodiscard]] std::string listed_key(const Json& entry);  // the key of such an entry
 
 // Returns the value of `answer`, or throws Stop with the store's error.
 template <class T>
@@ -17,8 +23,9 @@ T must(store::Answer<T> answer) {
   if constexpr (!std::is_void_v<T>) return std::move(*answer);
 }
 
-// check_store_name() and open_store() throw Stop on error. `where` has the syntax of the option state.store.
+// These three throw Stop on error. `where` has the syntax of the option state.store.
 void check_store_name(const std::string& where);
+[[nodiscard]] store::Options options_of(const Context&, const std::string& where);
 [[nodiscard]] std::unique_ptr<store::Store> open_store(
     const Context&, const std::string& where, store::Options::Prepares = store::Options::Prepares::tables);
 [[nodiscard]] WallTime time_of(store::Store&);                 // by the store's clock; throws Stop on error

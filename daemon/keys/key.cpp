@@ -170,6 +170,7 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
   assert(!change.erases || (change.value && *change.value == nullptr));
   if (!has_unstored()) traffic->stored_outbox = row.outbox;
   row.version = row.version.next(context.rng);
+  row.value = row.value_at(now.wall - tombstone_time);  // a sweep may have removed it from the store
   if (change.erases) {
     for (auto& each : traffic->running)
       if (!each.is_erased && each.is_among(change.callers)) each.erased_outbox = row.outbox;

@@ -59,7 +59,7 @@ class Value {
   mutable std::atomic<std::uint32_t> owners_ = 0;
   const std::uint32_t bytes_, type_;
 };
-// Value::type() of the daemon's own rows. Key listings omit these rows, so exports do too.
+// Value::type() of the daemon's own rows. Key listings omit these rows.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";
 
 class Outbox;  // outbox.hpp
@@ -72,8 +72,13 @@ void intrusive_ptr_add_ref(const Streams*);
 void intrusive_ptr_release(const Streams*);
 using StreamsPtr = boost::intrusive_ptr<const Streams>;
 
-// The store deletes a row without messages, streams or an alarm this long after its value has expired or was deleted.
+// The store deletes a value this long after it has expired. It also deletes the row, or that of a deleted value,
+// unless the key has messages, streams or an alarm.
 inline constexpr auto tombstone_time = std::chrono::hours(24);
+
+// Identifies the history of a store (decisions/0099): the time of the copy or restore that has begun it, in
+// milliseconds since 1970. 0: there was none.
+using Generation = std::int64_t;
 
 struct Row {
   Version version;
@@ -83,6 +88,7 @@ struct Row {
   ValuePtr alarm_trace{};  // the span that has set the alarm, as a W3C traceparent; null: none was sampled
   OutboxPtr outbox{};      // the other messages of the key
   StreamsPtr streams{};
+  Generation generation = 0;  // of the store when the row was read, or found missing. A change keeps it
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;
@@ -132,8 +138,8 @@ inline constexpr std::string_view erased_response = "erased";
 // Returns a copy whose content is erased_response. The copy still keeps the request from running again.
 [[nodiscard]] StoredResponsePtr erased(const StoredResponse&);
 
-// One row to write, with its responses. The write succeeds only if the key's row in the store still has the
-// version `was`; otherwise nothing is stored.
+// One row to write, with its responses. The write succeeds only if the store still has the row's generation, and the
+// key's row there still has the version `was`; otherwise nothing is stored.
 struct Write {
   std::string_view key;
   Row row;

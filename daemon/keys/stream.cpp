@@ -42,6 +42,21 @@ void note_producer(std::string& producers, const Producer& producer) {
   while (producers.size() > limits::stream_producers_bytes) producers.erase(0, producers.find('\n', 1));
 }
 
+// Removes the first number from a text such as " 12 34", and returns it.
+std::int64_t take_listed_number(std::string_view& text) {
+  take_prefix(text, " ");
+  const std::string_view digits = take_until(text, ' ');
+  std::int64_t number = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  return number;
+}
+
+// Clients may compare offsets as text, so the id grows with each fork, unless it wraps around.
+std::int64_t id_after_fork(std::int64_t id, Generation generation) {
+  return static_cast<std::int64_t>(
+      (static_cast<std::uint64_t>(id) + static_cast<std::uint64_t>(generation)) << 1 >> 1);
+}
+
 // A renewal adds a tenth of the lifetime, so that most reads need no write.
 StreamPtr changed_stream(Stream stream, const StreamChange& change, WallTime now) {
   if (stream.needs_renewal(now)) stream.expires = now + *stream.lifetime + *stream.lifetime / 10;
@@ -69,13 +84,20 @@ void intrusive_ptr_release(const Streams* streams) {
 std::optional<Producer> Stream::producer(const std::string& producer_id) const {
   const auto at = producers.find("\n" + producer_id + " ");
   if (at == producers.npos) return std::nullopt;
-  Producer found{producer_id};
   std::string_view rest = std::string_view(producers).substr(at + producer_id.size() + 2);
-  for (std::int64_t* number : {&found.epoch, &found.seq}) {
-    const std::string_view digits = take_until(rest, ' ');
-    std::from_chars(digits.data(), digits.data() + digits.size(), *number);
-  }
-  return found;
+  return Producer{producer_id, take_listed_number(rest), take_listed_number(rest)};
+}
+
+std::int64_t Stream::offset_id() const {
+  std::string_view last = std::string_view(forks).substr(forks.rfind(' ') + 1);
+  return id_after_fork(id, take_listed_number(last));
+}
+
+bool Stream::has_offset(std::int64_t named, std::int64_t position) const {
+  std::int64_t before = id;
+  for (std::string_view rest = forks; !rest.empty(); before = id_after_fork(id, take_listed_number(rest)))
+    if (const std::int64_t shared = take_listed_number(rest); named == before) return position <= shared;
+  return named == before;
 }
 
 std::string media_type(std::string_view content_type) {
@@ -86,7 +108,8 @@ std::string media_type(std::string_view content_type) {
 }
 
 bool have_same_content(const StreamPtr& a, const StreamPtr& b) {
-  return a == b || (a && b && a->id == b->id && a->length == b->length && a->is_closed == b->is_closed);
+  return a == b || (a && b && a->id == b->id && a->length == b->length && a->is_closed == b->is_closed &&
+                    a->forks == b->forks);
 }
 
 std::span<const StreamPtr> streams_of(const StreamsPtr& all) {
@@ -123,7 +146,7 @@ StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
   for (const StreamPtr& each : ascending) {
     all->chunk_bytes += static_cast<std::size_t>(each->tail_start() - each->memory_start());
     all->bytes += sizeof(Stream) + 4 * allocation + each->name.size() + each->type.size() + each->seq.size() +
-                  each->producers.capacity() + each->tail.capacity() +
+                  each->producers.capacity() + each->forks.size() + each->tail.capacity() +
                   each->chunks.capacity() * (sizeof(Chunk) + allocation);
     all->expires = std::max(all->expires, each->expires);
   }

@@ -39,7 +39,13 @@ struct Stream {
   // The bytes after the last chunk. They are stored with the fields above, so that most appends add no row.
   std::string tail{};
   std::vector<Chunk> chunks{};  // those before `tail` that are in memory, among them all that are not stored
+  // " LENGTH GENERATION" for each copy or restore of the store that found the stream open, the latest last. What
+  // follows LENGTH may differ between the two stores, so offsets get a new id there (decisions/0099).
+  std::string forks{};
 
+  [[nodiscard]] std::int64_t offset_id() const;  // the id in the offsets that the stream gives out now
+  // Whether an offset with this id means the same bytes as when it was given out. `position` may exceed `length`.
+  [[nodiscard]] bool has_offset(std::int64_t offset_id, std::int64_t position) const;
   [[nodiscard]] std::int64_t tail_start() const { return length - std::ssize(tail); }
   [[nodiscard]] std::int64_t memory_start() const {
     return chunks.empty() ? tail_start() : chunks.front().start;

@@ -20,9 +20,8 @@ PgSettings at(PgSettings settings, const std::string& host, const std::string& p
   return settings;
 }
 
-// Citus copies a table's constraints to all workers, so the name of one tells them the store's id.
-std::string mark_of(const std::string& store_id) {
-  return "ringside_" + store_id;
+std::string mark_of(const std::string& store_id, keys::Generation generation) {
+  return "ringside_" + store_id + (generation == 0 ? "" : "_" + std::to_string(generation));
 }
 
 std::string set_lock_wait(const std::string& time) {
@@ -82,15 +81,15 @@ bool add_slice_to_key(PgConnection& connection, const std::string& table, const 
                         "_pkey, ADD PRIMARY KEY (" + column + ", slice)");
 }
 
-bool distribute_tables(PgConnection& connection, const std::string& store_id, std::int64_t format,
+bool distribute_tables(PgConnection& connection, const std::string& mark, std::int64_t format,
                        std::int64_t workers) {
   connection.send(set_lock_wait(conversion_lock_wait));
   connection.send("LOCK TABLE ringside_state, ringside_answers");
   if (!connection.ask(set_lock_wait(longest_lock_wait))) return false;
-  if (format == plain_format && !(add_slice_to_key(connection, "ringside_state", "key") &&
-                                  add_slice_to_key(connection, "ringside_answers", "id") &&
-                                  connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " +
-                                                 mark_of(store_id) + " CHECK (slice >= 0)")))
+  if (format == plain_format &&
+      !(add_slice_to_key(connection, "ringside_state", "key") &&
+        add_slice_to_key(connection, "ringside_answers", "id") &&
+        connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " + mark + " CHECK (slice >= 0)")))
     return false;
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
   for (const std::string table :
@@ -182,12 +181,13 @@ Answer<bool> distribute(PgConnection& connection, const std::string& store_id) {
   connection.send(set_lock_wait(longest_lock_wait));
   connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
   const PgRows format =
-      connection.ask("SELECT format FROM ringside_store FOR UPDATE");  // one member at a time
+      connection.ask("SELECT format, generation FROM ringside_store FOR UPDATE");  // one member at a time
   const auto meanwhile = format ? is_distributed(connection) : connection.failure();
   const auto usual = connection.set_timeout(distribution_time);
   const bool is_done = meanwhile &&
                        (format.size() == 0 || *meanwhile ||
-                        distribute_tables(connection, store_id, format.number(0, 0), *workers)) &&
+                        distribute_tables(connection, mark_of(store_id, format.number(0, 1)),
+                                          format.number(0, 0), *workers)) &&
                        connection.ask("COMMIT");
   connection.set_timeout(usual);
   if (is_done) return true;
@@ -204,17 +204,39 @@ Answer<void> reach_through_coordinator(PgConnection& connection, const CitusShar
   return {};
 }
 
-Answer<void> has_shards_of(PgConnection& connection, const std::string& store_id) {
-  const std::string mark = mark_of(store_id);
+Answer<keys::Generation> read_mark(PgConnection& connection, const std::string& store_id) {
+  const std::string first = mark_of(store_id, 0);
   const PgRows rows = connection.ask(
-      "SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('ringside_state') AND conname = $1",
-      PgParameters::of(mark));
+      R"(SELECT CAST('0' || substr(conname, length($1) + 2) AS bigint) FROM pg_constraint
+         WHERE conrelid = to_regclass('ringside_state') AND starts_with(conname, $1))",
+      PgParameters::of(first));
   if (!rows) return connection.failure();
-  if (rows.size() > 0) return {};
+  if (rows.size() > 0) return rows.number(0, 0);
   return Failure{
       connection.database() +
       " does not have the tables of this store; check that the worker's name in pg_dist_node is valid on "
       "this host, and that the worker has Citus's metadata"};
+}
+
+void send_mark_check(PgConnection& connection, const std::string& store_id, keys::Generation generation) {
+  connection.send_prepared(
+      "SELECT 1 / count(*) FROM pg_constraint WHERE conrelid = to_regclass('ringside_state') AND conname = "
+      "$1",
+      PgParameters::of(mark_of(store_id, generation)));
+}
+
+bool has_other_mark(const PgConnection& connection) {
+  return connection.sqlstate() == "22012";  // division by zero
+}
+
+Answer<void> change_mark(PgConnection& coordinator, const std::string& store_id,
+                         keys::Generation generation) {
+  const auto former = read_mark(coordinator, store_id);
+  if (!former) return former.error();
+  if (!coordinator.ask("ALTER TABLE ringside_state RENAME CONSTRAINT " + mark_of(store_id, *former) + " TO " +
+                       mark_of(store_id, generation)))
+    return coordinator.failure();
+  return {};
 }
 
 }  // namespace ringside::store

@@ -24,7 +24,7 @@ struct CitusShards : Layout {
 };
 using CitusShardsPtr = std::shared_ptr<const CitusShards>;
 
-// All functions need a connection to the coordinator, except has_shards_of().
+// All functions need a connection to the coordinator, except those of the mark.
 
 // Returns the current placement: `known` itself if nothing has changed, and null if the tables are not
 // distributed. A worker keeps the ServerId that it has in `known`.
@@ -38,8 +38,18 @@ using CitusShardsPtr = std::shared_ptr<const CitusShards>;
 [[nodiscard]] Answer<bool> distribute(PgConnection&, const std::string& store_id);
 // Fails unless the coordinator can read from this worker, which must have a slice.
 [[nodiscard]] Answer<void> reach_through_coordinator(PgConnection&, const CitusShards&, keys::ServerId);
-// Fails unless the server is a worker of the store with this id. A worker's address may mean another server on
-// this host than it does on the coordinator.
-[[nodiscard]] Answer<void> has_shards_of(PgConnection&, const std::string& store_id);
+
+// --- the mark. Citus copies a table's constraints to all workers, so the name of one tells them the store's id and
+// generation.
+
+// Returns the generation. Fails unless the server has the tables of the store with this id: a worker's address may
+// mean another server on this host than it does on the coordinator.
+[[nodiscard]] Answer<keys::Generation> read_mark(PgConnection&, const std::string& store_id);
+// Queues a statement that fails unless the store has this generation. Send it after a write, whose lock keeps the
+// mark from changing until the commit. has_other_mark() tells whether it was the cause of the last failure.
+void send_mark_check(PgConnection&, const std::string& store_id, keys::Generation);
+[[nodiscard]] bool has_other_mark(const PgConnection&);
+[[nodiscard]] Answer<void> change_mark(PgConnection& coordinator, const std::string& store_id,
+                                       keys::Generation);
 
 }  // namespace ringside::store

@@ -52,9 +52,8 @@ class ResultRow {
 };
 using OnRow = std::function<void(const ResultRow&)>;
 
-keys::Row row_of(const ResultRow&);           // reads key, version, value, type, expires, alarm
-keys::Row whole_row_of(const ResultRow&);     // the same, alarm_trace, next_message, streams_until
-KeyedResponse response_of(const ResultRow&);  // reads key, id, answer, expires
+keys::Row row_of(const ResultRow&);        // reads key, version, value, type, expires, alarm
+keys::Row whole_row_of(const ResultRow&);  // the same, alarm_trace, next_message, streams_until
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
 
@@ -88,7 +87,8 @@ class MessageRows {
 
 inline const std::string stream_column_names =
     "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail";
-KeyedStream stream_of(const ResultRow&);
+KeyedStream stream_of(const ResultRow&);  // reads those columns, and `forks`, which members never write
+std::string chunks_name(std::int64_t stream_id);  // the column `name` of the stream's chunks
 
 // The statements that store the changes of a key's streams. They point into the write.
 class StreamWrites {
@@ -123,7 +123,6 @@ class SqlStore : public Store {
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
   Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
                                                   bool only_failing, int most) final;
-  Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) final;
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
                                                        WallTime now) final;
   Answer<std::vector<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
@@ -140,26 +139,28 @@ class SqlStore : public Store {
   Answer<bool> sweep_streams(const std::function<Answer<void>(const std::string& sql, const OnRow&)>& find);
 
  private:
-  [[nodiscard]] virtual bool has_messages() const { return true; }  // false: a store of an earlier version
-  [[nodiscard]] virtual bool has_streams() const { return true; }
   // Appends the condition for these keys to `sql`, and runs it.
   virtual Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                                       const OnRow&) = 0;
   virtual Answer<void> select_answers(std::span<const keys::WantedResponse>,
-                                      const OnRow&) = 0;  // response_of()
+                                      const OnRow&) = 0;  // id, answer, expires
   virtual Answer<std::set<keys::RepeatId>> stored_messages(
       std::span<const keys::RepeatId>) = 0;  // among these
-  // Returns Written::now and Written::was_missing for each key. The latter matters only after a lost reply.
+  // Returns Written::now, in the store's present generation, and Written::was_missing for each key. The latter
+  // matters only after a lost reply.
   virtual Answer<std::vector<keys::Written>> read_unwritten(std::span<const std::string_view> keys);
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
 
   virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch
-  // Writes rows in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
+  // Writes rows of one generation in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
   // Runs a query. In `sql` $1, $2, ... must first appear in ascending order, since SQLite numbers them by first use.
   virtual Answer<void> select(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
   virtual Answer<void> modify(const std::string& sql, std::initializer_list<Parameter>) = 0;  // likewise
 };
+
+// Returns the path in Options::where; nullopt: the store is no file.
+std::optional<std::string> path_of(const Options&);
 
 // connector() and check() for each engine.
 Connector file_connector(const std::string& path, const Options&);

@@ -33,6 +33,18 @@ inline ino_t inode_of(const std::string& path) {
   return ::stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
 }
 
+// Changes with each write to a file.
+struct FileState {
+  std::int64_t size = 0, seconds = 0, nanoseconds = 0;  // the latter two: the time of the last write
+
+  friend bool operator==(const FileState&, const FileState&) = default;
+};
+inline FileState state_of(const std::string& path) {
+  struct stat info{};
+  if (::stat(path.c_str(), &info) != 0) return {};
+  return {info.st_size, info.st_mtim.tv_sec, info.st_mtim.tv_nsec};
+}
+
 // Returns the folder that has the file, or else the nearest one above it that exists.
 inline std::string nearest_folder(const std::string& file) {
   std::filesystem::path folder = std::filesystem::absolute(file).parent_path();

@@ -14,7 +14,7 @@ namespace ringside::store {
   F(sqlite3_changes) F(sqlite3_close_v2) F(sqlite3_column_blob) F(sqlite3_column_bytes) \
   F(sqlite3_column_int64) F(sqlite3_last_insert_rowid) F(sqlite3_set_last_insert_rowid) \
   F(sqlite3_column_type) F(sqlite3_errcode) F(sqlite3_errmsg) F(sqlite3_exec) F(sqlite3_file_control) \
-  F(sqlite3_finalize) F(sqlite3_open_v2) F(sqlite3_prepare_v3) F(sqlite3_reset) F(sqlite3_step)
+  F(sqlite3_extended_errcode) F(sqlite3_finalize) F(sqlite3_open_v2) F(sqlite3_prepare_v3) F(sqlite3_reset) F(sqlite3_step)
 
 #define RINGSIDE_LIBPQ_FUNCTIONS(F) \
   F(PQbackendPID) F(PQconnectionUsedPassword) F(PQenterPipelineMode) F(PQpipelineSync) F(PQport) F(PQtransactionStatus) \
@@ -22,7 +22,7 @@ namespace ringside::store {
   F(PQerrorMessage) F(PQfinish) F(PQflush) F(PQfreemem) F(PQgetResult) F(PQgetisnull) F(PQgetlength) \
   F(PQgetvalue) F(PQhost) F(PQisBusy) F(PQntuples) F(PQparameterStatus) F(PQresultErrorField) \
   F(PQresultStatus) F(PQsendPrepare) F(PQsendQueryParams) F(PQsendQueryPrepared) \
-  F(PQsetNoticeProcessor) F(PQsetnonblocking) F(PQsocket) F(PQstatus)
+  F(PQnfields) F(PQsetNoticeProcessor) F(PQsetSingleRowMode) F(PQsetnonblocking) F(PQsocket) F(PQstatus)
 // clang-format on
 
 #define RINGSIDE_POINTER(name) decltype(&::name) name;

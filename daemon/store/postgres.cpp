@@ -95,14 +95,6 @@ class Postgres final : public SqlStore {
     return list;
   }
 
-  Answer<void> add_answers(std::span<const KeyedResponse> all) override {
-    if (auto there = connect(); !there) return there;
-    AnswerRows rows;
-    for (const auto& each : all) rows.add(each.key, *each.answer);
-    if (!session_.run([&](PgConnection&) { send_answers(rows); })) return failure();
-    return {};
-  }
-
   // Goes from shard to shard, because Citus would read a whole page from each shard of one statement.
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     if (auto there = connect(); !there) return std::move(there).error();
@@ -133,11 +125,14 @@ class Postgres final : public SqlStore {
 
   Answer<Millis> maintain(WallTime now, const keys::Slices& slices) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    const std::tuple<const char*, const char*, const char*, WallTime> sweeps[] = {
-        {"ringside_state", "key",
+    const std::tuple<const char*, const char*, const char*, const char*, WallTime> sweeps[] = {
+        {"DELETE FROM ringside_state", "ringside_state", "key",
          "expires > 0 AND expires < $2 AND alarm = 0 AND next_message = 0 AND streams_until < $2",
          now - keys::tombstone_time},
-        {"ringside_answers", "id", "expires < $2 AND answer <> 'erased'", now}};
+        {"UPDATE ringside_state SET value = NULL, type = ''", "ringside_state", "key",
+         "expires > 0 AND expires < $2 AND value IS NOT NULL", now - keys::tombstone_time},
+        {"DELETE FROM ringside_answers", "ringside_answers", "id", "expires < $2 AND answer <> 'erased'",
+         now}};
     std::optional<Failure> of_row;
     bool has_more = false;
     for (const auto& [shard, part] : by_shard(slices)) {
@@ -153,11 +148,11 @@ class Postgres final : public SqlStore {
       if (!streams) of_row = Failure{streams.error().text, false, Obstacle::rejected};
       has_more = has_more || (streams && *streams);
       if (auto there = connect(); !there) return std::move(there).error();
-      for (const auto& [table, name, is_due, before] : sweeps) {
+      for (const auto& [action, table, name, is_due, before] : sweeps) {
         // The outer WHERE checks the expiry again: another transaction may renew a row that the subquery chose.
-        const std::string rows = " FROM " + std::string(table) + " WHERE " + in_slices() + is_due;
-        const std::string sql = "DELETE" + rows + " AND " + name + " = ANY(ARRAY(SELECT " + name + rows +
-                                " LIMIT $3 FOR UPDATE SKIP LOCKED)) RETURNING expires";
+        const std::string rows = " WHERE " + in_slices() + is_due;
+        const std::string sql = action + rows + " AND " + name + " = ANY(ARRAY(SELECT " + name + " FROM " +
+                                table + rows + " LIMIT $3 FOR UPDATE SKIP LOCKED)) RETURNING expires";
         const auto parameters = PgParameters::of(part, millis(before), swept_at_once);
         const auto removed = session_.run([&](PgConnection& to) { to.send(sql, parameters); });
         has_more = has_more || !removed || removed->front().size() >= swept_at_once;
@@ -216,9 +211,6 @@ class Postgres final : public SqlStore {
     return select(sql, values, {});
   }
 
-  [[nodiscard]] bool has_messages() const override { return session_.has_messages(); }
-  [[nodiscard]] bool has_streams() const override { return session_.has_streams(); }
-
   Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                               const OnRow& on_row) override {
     const KeyArrays wanted(keys);
@@ -233,7 +225,7 @@ class Postgres final : public SqlStore {
       slices.push_back(each.slice);
     }
     if (auto there = connect(); !there) return there;
-    return ask("SELECT key, id, answer, expires FROM ringside_answers WHERE " + in_slices() + "id = ANY($2)",
+    return ask("SELECT id, answer, expires FROM ringside_answers WHERE " + in_slices() + "id = ANY($2)",
                PgParameters::of(slices, names), on_row);
   }
 
@@ -270,20 +262,21 @@ class Postgres final : public SqlStore {
   }
 
   void send_read(const KeyArrays& wanted) {
-    const std::string newer =
-        std::string(has_messages() ? "alarm_trace, next_message" : "NULL, CAST(0 AS bigint)") +
-        (has_streams() ? ", streams_until" : ", CAST(0 AS bigint)");
-    connection().send_prepared("SELECT key, version, value, type, expires, alarm, " + newer +
-                                   ", was FROM ringside_state WHERE " + in_slices() + "key = ANY($2)",
-                               PgParameters::of(wanted.slices, wanted.texts));
+    connection().send_prepared(
+        "SELECT key, version, value, type, expires, alarm, alarm_trace, next_message, streams_until, was "
+        "FROM ringside_state WHERE " +
+            in_slices() + "key = ANY($2)",
+        PgParameters::of(wanted.slices, wanted.texts));
   }
-  static std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) {
+  // The session has learned its generation before the read, so no row is older than its generation says.
+  std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) const {
     std::unordered_map<std::string_view, int> places;
     for (int i = 0; i < rows.size(); ++i) places.emplace(rows.text(i, 0), i);
     std::vector<Row> found;
     for (const auto& text : wanted.texts) {
       const auto place = places.find(text);
       found.push_back(place == places.end() ? Row{} : whole_row_of(PgRow(rows, place->second)));
+      found.back().generation = session_.identity().generation;
     }
     return found;
   }
@@ -312,6 +305,7 @@ class Postgres final : public SqlStore {
   Answer<void> before_write() override { return connect(); }
 
   Answer<std::vector<Written>> read_unwritten(std::span<const std::string_view> keys) override {
+    if (auto learned = session_.learn_generation(); !learned) return std::move(learned).error();
     const KeyArrays wanted(keys);
     const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
     if (!results) return failure();
@@ -396,8 +390,11 @@ class Postgres final : public SqlStore {
   Answer<std::vector<Written>> write_with_retries(std::span<const keys::Write> writes, WallTime now) {
     const KeyArrays keys = keys_of(writes);
     std::vector<Written> results;
-    for (int tries = 1; !writes.empty() && !write_all(writes, keys, now, results); ++tries)
+    for (int tries = 1; !writes.empty() && !write_all(writes, keys, now, results); ++tries) {
+      if (session_.shards() != nullptr && has_other_mark(connection()))
+        return std::vector<Written>(writes.size());
       if (!connection().may_repeat() || tries == most_tries) return failure_with_rows(keys.slices);
+    }
     return results;
   }
 
@@ -434,10 +431,17 @@ class Postgres final : public SqlStore {
     std::vector<Parameter> cells;
     for (std::size_t i = 0; i < writes.size(); ++i)
       std::ranges::copy(columns_of(writes[i], keys.texts[i], now), std::back_inserter(cells));
+    const keys::Generation generation = writes.front().row.generation;
+    const bool checks_mark = session_.shards() != nullptr;  // a worker of Citus has no ringside_store
     session_.begin_write(is_block, continues);
     for (const auto& rows : statements) {
-      PgParameters parameters(rows.size() * columns + answer_columns);
-      std::string sql = insert_text(add_rows(pick(cells, columns, rows), columns, parameters));
+      PgParameters parameters(rows.size() * columns + answer_columns + 1);
+      std::string source = add_rows(pick(cells, columns, rows), columns, parameters);
+      if (!checks_mark) {
+        parameters.add(generation);
+        source += " WHERE (SELECT generation FROM ringside_store) = $" + std::to_string(parameters.size());
+      }
+      std::string sql = insert_text(source);
       if (!is_block && !all.cells.empty())
         sql = "WITH stored AS (" + sql + "), kept AS (" + insert_answers +
               add_rows(all.cells, answer_columns, parameters) +
@@ -445,13 +449,15 @@ class Postgres final : public SqlStore {
               ") SELECT * FROM stored";
       send_insert(sql, parameters, rows.size());
     }
+    if (checks_mark) send_mark_check(connection(), id(), generation);
     const bool commits = is_block && !continues;
     if (commits) connection().send_prepared("COMMIT");
     const auto returned = connection().results();
     if (!returned) return false;
 
     std::unordered_map<std::string_view, bool> was_missing;  // of each stored key
-    for (const PgRows& rows : std::span(*returned).last(statements.size() + commits))
+    for (const PgRows& rows :
+         std::span(*returned).last(statements.size() + checks_mark + commits).first(statements.size()))
       for (int i = 0; i < rows.size(); ++i) was_missing.emplace(rows.text(i, 0), rows.number(i, 1) != 0);
     results.assign(writes.size(), {});
     for (std::size_t i = 0; i < writes.size(); ++i)
@@ -568,7 +574,7 @@ class Postgres final : public SqlStore {
 }  // namespace
 
 Connector postgres_connector(const Options& options) {
-  auto settings = parse_url(options.where);
+  auto settings = parse_url(options.where, options.prepares != Options::Prepares::nothing);
   if (!settings)
     return [failure = settings.error()](keys::ServerId) { return Answer<std::unique_ptr<Store>>(failure); };
   return [database = std::make_shared<PgDatabase>(options, std::move(*settings))](

@@ -103,7 +103,7 @@ Findings check_worker(PgConnection& coordinator, const CitusShards& shards, keys
                       const std::string& id) {
   const CitusWorker& worker = *shards.workers[server];
   PgConnection connection(worker.direct);
-  const auto reached = connection.connect() ? has_shards_of(connection, id) : connection.failure();
+  const auto reached = connection.connect() ? read_mark(connection, id) : connection.failure();
   Findings found;
   if (reached)
     found = check_server(connection);
@@ -121,7 +121,7 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
   found = check_server(connection);
   if (!connection.is_open())
     return found.back().level == Level::error ? Answer<void>() : connection.failure();
-  const auto has = read_contents(connection, {}, {});
+  const auto has = read_contents(connection, {});
   if (!has) return has.error();
   found.push_back(describe_tables(*has, has->missing));
   for (const std::string& index : has->invalid_indexes)

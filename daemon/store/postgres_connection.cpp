@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <cassert>
 #include <chrono>
 #include <thread>
 #include <utility>
@@ -290,13 +291,21 @@ PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters)
   return all ? std::move(all->back()) : PgRows();
 }
 
+bool PgConnection::scan(const std::string& sql, const OnRows& on_rows) {
+  assert(queued_.empty());
+  send(sql);
+  if (connection_) libpq()->PQsetSingleRowMode(connection_.get());
+  const auto rest = results(on_rows);
+  return rest && on_rows(rest->back());
+}
+
 // Statements send their results before the transaction commits. If the commit fails, an error follows as a
 // further result (findings/libpq-result-before-failed-commit.sh). So any error takes precedence.
-std::optional<std::vector<PgRows>> PgConnection::results() {
+std::optional<std::vector<PgRows>> PgConnection::results(const OnRows& on_single_row) {
   const std::vector<std::string> queued = std::exchange(queued_, {});
   if (!connection_) return std::nullopt;
   std::vector<PgRows> received;
-  if (!receive(received)) {
+  if (!receive(received, on_single_row)) {
     abandoned_ = std::max(abandoned_, Abandoned::on_error);
     return std::nullopt;
   }
@@ -335,14 +344,21 @@ void PgConnection::fail_with(const PGresult* error) {
 
 // Reads the results of all queued commands. Returns false if the connection is lost. libpq ends the results of
 // each command with a null, so two in a row mean that it expects nothing more.
-bool PgConnection::receive(std::vector<PgRows>& into) {
+bool PgConnection::receive(std::vector<PgRows>& into, const OnRows& on_single_row) {
   int nulls = libpq()->PQpipelineSync(connection_.get()) == 0 ? 2 : 0;
   while (nulls < 2) {
     if (!wait()) return false;
     PgRows next(libpq()->PQgetResult(connection_.get()));
     if (next && libpq()->PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) return true;
     nulls = next ? 0 : nulls + 1;
-    if (next) into.push_back(std::move(next));
+    if (!next) continue;
+    if (libpq()->PQresultStatus(next.get()) != PGRES_SINGLE_TUPLE) {
+      into.push_back(std::move(next));
+    } else if (!on_single_row(next)) {
+      fail("", "the rest of a result was not read");
+      connection_.reset();
+      return false;
+    }
   }
   fail_lost();
   return false;
@@ -405,6 +421,12 @@ void PgConnection::refuse_standby() {
 
 void PgConnection::reject(std::string_view message) {
   if (ask("ROLLBACK")) fail("P0001", message);
+}
+
+bool PgConnection::has_advisory_locks() const {
+  const char* const version = libpq()->PQparameterStatus(connection_.get(), "server_version");
+  return !is_cockroach() &&
+         (version == nullptr || std::string_view(version).find("-YB-") == std::string_view::npos);
 }
 
 std::string PgConnection::database() const {

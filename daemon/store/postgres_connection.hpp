@@ -71,6 +71,7 @@ class PgRows {
   explicit operator bool() const { return result_ != nullptr; }
   [[nodiscard]] PGresult* get() const { return result_.get(); }
   [[nodiscard]] int size() const { return libpq()->PQntuples(get()); }
+  [[nodiscard]] int width() const { return libpq()->PQnfields(get()); }
   [[nodiscard]] bool is_null(int row, int column) const {
     return libpq()->PQgetisnull(get(), row, column) != 0;
   }
@@ -111,9 +112,13 @@ class PgConnection {
   void send_prepared(const std::string& sql, const PgParameters& = PgParameters(0));
   // Runs the queued statements in one round trip, and returns a result for each. They are one transaction,
   // unless they are in a transaction block. nullopt: see failure(); any transaction has ended.
-  [[nodiscard]] std::optional<std::vector<PgRows>> results();
+  [[nodiscard]] std::optional<std::vector<PgRows>> results() { return results({}); }
   // Like send() and results(), but returns only the last result; null on error.
   [[nodiscard]] PgRows ask(const std::string& sql, const PgParameters& = PgParameters(0));
+  // Like ask(), but passes on the rows as they arrive, so that they need no memory. Nothing may be queued. If
+  // `on_rows` returns false, the connection is closed. Returns false then, and on error.
+  using OnRows = std::function<bool(const PgRows&)>;
+  [[nodiscard]] bool scan(const std::string& sql, const OnRows& on_rows);
 
   // Records that a standby has answered a read, and closes the connection.
   void refuse_standby();
@@ -136,6 +141,7 @@ class PgConnection {
   [[nodiscard]] bool is_cockroach() const {
     return libpq()->PQparameterStatus(connection_.get(), "crdb_version") != nullptr;
   }
+  [[nodiscard]] bool has_advisory_locks() const;  // false for CockroachDB and YugabyteDB
 
  private:
   enum class Abandoned : std::uint8_t { nothing, on_error, on_silence };
@@ -144,7 +150,8 @@ class PgConnection {
   };
 
   void queue(int sent, std::string prepares = {});
-  [[nodiscard]] bool receive(std::vector<PgRows>& into);
+  [[nodiscard]] std::optional<std::vector<PgRows>> results(const OnRows& on_single_row);
+  [[nodiscard]] bool receive(std::vector<PgRows>& into, const OnRows& on_single_row = {});
   [[nodiscard]] bool wait();
   void fail(std::string_view sqlstate, std::string_view message);
   void fail_with(const PGresult* error);

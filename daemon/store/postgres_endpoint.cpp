@@ -34,7 +34,7 @@ std::vector<std::string> items_of(const PgSettings& settings, const std::string&
 
 }  // namespace
 
-Answer<PgSettings> parse_url(const std::string& url) {
+Answer<PgSettings> parse_url(const std::string& url, bool writes) {
   if (libpq() == nullptr)
     return Failure{
         "state.store is in PostgreSQL, and its client library libpq.so.5 is missing or older than version "
@@ -60,7 +60,7 @@ Answer<PgSettings> parse_url(const std::string& url) {
                    {"keepalives_idle", "10"},
                    {"keepalives_interval", "1"},
                    {"keepalives_count", "3"},
-                   {"target_session_attrs", "read-write"},
+                   {"target_session_attrs", writes ? "read-write" : "primary"},
                    {"fallback_application_name", "ringside"}});
   return settings;
 }

@@ -15,7 +15,8 @@ namespace ringside::store {
 using PgSettings = std::map<std::string, std::string>;  // libpq's connection parameters, by keyword
 
 // Parses a URL. Fails if libpq is not installed or might misread the URL. No error shows the password.
-[[nodiscard]] Answer<PgSettings> parse_url(const std::string& url);
+// Unless `writes`, a session that may only read is accepted too.
+[[nodiscard]] Answer<PgSettings> parse_url(const std::string& url, bool writes = true);
 
 // All functions are thread-safe.
 class PgEndpoint {

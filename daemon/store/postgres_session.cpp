@@ -48,16 +48,17 @@ bool complete_tables(PgConnection& connection, const PgContents& has, const std:
                           PgParameters::of(new_id(), plain_format, app)));
 }
 
+// Reads id, format and app, and the generation if `rows` has that column.
 Identity identity_in(const PgRows& rows, int first) {
-  return {std::string(rows.text(0, first)), rows.number(0, first + 1), std::string(rows.text(0, first + 2))};
+  return {std::string(rows.text(0, first)), rows.number(0, first + 1), std::string(rows.text(0, first + 2)),
+          first + 3 < rows.width() ? rows.number(0, first + 3) : 0};
 }
 
 }  // namespace
 
-Answer<PgContents> read_contents(PgConnection& connection, const std::string& app,
-                                 const std::string& known_id) {
+Answer<PgContents> read_contents(PgConnection& connection, const Expected& expected) {
   PgContents has;
-  const PgRows about = ask_briefly(connection, "SELECT id, format, app FROM ringside_store");
+  const PgRows about = ask_briefly(connection, "SELECT * FROM ringside_store");
   if (!about && connection.sqlstate() != "42P01") return connection.failure();
   if (about && about.size() > 0) has.identity = identity_in(about, 0);
 
@@ -90,7 +91,7 @@ Answer<PgContents> read_contents(PgConnection& connection, const std::string& ap
 
   // CockroachDB sorts bytewise by default, and rejects COLLATE "C".
   const ColumnTypes types{connection.is_cockroach() ? "text" : "text COLLATE \"C\"", "bytea"};
-  auto missing = missing_parts(has, types, connection.database(), app, known_id);
+  auto missing = missing_parts(has, types, connection.database(), expected);
   if (!missing) return std::move(missing).error();
   has.missing = std::move(*missing);
   return has;
@@ -154,10 +155,15 @@ Answer<void> PgSession::open_detour() {
   return open(*detour_, &PgSession::check_detour);
 }
 
+Answer<void> PgSession::check_worker(PgConnection& connection) {
+  const auto generation = read_mark(connection, identity().id);
+  return generation ? Answer<void>() : generation.error();
+}
+
 // Reads from the worker, so that a dead one does not seem to work because its coordinator does.
 Answer<void> PgSession::check_detour(PgConnection& connection) {
   ++detour_checks_;
-  if (auto has = read_contents(connection, database_->options.app, identity().id); !has)
+  if (auto has = read_contents(connection, {database_->options.app, identity().id}); !has)
     return std::move(has).error();
   return reach_through_coordinator(connection, *shards(), server_);
 }
@@ -174,17 +180,11 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
     return ++pauses < most_pauses;
   };
   for (int tries = 0; tries < most_races; ++tries) {
-    auto has = read_contents(connection, app, identity().id);
+    auto has = read_contents(connection, {app, identity().id});
     if (!has) return std::move(has).error();
-    if (prepares == Options::Prepares::nothing && !has->identity)
-      return Failure{connection.database() + " has no tables of ringside; check the URL and the search_path",
-                     true};
-    if (prepares == Options::Prepares::nothing &&
-        !(has->parts.contains("ringside_state.alarm") && has->parts.contains("ringside_answers")))
-      return Failure{
-          connection.database() +
-              " has a store of an early version; convert it with `ringside state check STORE --write`",
-          true};
+    if (prepares == Options::Prepares::nothing)
+      if (auto readable = check_readable(*has, has->missing, connection.database()); !readable)
+        return readable;
     // A running member works without an index. Building one would stop all writes, and an operator may be doing so.
     const bool lacks_parts =
         identity().id.empty() ? !has->missing.empty() : !std::ranges::all_of(has->missing, creates_index);
@@ -201,15 +201,12 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
       }
     const bool has_key_index = has->parts.contains("ringside_answers_key") &&
                                std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
-    return learn(std::move(*has->identity), has->has_citus, has_key_index,
-                 has->parts.contains("ringside_state.next_message"),
-                 has->parts.contains("ringside_state.streams_until"));
+    return learn(std::move(*has->identity), has->has_citus, has_key_index);
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
 }
 
-Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_index, bool has_messages,
-                              bool has_streams) {
+Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_index) {
   // Tables that Citus manages in another way, as in a distributed schema, are used through the coordinator.
   auto shards = has_citus && identity.format == distributed_format
                     ? read_shards(direct_.connection, database_->known().shards)
@@ -218,8 +215,24 @@ Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_in
   const auto distributed =
       has_citus && !*shards ? store::is_distributed(direct_.connection) : Answer<bool>(*shards != nullptr);
   if (!distributed) return distributed.error();
-  known_ = {std::move(identity), std::move(*shards), has_key_index, has_messages, has_streams, *distributed};
+  known_ = {std::move(identity), std::move(*shards), has_key_index, *distributed};
   database_->learn(known_);
+  return {};
+}
+
+Answer<void> PgSession::learn_generation() {
+  Answer<keys::Generation> generation = identity().generation;
+  if (shards() != nullptr)
+    generation = read_mark(connection(), identity().id);
+  else if (const auto results =
+               run([](PgConnection& to) { to.send_prepared("SELECT generation FROM ringside_store"); });
+           !results)
+    generation = connection().failure();
+  else if (results->front().size() > 0)
+    generation = results->front().number(0, 0);
+  if (!generation) return generation.error();
+  if (*generation == unfinished) return unfinished_copy(connection().database());
+  database_->learn(known_.identity.generation = *generation);
   return {};
 }
 
@@ -236,30 +249,39 @@ Answer<Status> PgSession::status() {
              : "concat(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time(), "
                "pg_relation_filenode('ringside_state'))";
   if (!worker_)
-    sql += R"(, to_regclass('pg_dist_local_group'), id, format, app,
+    sql += R"(, to_regclass('pg_dist_local_group'), id, format, app, generation,
       (SELECT 1 FROM pg_index WHERE indexrelid = to_regclass('ringside_answers_key') AND indisvalid) FROM ringside_store)";
+  // A pool would pass a session's lock on to others. There a copy sees the member only by this wait.
+  const bool shows_use = !worker_ && connection().has_advisory_locks() &&
+                         database_->options.prepares != Options::Prepares::nothing;
+  const std::string lock = std::string(connection().is_pooled() ? "SELECT pg_advisory_xact_lock_shared("
+                                                                : "SELECT pg_advisory_lock_shared(") +
+                           use_lock + ")";
 
   Status status{.asked = Clock::now()};
-  const auto results = run([&](PgConnection& to) { to.send_prepared(sql); });
+  const auto results = run([&](PgConnection& to) {
+    if (shows_use) to.send_prepared(lock);
+    to.send_prepared(sql);
+  });
   status.answered = Clock::now();
-  if (!results && (connection().sqlstate() != "42P01" || !connection().is_open()))
-    return connection().failure();
-  const PgRows* const row = results && results->front().size() > 0 ? &results->front() : nullptr;
-  if (row == nullptr || (!worker_ && row->text(0, 3) != identity().id)) {
+  const bool lacks_parts = connection().sqlstate() == "42P01" || connection().sqlstate() == "42703";
+  if (!results && (!lacks_parts || !connection().is_open())) return connection().failure();
+  const PgRows* const row = results && (*results)[shows_use].size() > 0 ? &(*results)[shows_use] : nullptr;
+  if (row == nullptr || (!worker_ && (row->text(0, 3) != identity().id || row->number(0, 6) == unfinished))) {
     connection().endpoint().next_generation();  // makes all sessions check the tables again
     auto there = connect();
     return there ? Failure{"the tables of the store were missing for a moment"} : std::move(there).error();
   }
   if (!worker_)
-    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2), !row->is_null(0, 6), has_messages(),
-                             has_streams());
-        !learned)
+    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2), !row->is_null(0, 7)); !learned)
       return std::move(learned).error();
 
   status.clock += std::chrono::microseconds(row->number(0, 0));
   // The coordinator cannot tell what has become of a worker, so each of its failures counts.
   status.incarnation = detour_ ? std::to_string(detour_checks_) : std::string(row->text(0, 1));
+  status.incarnation += " " + std::to_string(identity().generation);
   status.layout = known_.shards;
+  status.app = identity().app;
   if (detour_)
     status.warning = "the worker " + worker_->address +
                      " is reached through the coordinator, which is slower: " + detour_cause_;

@@ -19,11 +19,9 @@ namespace ringside::store {
 class PgDatabase {
  public:
   struct Known {
-    Identity identity{};         // an empty id: no session has reached the store yet
-    CitusShardsPtr shards{};     // null: the tables are not distributed by slices
-    bool has_key_index = false;  // ringside_answers has a valid index by key
-    bool has_messages = false,
-         has_streams = false;     // false: an earlier store, opened for reading
+    Identity identity{};          // an empty id: no session has reached the store yet
+    CitusShardsPtr shards{};      // null: the tables are not distributed by slices
+    bool has_key_index = false;   // ringside_answers has a valid index by key
     bool is_distributed = false;  // by slices, or in another way, as in a distributed schema
   };
 
@@ -38,6 +36,10 @@ class PgDatabase {
   void learn(Known known) {
     const std::lock_guard lock(mutex_);
     known_ = std::move(known);
+  }
+  void learn(keys::Generation generation) {
+    const std::lock_guard lock(mutex_);
+    known_.identity.generation = generation;
   }
 
   const Options options;
@@ -55,9 +57,12 @@ struct PgContents : Contents {
   std::vector<std::string> invalid_indexes{};  // CREATE INDEX CONCURRENTLY is running, or has failed
   bool has_citus = false;
 };
-// Fails if this ringside must not use the store. `app` and `known_id` are as for missing_parts().
-[[nodiscard]] Answer<PgContents> read_contents(PgConnection&, const std::string& app,
-                                               const std::string& known_id);
+// Fails if this ringside must not use the store.
+[[nodiscard]] Answer<PgContents> read_contents(PgConnection&, const Expected&);
+
+// The arguments of the advisory lock by which a member shows that it uses the store. Members share it, and a copy
+// that needs the store for itself takes it alone. The first is "ring" in ASCII.
+inline constexpr const char* use_lock = "1919512167, hashtext(current_schema())";
 
 class PgSession {
  public:
@@ -66,7 +71,8 @@ class PgSession {
 
   // Call before each transaction. The functions below describe the connection that it has chosen.
   [[nodiscard]] Answer<void> connect();
-  [[nodiscard]] Answer<Status> status();  // see Store::status()
+  [[nodiscard]] Answer<Status> status();          // see Store::status()
+  [[nodiscard]] Answer<void> learn_generation();  // for identity(); otherwise only status() notices a new one
 
   [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
   [[nodiscard]] const Identity& identity() const { return known_.identity; }
@@ -74,8 +80,6 @@ class PgSession {
   [[nodiscard]] bool is_distributed() const { return known_.is_distributed; }
   // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
   [[nodiscard]] bool is_indirect() const { return is_distributed() && (!worker_ || detour_); }
-  [[nodiscard]] bool has_messages() const { return known_.has_messages; }
-  [[nodiscard]] bool has_streams() const { return known_.has_streams; }
   [[nodiscard]] bool has_key_index() const { return known_.has_key_index; }
 
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with
@@ -97,10 +101,9 @@ class PgSession {
   [[nodiscard]] Answer<void> connect_to_worker(bool retries_direct);
   [[nodiscard]] Answer<void> open_detour();
   [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
-  [[nodiscard]] Answer<void> check_worker(PgConnection& to) { return has_shards_of(to, identity().id); }
+  [[nodiscard]] Answer<void> check_worker(PgConnection&);
   [[nodiscard]] Answer<void> check_detour(PgConnection&);
-  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index, bool has_messages,
-                                   bool has_streams);
+  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index);
 
   const std::shared_ptr<PgDatabase> database_;
   const keys::ServerId server_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "daemon/base/text.hpp"
+
 namespace ringside::store {
 namespace {
 
@@ -58,13 +60,16 @@ std::vector<Part> all_parts(const ColumnTypes& types) {
       {"ringside_streams.tail", "ALTER TABLE ringside_streams ADD COLUMN tail " + types.bytes},
       index("ringside_streams_expires", "ringside_streams (expires) WHERE expires > 0"),
       column("ringside_state", "streams_until", 0),
+      {"ringside_streams.forks", "ALTER TABLE ringside_streams ADD COLUMN forks text NOT NULL DEFAULT ''"},
       // The primary key lets only one of several starting members insert the row.
       table("ringside_store", "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL"),
+      column("ringside_store", "generation", 0),
   };
 }
 
 // Returns why the store must not be used; empty: it may be. An empty table must never replace a dropped one.
-std::string objection(const Contents& has, const std::string& app, const std::string& known_id) {
+std::string objection(const Contents& has, const Expected& expected) {
+  const auto& [app, known_id, is_replaced] = expected;
   const std::string restore =
       "; restore a backup, or drop all tables of ringside and restart all members to begin empty";
   if (!has.identity) return known_id.empty() ? "" : "has lost its state: the tables were dropped" + restore;
@@ -75,6 +80,7 @@ std::string objection(const Contents& has, const std::string& app, const std::st
   if (has.identity->format > distributed_format)
     return "has state of format " + std::to_string(has.identity->format) + ", and this ringside knows " +
            std::to_string(distributed_format) + "; update this ringside";
+  if (is_replaced) return {};
   if (!app.empty() && !has.identity->app.empty() && has.identity->app != app)
     return "has the state of the app '" + has.identity->app + "', and this one is '" + app +
            "'; give each app a store of its own (state.store)";
@@ -93,14 +99,35 @@ std::string objection(const Contents& has, const std::string& app, const std::st
 }  // namespace
 
 Answer<std::vector<std::string>> missing_parts(const Contents& has, const ColumnTypes& types,
-                                               const std::string& where, const std::string& app,
-                                               const std::string& known_id) {
-  if (const std::string why = objection(has, app, known_id); !why.empty())
-    return Failure{where + " " + why, true};
+                                               const std::string& where, const Expected& expected) {
+  if (has.identity && has.identity->generation == unfinished && !expected.is_replaced)
+    return unfinished_copy(where);
+  if (const std::string why = objection(has, expected); !why.empty()) return Failure{where + " " + why, true};
   std::vector<std::string> statements;
   for (Part& part : all_parts(types))
     if (!has.parts.contains(part.name)) statements.push_back(std::move(part.sql));
   return statements;
+}
+
+Failure unfinished_copy(const std::string& where) {
+  return {where + " is a copy that has not finished; wait for `ringside state copy`, or repeat it", true};
+}
+
+Failure without_tables(const std::string& where) {
+  return {
+      where +
+          " has no tables of ringside; check the name of a file and its size, or the URL and the search_path",
+      true};
+}
+
+Answer<void> check_readable(const Contents& has, const std::vector<std::string>& missing,
+                            const std::string& where) {
+  if (!has.identity) return without_tables(where);
+  if (std::ranges::all_of(missing, creates_index)) return {};
+  return Failure{where +
+                     " has a store of an earlier version; read a copy of it (`ringside state copy`), or "
+                     "convert it with `ringside state check STORE --write`",
+                 true};
 }
 
 bool creates_index(const std::string& statement) {
@@ -111,7 +138,11 @@ Finding describe_tables(const Contents& has, const std::vector<std::string>& mis
   if (!has.identity) return {Finding::Level::ok, "there are no tables yet; the first member creates them"};
   const std::string store = "the store " + has.identity->id +
                             (has.identity->app.empty() ? "" : " of the app '" + has.identity->app + "'");
-  if (missing.empty()) return {Finding::Level::ok, store + " has all its tables"};
+  const keys::Generation copied = has.identity->generation;
+  if (missing.empty())
+    return {Finding::Level::ok,
+            store + " has all its tables" +
+                (copied == 0 ? "" : "; it was copied or restored at " + rfc3339(WallTime(Millis(copied))))};
   if (std::ranges::all_of(missing, creates_index))
     return {Finding::Level::warning,
             store + " lacks an index, which the next member that starts builds while all writes wait: " +

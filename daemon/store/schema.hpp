@@ -16,9 +16,10 @@
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
 //   ringside_messages  one keys::Message for each row; `request` is described at MessageRows in engines.hpp
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
-//                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks
+//                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks.
+//                      `forks` is written only with a new generation
 //   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
-//   ringside_store     one row: the store's random id, its format, and the app that owns it
+//   ringside_store     one row: the store's random id, its format, the app that owns it, and its generation
 #pragma once
 
 #include <set>
@@ -33,11 +34,15 @@ namespace ringside::store {
 inline constexpr int plain_format = 1;
 inline constexpr int distributed_format = 2;  // each primary key includes the slice, and no slice is unknown
 
+// The generation of a store while copy() fills it for the first time, and after that has failed.
+inline constexpr keys::Generation unfinished = -1;
+
 // The row of ringside_store.
 struct Identity {
   std::string id;
   std::int64_t format = plain_format;
   std::string app;
+  keys::Generation generation = 0;
 };
 
 // What a store has now.
@@ -52,12 +57,23 @@ struct ColumnTypes {
   std::string scan_order = "slice, next_message, key";
 };
 
+// What a store must be like.
+struct Expected {
+  std::string app{};         // Options::app
+  std::string id{};          // that the store had earlier in this process; empty: none
+  bool is_replaced = false;  // its contents do not matter, so it may be unfinished or have lost tables
+};
+
 // Returns the statements that create what the store lacks, except the row of ringside_store. Fails if this
-// ringside must not use the store. `where` describes it for messages. `app`: Options::app. `known_id`: the id
-// that the store had earlier in this process; empty: none.
+// ringside must not use the store. `where` describes it for messages.
 [[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, const ColumnTypes&,
-                                                             const std::string& where, const std::string& app,
-                                                             const std::string& known_id);
+                                                             const std::string& where, const Expected&);
+
+[[nodiscard]] Failure unfinished_copy(const std::string& where);
+[[nodiscard]] Failure without_tables(const std::string& where);
+// Fails unless a store can be read as it is. `missing` is a result of missing_parts().
+[[nodiscard]] Answer<void> check_readable(const Contents&, const std::vector<std::string>& missing,
+                                          const std::string& where);
 
 // Whether this result of missing_parts() only adds an index.
 [[nodiscard]] bool creates_index(const std::string& statement);

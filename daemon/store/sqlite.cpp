@@ -4,14 +4,11 @@
 // because SQLite's own busy handler polls: one process can wait for a second while others overtake it
 // (measured with four processes). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a
 // checkpoint concurrent with a commit can damage the log (sqlite.org/wal.html, "The WAL-Reset Bug").
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
-#include <filesystem>
-#include <map>
 #include <optional>
 #include <tuple>
 #include <utility>
@@ -20,8 +17,7 @@
 #include "daemon/base/text.hpp"
 #include "daemon/store/file_system.hpp"
 #include "daemon/store/lock_file.hpp"
-#include "daemon/store/schema.hpp"
-#include "daemon/store/sqlite_statement.hpp"
+#include "daemon/store/sqlite_connection.hpp"
 
 namespace ringside::store {
 namespace {
@@ -29,30 +25,23 @@ namespace {
 using keys::Row;
 using keys::Written;
 
-// How long a write waits for a lock held by another ringside, or by another program such as a backup.
-constexpr Millis lock_timeout{3000};
 constexpr Millis file_check_pause{100};
 constexpr int swept_batches = 20;
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
 
-class File final : public SqlStore {
+class File final : public SqlStore, SqliteConnection {
  public:
-  File(std::string path, Options options) : path_(std::move(path)), options_(std::move(options)) {}
+  File(std::string path, Options options) : SqliteConnection(std::move(path)), options_(std::move(options)) {}
 
   Answer<void> open() {
-    if (auto usable = check_place(nearest_folder(path_)); !usable) return usable;
-    std::error_code error;
-    const std::string folder = std::filesystem::path(path_).parent_path().string();
-    if (!folder.empty()) std::filesystem::create_directories(folder, error);
-    if (error) return lasting("the folder " + folder + " cannot be made: " + error.message());
-    const int fd = ::open((path_ + "-lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0660);
-    if (fd < 0) return lasting(path_ + "-lock cannot be opened: " + std::strerror(errno));
-    lock_.emplace(fd);
+    if (is_only_read()) return open_as_it_is();
+    if (auto usable = check_place(); !usable) return usable;
+    if (auto made = make_folder(); !made) return made;
+    if (auto made = open_lock(lock_); !made) return made;
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
-    if (auto made = make_file(); !made) return made;
-    if (!open_database()) return failure();
+    if (auto opened = open_for_writing(path_); !opened) return opened;
     const char* const safety =
         options_.fsync == Millis::zero() ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
     for (const char* const each :
@@ -63,38 +52,34 @@ class File final : public SqlStore {
     return prepared;
   }
 
-  // Like open(), but changes nothing.
-  Answer<Finding> examine() {
-    const std::string folder = nearest_folder(path_);
-    if (auto usable = check_place(folder); !usable) return std::move(usable).error();
-    for (const std::string& each : {folder, path_, path_ + "-lock"})
-      if (::access(each.c_str(), W_OK) != 0 && errno != ENOENT)
-        return Failure{each + " cannot be written: " + std::strerror(errno) +
-                       "; let this user write to the file and to its folder"};
-    if (inode_of(path_) == 0) return describe_tables({}, {});
-    if (!open_database() || !run("PRAGMA query_only=on")) return failure();
-    const auto contents = read_contents();
-    if (!contents) return contents.error();
-    std::string damage;
-    if (!execute(compile("PRAGMA quick_check(1)"), {}, [&](const ResultRow& row) { damage = row.text(0); }))
-      return failure();
-    if (damage != "ok")
-      return Failure{"the file " + path_ +
-                     " is damaged; move it away and take back a backup (ringside state copy)"};
-    return describe_tables(contents->first, contents->second);
+  // Like open(), but changes nothing. A backup that no member has used may be where no member could use it.
+  std::vector<Finding> examine() {
+    using enum Finding::Level;
+    const auto usable = check_access();
+    if (inode_of(path_) == 0) return {usable ? describe_tables({}, {}) : Finding{error, usable.error().text}};
+    const auto contents = read_sound_contents();
+    if (!contents) return {{error, contents.error().text}};
+    const auto& [has, missing] = *contents;
+    if (usable) return {describe_tables(has, missing)};
+    if (!has.identity || has.identity->generation == 0 || inode_of(path_ + "-lock") != 0)
+      return {{error, usable.error().text}};
+    return {describe_tables(has, missing),
+            {warning, "it can be restored from here, but members cannot use it: " + usable.error().text}};
   }
 
   // Fails if the database file or its log was deleted or replaced, because SQLite would keep writing to the
   // old file unnoticed. Checks the tables again if another program has replaced them.
   Answer<void> connect() override {
+    if (is_only_read()) return {};
     for (const auto& [path, inode] : files_)
       if (inode_of(path) != inode)
         return Failure{path +
                        " was deleted or replaced while in use, so changes may be lost; stop all members that "
                        "use it, and start them again"};
     bool is_same = false;
-    execute(cached("SELECT id FROM ringside_store"), {},
-            [&](const ResultRow& row) { is_same = row.text(0) == id_; });
+    execute(cached("SELECT id, generation FROM ringside_store"), {}, [&](const ResultRow& row) {
+      is_same = row.text(0) == identity_.id && row.number(1) == identity_.generation;
+    });
     if (is_same && schema_version() == schema_version_) return {};
     const auto hold = lock_->take(lock_timeout);
     return hold ? prepare_tables() : locked_out();
@@ -103,7 +88,9 @@ class File final : public SqlStore {
   Answer<Status> status() override {
     if (auto there = connect(); !there) return std::move(there).error();
     // The members are on one machine, so their clock is the store's.
-    Status status{.asked = Clock::now(), .incarnation = std::to_string(schema_version_)};
+    Status status{.asked = Clock::now(),
+                  .incarnation = std::to_string(schema_version_) + " " + std::to_string(identity_.generation),
+                  .app = identity_.app};
     status.clock = std::chrono::ceil<std::chrono::microseconds>(std::chrono::system_clock::now());
     status.answered = Clock::now();
     if (is_log_stuck_)
@@ -117,11 +104,14 @@ class File final : public SqlStore {
     const Statement& query = cached(
         "SELECT key, version, value, type, expires, alarm, alarm_trace, next_message, streams_until "
         "FROM ringside_state WHERE key = ?1");
+    const auto generation = read_generation();  // first, so that no row is older than its generation says
+    if (!generation) return generation.error();
     std::vector<Row> rows;
     for (const auto key : keys) {
       Row& found = rows.emplace_back();
       if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = whole_row_of(row); }))
         return failure();
+      found.generation = *generation;
     }
     return add_parts(keys, std::move(rows));
   }
@@ -179,16 +169,6 @@ class File final : public SqlStore {
     return page;
   }
 
-  Answer<void> add_answers(std::span<const KeyedResponse> all) override {
-    const auto hold = lock_->take(lock_timeout);
-    if (!hold) return locked_out();
-    if (!begin_writing()) return failure();
-    for (const auto& [key, answer] : all)
-      if (!add_answer(key, *answer)) return roll_back(failure());
-    if (!commit()) return roll_back(failure());
-    return {};
-  }
-
   Answer<void> before_write() override { return connect_seldom(); }
 
   Answer<Millis> maintain(WallTime now, const keys::Slices&) override {
@@ -197,7 +177,7 @@ class File final : public SqlStore {
     const bool often = options_.fsync > Millis::zero();
     sqlite3_file* log = nullptr;
     if (often &&
-        sqlite()->sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &log) == SQLITE_OK &&
+        sqlite()->sqlite3_file_control(db(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &log) == SQLITE_OK &&
         log != nullptr && log->pMethods != nullptr &&
         log->pMethods->xSync(log, SQLITE_SYNC_NORMAL) != SQLITE_OK)
       return Failure{path_ + " cannot be made safe from a power cut: fsync has failed"};
@@ -210,7 +190,7 @@ class File final : public SqlStore {
     return often ? options_.fsync : Millis(1000);
   }
 
-  [[nodiscard]] const std::string& id() const override { return id_; }
+  [[nodiscard]] const std::string& id() const override { return identity_.id; }
 
  private:
   Answer<void> select(const std::string& sql, std::initializer_list<Parameter> parameters,
@@ -234,7 +214,7 @@ class File final : public SqlStore {
   }
 
   Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
-    const Statement& query = cached("SELECT key, id, answer, expires FROM ringside_answers WHERE id = ?1");
+    const Statement& query = cached("SELECT id, answer, expires FROM ringside_answers WHERE id = ?1");
     for (const auto& each : wanted)
       if (!execute(query, {to_string(each.id)}, on_row)) return failure();
     return {};
@@ -271,60 +251,59 @@ class File final : public SqlStore {
     return checked;
   }
 
-  bool open_database() {
-    sqlite3* db = nullptr;
-    const int opened =
-        sqlite()->sqlite3_open_v2(path_.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
-    db_.reset(db);
-    return opened == SQLITE_OK &&
-           sqlite()->sqlite3_busy_timeout(db, static_cast<int>(lock_timeout.count())) == SQLITE_OK;
+  [[nodiscard]] bool is_only_read() const { return options_.prepares == Options::Prepares::nothing; }
+
+  // The read transaction stays open, so that all reads see one snapshot.
+  Answer<void> open_as_it_is() {
+    if (auto opened = open_for_reading(); !opened) return opened;
+    const auto contents = read_contents({options_.app});
+    if (!contents) return contents.error();
+    identity_ = contents->first.identity.value_or(Identity());
+    return check_readable(contents->first, contents->second, path_);
   }
 
-  [[nodiscard]] Answer<void> check_place(const std::string& folder) const {
-    if (sqlite() == nullptr)
-      return lasting(
-          "state.store is a file, and SQLite's library libsqlite3.so.0 is missing; install the package "
-          "libsqlite3-0");
-    if (is_of_network(folder))
-      return lasting(path_ +
-                     " is on a network file system, where several hosts cannot share a database file; "
-                     "use a local disk, or PostgreSQL (state.store: postgres://...)");
+  Answer<ContentsAndMissing> read_sound_contents() {
+    if (auto opened = open_for_reading(); !opened) return std::move(opened).error();
+    auto contents = read_contents({});
+    if (!contents) return contents;
+    std::string damage;
+    if (!execute(compile("PRAGMA quick_check(1)"), {}, [&](const ResultRow& row) { damage = row.text(0); }))
+      return failure();
+    if (damage != "ok") return damaged();
+    return contents;
+  }
+
+  [[nodiscard]] Answer<void> check_place() const {
+    if (auto there = check_library(); !there) return there;
+    if (is_of_network(nearest_folder(path_)))
+      return Failure{path_ +
+                         " is on a network file system, where several hosts cannot share a database file; "
+                         "use a local disk, or PostgreSQL (state.store: postgres://...)",
+                     true};
     return {};
   }
 
-  // Creates the database file with mode 0660, so that a group of users can share it. O_EXCL avoids opening an
-  // existing file, because close() would release this process's SQLite locks on it (POSIX.1-2017, fcntl).
-  Answer<void> make_file() {
-    const int fd = ::open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
-    if (fd >= 0) ::close(fd);
-    if (fd < 0 && errno != EEXIST) return lasting(path_ + " cannot be made: " + std::strerror(errno));
+  [[nodiscard]] Answer<void> check_access() const {
+    if (auto usable = check_place(); !usable) return usable;
+    for (const std::string& each : {nearest_folder(path_), path_, path_ + "-lock"})
+      if (::access(each.c_str(), W_OK) != 0 && errno != ENOENT)
+        return Failure{each + " cannot be written: " + std::strerror(errno) +
+                       "; let this user write to the file and to its folder"};
     return {};
   }
 
-  static Failure lasting(std::string text) { return {std::move(text), true}; }
-
-  [[nodiscard]] Failure locked_out() const {
-    return {path_ + "-lock could not be locked within " + print_duration(lock_timeout) +
-            "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
-  }
-
-  [[nodiscard]] Failure failure() const {
-    const int code = sqlite()->sqlite3_errcode(db_.get());
-    const std::string why = "the file " + path_ + ": " + sqlite()->sqlite3_errmsg(db_.get());
-    switch (code & 0xff) {
-      case SQLITE_FULL: return {why + "; make room on its disk"};
-      case SQLITE_READONLY:
-      case SQLITE_CANTOPEN:
-      case SQLITE_PERM: return {why + "; let this user write to the file and to its folder", true};
-      case SQLITE_NOTADB:
-      case SQLITE_CORRUPT: return {why + "; move it away and take back a backup (ringside state copy)", true};
-      default: return {why};
-    }
+  Answer<keys::Generation> read_generation() {
+    keys::Generation generation = 0;
+    if (!execute(cached("SELECT generation FROM ringside_store"), {},
+                 [&](const ResultRow& row) { generation = row.number(0); }))
+      return failure();
+    if (generation == unfinished) return unfinished_copy(path_);
+    return generation;
   }
 
   // Returns the last failure, marked `rejected` if a row caused it. The SELECT rules out a missing table.
   [[nodiscard]] Failure failure_with_rows() const {
-    const int code = sqlite()->sqlite3_errcode(db_.get()) & 0xff;
+    const int code = sqlite()->sqlite3_errcode(db()) & 0xff;
     Failure why = failure();
     if (code == SQLITE_CONSTRAINT || code == SQLITE_TOOBIG || code == SQLITE_MISMATCH ||
         (code == SQLITE_ERROR && run("SELECT 1 FROM ringside_state LIMIT 0"))) {
@@ -334,10 +313,6 @@ class File final : public SqlStore {
     return why;
   }
 
-  bool run(const char* sql) const {
-    return sqlite()->sqlite3_exec(db_.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK;
-  }
-
   bool begin_writing() { return execute(cached("BEGIN IMMEDIATE")); }
   bool commit() { return execute(cached("COMMIT")); }
   Failure roll_back(Failure why) const {
@@ -345,28 +320,15 @@ class File final : public SqlStore {
     return why;
   }
 
-  // Returns null on error.
-  Statement compile(const char* sql) const {
-    sqlite3_stmt* made = nullptr;
-    sqlite()->sqlite3_prepare_v3(db_.get(), sql, -1, SQLITE_PREPARE_PERSISTENT, &made, nullptr);
-    return Statement(made);
-  }
-
-  // Compiles the statement on first use.
-  const Statement& cached(std::string_view sql) {
-    auto found = statements_.find(sql);
-    if (found == statements_.end()) found = statements_.emplace(sql, nullptr).first;
-    if (!found->second) found->second = compile(found->first.c_str());
-    return found->second;
-  }
-
   Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
     std::vector<Written> results;
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
     if (!begin_writing()) return failure();
+    const auto generation = read_generation();
+    if (!generation) return roll_back(generation.error());
     for (const auto& each : writes) {
-      auto result = write_one(each, now);
+      auto result = each.row.generation == *generation ? write_one(each, now) : Written();
       if (!result) return roll_back(std::move(result).error());
       results.push_back(std::move(*result));
     }
@@ -387,11 +349,11 @@ class File final : public SqlStore {
     const Statement& change = cached(sql);
     if (!change) return failure();
     const std::string encoded = key_text(write.key);
-    sqlite()->sqlite3_set_last_insert_rowid(db_.get(), 0);  // an update leaves it at 0
+    sqlite()->sqlite3_set_last_insert_rowid(db(), 0);  // an update leaves it at 0
     if (!execute(change, columns_of(write, encoded, now))) return failure_with_rows();
     // Counts changed rows instead of using RETURNING, for which SQLite creates a temporary table each time.
-    if (sqlite()->sqlite3_changes(db_.get()) == 0) return Written{};
-    const bool is_inserted = sqlite()->sqlite3_last_insert_rowid(db_.get()) != 0;
+    if (sqlite()->sqlite3_changes(db()) == 0) return Written{};
+    const bool is_inserted = sqlite()->sqlite3_last_insert_rowid(db()) != 0;
     if (auto erased = write.erases ? erase_answers(encoded) : Answer<void>(); !erased)
       return std::move(erased).error();
     for (const auto& answer : write.answers)
@@ -446,6 +408,12 @@ class File final : public SqlStore {
              WHERE expires > 0 AND expires < ?1 AND alarm = 0 AND next_message = 0 AND streams_until < ?1 LIMIT 1000))",
         now - keys::tombstone_time);
     if (!swept && swept.error().obstacle == keys::Obstacle::none) return swept;
+    const auto values = remove_all(
+        R"(UPDATE ringside_state SET value = NULL, type = ''
+           WHERE rowid IN (SELECT rowid FROM ringside_state
+             WHERE expires > 0 AND expires < ?1 AND value IS NOT NULL LIMIT 1000))",
+        now - keys::tombstone_time);
+    if (!values && values.error().obstacle == keys::Obstacle::none) return values;
     auto answers = remove_all(
         R"(DELETE FROM ringside_answers
            WHERE rowid IN (SELECT rowid FROM ringside_answers
@@ -457,7 +425,7 @@ class File final : public SqlStore {
     });
     if (!has_more) return has_more.error();
     if (*has_more) sweep_at_ = {};
-    return answers ? swept : answers;
+    return !answers ? answers : !swept ? swept : values;
   }
 
   // Deletes in batches, so that other writers do not wait long for the lock. After some of them the rest is left
@@ -469,52 +437,30 @@ class File final : public SqlStore {
       const auto hold = lock_->take(lock_timeout);
       if (!hold) return locked_out();
       if (!execute(remove, {millis(before)})) return failure_with_rows();
-      if (sqlite()->sqlite3_changes(db_.get()) == 0) return {};
+      if (sqlite()->sqlite3_changes(db()) == 0) return {};
     }
     sweep_at_ = {};
     return {};
   }
 
-  // Fails if this ringside must not use the store.
-  Answer<std::pair<Contents, std::vector<std::string>>> read_contents() {
-    Contents has;
-    const auto add = [&](const ResultRow& row) { has.parts.emplace(row.text(0)); };
-    if (!execute(compile(R"(SELECT name FROM sqlite_master UNION ALL SELECT m.name || '.' || c.name
-                            FROM sqlite_master AS m, pragma_table_info(m.name) AS c WHERE m.name LIKE 'ringside%')"),
-                 {}, add))
-      return failure();
-    const auto identify = [&](const ResultRow& row) {
-      has.identity = {std::string(row.text(0)), row.number(1), std::string(row.text(2))};
-    };
-    if (has.parts.contains("ringside_store") &&
-        !execute(compile("SELECT id, format, app FROM ringside_store LIMIT 1"), {}, identify))
-      return failure();
-    auto missing = missing_parts(has, {"text", "BLOB", "next_message, key, slice"}, path_, options_.app, id_);
-    if (!missing) return std::move(missing).error();
-    return std::pair(std::move(has), std::move(*missing));
-  }
-
   // Requires the lock.
   Answer<void> prepare_tables() {
     if (!begin_writing()) return failure();
-    const auto contents = read_contents();
+    const auto contents = read_contents({options_.app, identity_.id});
     if (!contents) return roll_back(contents.error());
     const auto& [has, missing] = *contents;
-    if (!has.identity && options_.prepares == Options::Prepares::nothing)
-      return roll_back(
-          lasting("the file " + path_ + " has no tables of ringside; check its name and its size"));
     for (const std::string& sql : missing)
       if (!run(sql.c_str())) return roll_back(failure());
-    const std::string id = has.identity ? has.identity->id : new_id();
-    if (!has.identity &&
-        !execute(compile("INSERT INTO ringside_store VALUES (?1, ?2, ?3)"), {id, plain_format, options_.app}))
+    const Identity identity = has.identity ? *has.identity : Identity{new_id(), plain_format, options_.app};
+    if (!has.identity && !execute(compile("INSERT INTO ringside_store (id, format, app) VALUES (?1, ?2, ?3)"),
+                                  {identity.id, identity.format, identity.app}))
       return roll_back(failure());
     if (is_unclaimed(has, options_.app) &&
         !execute(compile("UPDATE ringside_store SET app = ?1"), {options_.app}))
       return roll_back(failure());
     const auto version = schema_version();
     if (!version || !commit()) return roll_back(failure());
-    id_ = id;
+    identity_ = identity;
     schema_version_ = *version;
     return {};
   }
@@ -543,20 +489,16 @@ class File final : public SqlStore {
     is_log_stuck_ = used - copied > stuck_log_pages;
     const bool is_idle = std::exchange(log_used_, used) == used;
     if (size <= large_log_pages || copied < used || (!is_idle && used > size / 8)) return {};
-    sqlite()->sqlite3_busy_timeout(db_.get(), 0);  // all writers would wait while this waits for a reader
+    sqlite()->sqlite3_busy_timeout(db(), 0);  // all writers would wait while this waits for a reader
     const bool is_done = run("PRAGMA wal_checkpoint(TRUNCATE)");
-    sqlite()->sqlite3_busy_timeout(db_.get(), static_cast<int>(lock_timeout.count()));
+    sqlite()->sqlite3_busy_timeout(db(), static_cast<int>(lock_timeout.count()));
     return is_done ? Answer<void>() : failure();
   }
 
-  std::string path_;
   Options options_;
   std::optional<LockFile> lock_;
   std::vector<std::pair<std::string, ino_t>> files_;  // path and inode of the database and its log at open()
-  std::unique_ptr<sqlite3, CloseDb> db_;
-  // Declared after db_, so that the statements are finalized before the database is closed.
-  std::map<std::string, Statement, std::less<>> statements_;
-  std::string id_;
+  Identity identity_;
   WallTime sweep_at_{};
   Instant checked_until_{};
   std::int64_t schema_version_ = 0;
@@ -575,8 +517,7 @@ Connector file_connector(const std::string& path, const Options& options) {
 }
 
 std::vector<Finding> check_file(const std::string& path) {
-  auto found = File(path, {}).examine();
-  return {found ? std::move(*found) : Finding{Finding::Level::error, found.error().text}};
+  return File(path, {}).examine();
 }
 
 }  // namespace ringside::store

@@ -16,8 +16,6 @@ namespace ringside::store {
 using keys::Obstacle;
 using keys::Written;
 
-constexpr std::string_view file_scheme = "file:";
-
 keys::Row row_of(const ResultRow& row) {
   keys::Row found{.version = {row.number(1)}, .value = nullptr, .expires = row.time(4), .alarm = row.time(5)};
   if (!row.is_null(2)) found.value = keys::Value::make(row.text(2), row.text(3));
@@ -69,12 +67,6 @@ void MessageRows::add(const keys::Write& write) {
                   millis(each->due), each->every.count(), each->failures, millis(each->failing_since),
                   keep(key_text(each->cause)), Bytes{keep(std::move(request))}});
   }
-}
-
-KeyedResponse response_of(const ResultRow& row) {
-  const auto id = keys::parse_repeat_id(row.text(1)).value_or(keys::RepeatId{});
-  keys::StoredResponse response{id, std::string(row.text(2)), row.time(3)};
-  return {key_of(row.text(0)), std::make_shared<const keys::StoredResponse>(std::move(response))};
 }
 
 void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
@@ -133,7 +125,7 @@ Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_v
   };
   static const std::string messages = "SELECT " + message_column_names + " FROM ringside_messages WHERE ",
                            streams = "SELECT " + stream_column_names +
-                                     " FROM ringside_streams WHERE expires <> 1 AND ";
+                                     ", forks FROM ringside_streams WHERE expires <> 1 AND ";
   auto added = add(&keys::Row::outbox, messages, message_of, &keys::Message::number, keys::Outbox::make);
   if (added) added = add(&keys::Row::streams, streams, stream_of, &keys::Stream::name, keys::Streams::make);
   if (!added) return std::move(added).error();
@@ -146,8 +138,10 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
                                                                WallTime now) {
   std::map<keys::RepeatId, keys::StoredResponsePtr> there;
   auto done = select_answers(wanted, [&there](const ResultRow& row) {
-    const auto answer = response_of(row).answer;
-    if (answer->expires != WallTime{}) there[answer->id] = answer;
+    const auto id = keys::parse_repeat_id(row.text(0)).value_or(keys::RepeatId{});
+    if (row.number(2) == 0) return;  // a receipt that an earlier version's restore has cancelled
+    there[id] = std::make_shared<const keys::StoredResponse>(
+        keys::StoredResponse{id, std::string(row.text(1)), row.time(2)});
   });
   if (!done) return std::move(done).error();
   std::vector<keys::RepeatId> late;
@@ -168,11 +162,10 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
 
 Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) {
-  const std::string sql = R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
+  constexpr const char* sql = R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
          WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
-           AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)))" +
-                          std::string(has_messages() ? " OR next_message > 0" : "") +
-                          (has_streams() ? " OR streams_until > 0" : "") + ") ORDER BY key LIMIT $6";
+           AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)) OR next_message > 0 OR streams_until > 0)
+         ORDER BY key LIMIT $6)";
   const std::string begin = key_text(prefix), last = key_text(after);
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;
@@ -225,25 +218,19 @@ Answer<std::vector<KeyedMessage>> SqlStore::list_messages(std::string_view key, 
   return found;
 }
 
-Answer<std::vector<KeyedResponse>> SqlStore::list_answers(keys::RepeatId after, int most, WallTime now) {
-  constexpr const char* sql =
-      R"(SELECT key, id, answer, expires FROM ringside_answers
-         WHERE id > $1 AND (expires > $2 OR answer = $3) ORDER BY id LIMIT $4)";
-  std::vector<KeyedResponse> found;
-  auto done = select(sql, {to_string(after), millis(now), Bytes{keys::erased_response}, most},
-                     [&](const ResultRow& row) { found.push_back(response_of(row)); });
-  if (!done) return std::move(done).error();
-  return found;
-}
-
 Written not_written(const Failure& failure) {
   return {.obstacle = failure.obstacle, .cause = failure.text};
 }
 
 Answer<std::vector<Written>> SqlStore::write_apart(std::span<const keys::Write> writes, WallTime now) {
-  auto all = write_together(writes, now);
-  if (all || all.error().obstacle == Obstacle::none) return all;
-  if (writes.size() == 1) return std::vector{not_written(all.error())};
+  const auto is_like_first = [writes](const keys::Write& each) {
+    return each.row.generation == writes.front().row.generation;
+  };
+  if (std::ranges::all_of(writes, is_like_first)) {
+    auto all = write_together(writes, now);
+    if (all || all.error().obstacle == Obstacle::none) return all;
+    if (writes.size() == 1) return std::vector{not_written(all.error())};
+  }
   auto first = write_apart(writes.first(writes.size() / 2), now);
   if (!first) return first;
   auto second = write_apart(writes.subspan(writes.size() / 2), now);
@@ -277,7 +264,8 @@ Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes
     result.now = std::move(row->now);
     result.was_missing = row++->was_missing;
     // An unwritten row with the expected version was skipped by a trigger. Reject it, or retries never end.
-    if (result.obstacle == Obstacle::none && result.now.version == writes[i].was) {
+    if (result.obstacle == Obstacle::none && result.now.version == writes[i].was &&
+        result.now.generation == writes[i].row.generation) {
       result.obstacle = Obstacle::rejected;
       result.cause =
           "the database has skipped the row without an error; check the triggers of ringside_state";
@@ -301,10 +289,14 @@ std::string new_id() {
   return hex((std::uint64_t{device()} << 32) | device(), 16);
 }
 
+std::optional<std::string> path_of(const Options& options) {
+  std::string_view where = options.where;
+  return take_prefix(where, "file:") ? std::optional(std::string(where)) : std::nullopt;
+}
+
 Connector connector(const Options& options) {
-  return options.where.starts_with(file_scheme)
-             ? file_connector(options.where.substr(file_scheme.size()), options)
-             : postgres_connector(options);
+  const auto path = path_of(options);
+  return path ? file_connector(*path, options) : postgres_connector(options);
 }
 
 Answer<std::unique_ptr<Store>> open(const Options& options) {
@@ -312,9 +304,8 @@ Answer<std::unique_ptr<Store>> open(const Options& options) {
 }
 
 std::vector<Finding> check(const Options& options) {
-  const std::string& where = options.where;
-  return where.starts_with(file_scheme) ? check_file(where.substr(file_scheme.size()))
-                                        : check_postgres(options);
+  const auto path = path_of(options);
+  return path ? check_file(*path) : check_postgres(options);
 }
 
 }  // namespace ringside::store

@@ -50,11 +50,6 @@ struct KeyedStream {
   keys::StreamPtr stream;
 };
 
-struct KeyedResponse {
-  std::string key;  // the original key, without the table's percent-encoding
-  keys::StoredResponsePtr answer;
-};
-
 // Which server has which slices.
 struct Layout {
   keys::ServerMap map{};
@@ -70,6 +65,7 @@ struct Status {
   std::shared_ptr<const Layout>
       layout{};           // the same object while nothing changes; null: there is only server 0
   std::string warning{};  // a sentence about trouble that does not stop the store; empty: none
+  std::string app{};      // id of the app that owns the store; empty: none
 };
 
 // A connection to one server of the database. It serves all keys, but those of its own slices fastest and
@@ -80,7 +76,8 @@ class Store {
 
   // Connects again if the connection was lost. All other functions do so too. Usually costs no round trip.
   virtual Answer<void> connect() = 0;
-  // Fails if the store is not the one that was opened. Call it regularly: it also refreshes the layout.
+  // Fails if the store is not the one that was opened. Call it regularly: it also refreshes the layout, and shows
+  // copy() that the store is in use.
   virtual Answer<Status> status() = 0;
 
   // Returns the rows of these keys, in the same order. A key without a row has version 0.
@@ -118,13 +115,8 @@ class Store {
                                                        std::int64_t from) = 0;
   // Returns the next page of a scan, with up to `most` alarms. It reads no rows of other slices.
   virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
-  // Returns up to `most` receipts and unexpired stored responses after `after`, ordered by id.
-  virtual Answer<std::vector<KeyedResponse>> list_answers(keys::RepeatId after, int most, WallTime now) = 0;
-  // Stores responses without checking their keys' rows. Each replaces any earlier response to its request. One that
-  // expires at the epoch counts as none, even as a receipt.
-  virtual Answer<void> add_answers(std::span<const KeyedResponse>) = 0;
   // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses, except receipts of stored
-  // messages, the rest of deleted streams, and rows and streams that have been empty or expired for a day.
+  // messages, the rest of deleted streams, and rows, values and streams that have been empty or expired for a day.
   // Returns the delay until the next call. Locked rows are left for that call. If the
   // database refuses to delete a row, the result is a Failure with an obstacle. With several servers, only
   // the shards of these slices are cleaned.
@@ -157,7 +149,7 @@ struct Options {
   Millis fsync{1000};    // SQLite: time between syncs; a power cut may lose unsynced writes. 0: each commit
   Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row, delaying all other writes
   // What opening may do to the tables in PostgreSQL; each includes the former. Earlier versions of ringside cannot
-  // use distributed tables. A file that has tables is always converted.
+  // use distributed tables. With `nothing` the store is only read, also a file, and must need no conversion.
   enum class Prepares : std::uint8_t { nothing, tables, distribution } prepares = Prepares::distribution;
   std::shared_ptr<Password> password = std::make_shared<Password>();  // never null
 };
@@ -176,5 +168,22 @@ struct Finding {
 };
 // Examines a store without changing it.
 [[nodiscard]] std::vector<Finding> check(const Options&);
+
+// --- backups (decisions/0099)
+
+struct Copied {
+  std::uint64_t keys = 0, rows = 0, bytes = 0;  // `rows` and `bytes` are those of all tables
+};
+// Makes the store `to` equal to one snapshot of `from`, without what has expired, and gives it a new generation.
+// `from` is only read. Memory is needed for about a megabyte of rows, or for the largest row. `on_progress` is
+// called after each such batch.
+//
+// Fails without a change if `from` is an unfinished copy or a Citus in use, or if `to` is in use, is another app's, or
+// has keys and `replaces` is false. After a later failure or a kill, a `to` that had keys still has them. Any other
+// is marked as unfinished, and only another copy() accepts it.
+Answer<Copied> copy(const Options& from, const Options& to, bool replaces,
+                    const std::function<void(const Copied&)>& on_progress);
+// Gives a store a new generation, as is needed after other programs have restored it. Members may be running.
+Answer<void> renew(const Options&);
 
 }  // namespace ringside::store

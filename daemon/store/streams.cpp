@@ -29,12 +29,12 @@ const std::string abandon_streams =
     R"(UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, producers = NULL, tail = NULL
        WHERE key = $1 AND slice = $2 AND name BETWEEN $3 AND $4 AND expires <> 1)";
 
-// Chunks are stored under their stream's id, so that neither a read nor a sweep can meet those of a successor.
-std::string chunks_name(const keys::Stream& stream) {
-  return hex(static_cast<std::uint64_t>(stream.id), 16);
-}
-
 }  // namespace
+
+// Chunks are stored under their stream's id, so that neither a read nor a sweep can meet those of a successor.
+std::string chunks_name(std::int64_t stream_id) {
+  return hex(static_cast<std::uint64_t>(stream_id), 16);
+}
 
 KeyedStream stream_of(const ResultRow& row) {
   const std::string_view writers = row.text(9), seq = writers.substr(0, writers.find('\n'));
@@ -45,7 +45,8 @@ KeyedStream stream_of(const ResultRow& row) {
                       .is_closed = row.number(6) != 0,
                       .seq = std::string(seq),
                       .producers = std::string(writers.substr(seq.size())),
-                      .tail = std::string(row.text(10))};
+                      .tail = std::string(row.text(10)),
+                      .forks = std::string(row.text(11))};
   if (row.number(7) >= 0) stream.lifetime = Millis(row.number(7));
   if (row.number(8) != 0) stream.expires = row.time(8);
   return {key_of(row.text(0)), std::make_shared<const keys::Stream>(std::move(stream))};
@@ -60,7 +61,7 @@ StreamWrites::StreamWrites(const keys::Write& write)
     const std::string& name = texts_.emplace_back(key_text(had->name));
     room -= had->tail_start();
     room < 0 ? add(abandon_streams, name, {name}) : add(delete_stream, name, {had->id});
-    if (room >= 0) add(delete_chunks, chunks_name(*had), {had->length});
+    if (room >= 0) add(delete_chunks, chunks_name(had->id), {had->length});
   }
   // There may be streams that the key's row does not know of, because a sweep has deleted an earlier row first.
   if (write.erases) add(abandon_streams, "", {"\x7f"});
@@ -92,7 +93,7 @@ void StreamWrites::add_stream(const keys::Stream& stream, std::int64_t stored) {
         joined += next++->bytes->bytes();
       bytes = joined;
     }
-    add(insert_chunk, chunks_name(stream), {start, Bytes{bytes}});
+    add(insert_chunk, chunks_name(stream.id), {start, Bytes{bytes}});
   }
 }
 
@@ -110,7 +111,7 @@ Answer<std::vector<keys::Chunk>> SqlStore::read_chunks(std::string_view key, con
     if (found.empty() ? chunk.start <= from && from < chunk.end() : chunk.start == found.back().end())
       found.push_back(std::move(chunk));
   };
-  auto done = select(sql, {key_text(key), keys::slice_of(key), chunks_name(stream), from, until}, add);
+  auto done = select(sql, {key_text(key), keys::slice_of(key), chunks_name(stream.id), from, until}, add);
   if (!done) return std::move(done).error();
   return found;
 }
@@ -118,8 +119,8 @@ Answer<std::vector<keys::Chunk>> SqlStore::read_chunks(std::string_view key, con
 Answer<std::vector<KeyedStream>> SqlStore::list_streams(std::string_view key, std::string_view name, int most,
                                                         WallTime now) {
   static const std::string sql =
-      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '' FROM ringside_streams
-         WHERE key >= $1 AND (key > $1 OR name > $2) AND (expires = 0 OR expires > $3)
+      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '', forks
+         FROM ringside_streams WHERE key >= $1 AND (key > $1 OR name > $2) AND (expires = 0 OR expires > $3)
          ORDER BY key, slice, name LIMIT $4)";
   std::vector<KeyedStream> found;
   auto done = select(sql, {key_text(key), key_text(name), millis(now), most},
@@ -132,12 +133,12 @@ Answer<std::vector<KeyedStream>> SqlStore::list_streams(std::string_view key, st
 Answer<bool> SqlStore::sweep_streams(
     const std::function<Answer<void>(const std::string&, const OnRow&)>& find) {
   std::vector<std::pair<KeyedStream, std::string>> expired;  // with the name as it is stored
-  auto done = find("SELECT " + stream_column_names + " FROM ringside_streams WHERE expires > 0 AND ",
+  auto done = find("SELECT " + stream_column_names + ", forks FROM ringside_streams WHERE expires > 0 AND ",
                    [&](const ResultRow& row) { expired.emplace_back(stream_of(row), row.text(2)); });
   std::int64_t room = deleted_at_once;
   for (auto each = expired.begin(); done && room > 0 && each != expired.end(); ++each) {
     const keys::Stream& stream = *each->first.stream;
-    const std::string key = key_text(each->first.key), name = chunks_name(stream);
+    const std::string key = key_text(each->first.key), name = chunks_name(stream.id);
     const std::int64_t slice = keys::slice_of(each->first.key);
     std::int64_t first = stream.length;
     done = select("SELECT start FROM ringside_chunks" + of_stream + " ORDER BY start LIMIT 1",

@@ -87,22 +87,22 @@ class Postgres:
             self.stop()
         shutil.rmtree(self.folder)
 
-    def store(self, port=None):
+    def store(self, port=None, database="postgres"):
         """The value of state.store, which takes no password: it is in a file that only this user can read. `port`: that of a
         relay before the server."""
         file = self.folder / "passfile"
-        file.write_text(f"127.0.0.1:*:postgres:ringside:{self.password}\n", encoding="ascii")
+        file.write_text(f"127.0.0.1:*:*:ringside:{self.password}\n", encoding="ascii")
         file.chmod(0o600)
-        return f"postgres://ringside@127.0.0.1:{port or self.port}/postgres?passfile={file}"
+        return f"postgres://ringside@127.0.0.1:{port or self.port}/{database}?passfile={file}"
 
     def run(self, program, *arguments):
         subprocess.run([self.programs / program, *arguments], cwd=self.folder, user=self.user, group=self.user,
                        extra_groups=[] if self.user else None, check=True, stdout=subprocess.DEVNULL)
 
-    def sql(self, text, port=None):
+    def sql(self, text, port=None, database="postgres"):
         """Runs statements in a session of their own. Returns the rows, each on a line with `|` between its columns. `port`: that
         of a pool before the server."""
-        url = f"{self.url}?port={port}" if port else self.url
+        url = f"{self.url}?port={port or self.port}&dbname={database}"
         done = subprocess.run([self.programs / "psql", "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--command", text, url],
                               capture_output=True, text=True, check=False)
         if done.returncode != 0:

@@ -2,7 +2,9 @@
 test_state_servers.py tests the code for several servers without Citus."""
 import concurrent.futures
 import contextlib
+import signal
 import subprocess
+import time
 import unittest
 
 import pytest
@@ -140,6 +142,31 @@ class Distribution(OnCitus):
         self.start(self.database.store(), "a")
         self.assert_distributed()
         self.assert_filled()
+
+    def test_a_store_in_use_is_neither_copied_nor_replaced(self):
+        backup = f"file:{self.folder}/backup.db"
+        self.start(self.database.store(), "a")
+        self.stop()
+        self.assertEqual(run("state", "copy", self.database.store(), backup, timeout=WAIT_SECONDS)[0], 0)
+        self.start(self.database.store(), "a")
+        for stores, remedy in ([self.database.store(), backup], "citus_create_restore_point"), ([backup, self.database.store()], "stop all"):
+            code, _, said = run("state", "copy", *stores, "--replace", timeout=WAIT_SECONDS)
+            self.assertEqual((code, "is in use" in said, remedy in said), (1, True, True), said)
+
+    def test_workers_refuse_the_changes_of_an_earlier_generation(self):
+        """Without the coordinator a member cannot learn of the generation before it writes."""
+        self.start(self.database.store(), "a")
+        self.wait_servers(1 + len(self.database.workers))
+        self.assertEqual(self.post("k").body, b"1")
+        daemon = self.cluster.hosts[-1].daemon
+        daemon.kill(signal.SIGSTOP)
+        self.assertEqual(run("state", "renew", self.database.store(), timeout=WAIT_SECONDS)[0], 0)
+        self.database.sql("DELETE FROM ringside_state")
+        self.database.coordinator.stop()
+        self.addCleanup(self.database.coordinator.start)
+        daemon.kill(signal.SIGCONT)
+        time.sleep(2)  # a member doubts its memory for a second after a pause
+        self.assertEqual([self.post("k")["Ringside-Error"], self.post("k").body], ["state_changed", b"1"])
 
 
 class Commits(OnCitus):

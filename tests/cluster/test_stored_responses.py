@@ -342,7 +342,7 @@ class Erasure(TwoHosts):
         self.assertIn("--version-is", [flag for flag, *_ in flags])
         for flag, value, text in flags:
             named = re.split(", | and ", ", ".join(re.findall(r"with ([\w, ]+):", text)))
-            for verb in {"get", "set", "rm", "ls", "check", "copy", "import"}.difference(named):
+            for verb in {"get", "set", "rm", "ls", "check", "copy", "restore", "renew", "import"}.difference(named):
                 code, _, said = run("state", verb, "k", flag, *value.split(), "--addr", "127.0.0.1:1", timeout=WAIT_SECONDS)
                 self.assertEqual((code, f"{flag} is for {' or '.join(named)}, not" in said), (2, True), (verb, said))
 

@@ -366,8 +366,11 @@ std::optional<std::vector<keys::Row>> read_versions(store::Store& target, dapr::
                            "the target has state for the key already; --replace replaces it");
         is_free = false;
       }
-      versions.push_back(
-          {.version = row.version, .value = nullptr, .outbox = row.outbox, .streams = row.streams});
+      versions.push_back({.version = row.version,
+                          .value = nullptr,
+                          .outbox = row.outbox,
+                          .streams = row.streams,
+                          .generation = row.generation});
     }
   return is_free ? std::optional(std::move(versions)) : std::nullopt;
 }
@@ -388,7 +391,8 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
                         .row = {.version = was->version.next(rng),
                                 .value = keys::Value::make(dapr::encode(document), dapr::document_type),
                                 .expires = lifetime == Millis::zero() ? WallTime{} : now + lifetime,
-                                .alarm = next == nullptr ? WallTime{} : next->due()},
+                                .alarm = next == nullptr ? WallTime{} : next->due(),
+                                .generation = was->generation},
                         .was = was->version,
                         .had = was->outbox,
                         .had_streams = was->streams});

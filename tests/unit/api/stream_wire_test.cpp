@@ -96,6 +96,22 @@ TEST_CASE("an offset has one spelling, sorts by position, and is valid only in i
   CHECK(position("-1") == "no_stream");
 }
 
+TEST_CASE("after copies of the store an offset is right up to where its stream has forked, and gone beyond") {
+  keys::Stream stream{.id = 100, .length = 30, .forks = " 10 1000 20 2000"};
+  const auto position = [&](std::int64_t id, std::int64_t at) {
+    const auto found =
+        api::position_in(std::make_shared<const keys::Stream>(stream), api::to_string({id, at}));
+    return found ? std::to_string(*found) : code_of(found.error());
+  };
+  CHECK(stream.offset_id() == 2100);
+  CHECK((position(100, 10) == "10" && position(1100, 20) == "20" && position(2100, 30) == "30"));
+  for (const auto& [id, at] : {std::pair(100, 11), {100, 99}, {1100, 21}, {1600, 5}})
+    CHECK(position(id, at) == "stream_gone");
+  CHECK(position(2100, 31) == "bad_offset");
+  stream.id = std::numeric_limits<std::int64_t>::max();
+  CHECK(position(stream.offset_id(), 30) == "30");
+}
+
 TEST_CASE("the name of a stream is the decoded rest of its path") {
   const std::string longest = "/" + std::string(limits::stream_field_bytes, 'n'), longer = longest + "n";
   const std::string_view cases[][2] = {{"?a=/b", ""},

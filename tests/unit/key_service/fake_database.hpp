@@ -136,10 +136,6 @@ class FakeDatabase {
                                                  std::int64_t) override {
       return unsupported_;
     }
-    Answer<std::vector<store::KeyedResponse>> list_answers(keys::RepeatId, int, WallTime) override {
-      return unsupported_;
-    }
-    Answer<void> add_answers(std::span<const store::KeyedResponse>) override { return unsupported_; }
 
    private:
     // Waits while `mode` is `hangs`, and returns whether it is `works` then.

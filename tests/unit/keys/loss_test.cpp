@@ -38,6 +38,17 @@ struct Stored : Node {
 
 }  // namespace
 
+TEST_CASE("a change does not write a value again that a sweep may have removed") {
+  Stored node;
+  REQUIRE(node.changes(Change{.lifetime = 1h}) == "stored");
+  node.now.wall += 2h;
+  REQUIRE(node.changes(Change{.alarm = node.now.wall + 100h}) == "stored");
+  CHECK(node.store["k"].value != nullptr);
+  node.now.wall += tombstone_time;
+  REQUIRE(node.changes(Change{.alarm = node.now.wall + 100h}) == "stored");
+  CHECK(node.store["k"].value == nullptr);
+}
+
 TEST_CASE_METHOD(Stored, "a read reveals a loss once, and memory then follows the store") {
   Row& row = store["k"];
   SECTION("an older version") {

@@ -88,6 +88,7 @@ class World {
   void kill_node(std::size_t node);
   void plan_trouble();
   void make_trouble();
+  void renew_store();
   void move_slice(std::size_t node, std::size_t key);
   void move_key(std::size_t key);
   void ask_for_keys_in_use();
@@ -123,6 +124,7 @@ class World {
   void start_write(std::size_t node, ServerId server);
   void fail_reads(std::size_t node, ServerId server);
   [[nodiscard]] Instant after_pause() { return now_ + 10ms + up_to(200ms); }  // of a failed store thread
+  [[nodiscard]] Row stored_row(std::size_t key) const;
   std::vector<Written> write(const std::vector<std::pair<std::size_t, Write>>& writes);
 
   OfKey& of(const Request& request) { return nodes_[request.node].keys[request.key]; }
@@ -163,6 +165,7 @@ class World {
   Instant now_ = start;
   sim::EventQueue queue_;
   std::vector<SimulatedKey> keys_ = draw_keys(rng_);
+  Generation generation_ = 0;                                      // of the store
   std::vector<Row> store_;                                         // by key
   std::map<RepeatId, StoredResponsePtr> answers_;                  // likewise in the store
   std::map<std::size_t, std::pair<Obstacle, Instant>> obstacles_;  // by key, and until when

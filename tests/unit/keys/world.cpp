@@ -156,6 +156,7 @@ void World::plan_trouble() {
       nodes_[node].table->verify(server);
     });
   }
+  if (!is_calm_ && rng_.chance(1, 3)) queue_.plan(start + up_to(troubled_time), [this] { renew_store(); });
   queue_.plan(start + troubled_time, [this] {
     is_troubled_ = false;
     obstacles_.clear();
@@ -164,6 +165,16 @@ void World::plan_trouble() {
       for (OfServer& each : node.servers) each.cut_off_until = {};
     }
   });
+}
+
+// As `ringside state renew` does. Each member notices that at its next check of the store.
+void World::renew_store() {
+  ++generation_;
+  say(nodes_.size(), "has a new generation");
+  for (std::size_t node = 0; node < nodes_.size(); ++node)
+    at(node, now_ + up_to(limits::store_check), [this, node] {
+      for (ServerId server = 0; server < servers_; ++server) nodes_[node].table->verify(server);
+    });
 }
 
 void World::make_trouble() {
@@ -311,7 +322,7 @@ void World::start_read(std::size_t node, ServerId server) {
                 if (nodes_[node].life != life) return;
                 std::vector<Loaded> rows;
                 for (const std::size_t key : keys)
-                  rows.push_back({store_[key], response_ids(key, ids_with_row_)});
+                  rows.push_back({stored_row(key), response_ids(key, ids_with_row_)});
                 at(node, now_ + back, [this, node, server, rows = std::move(rows)] {
                   for (const Loaded& each : rows)
                     say(node, "has read ", each.row.version, each.responses ? " with ids" : "");
@@ -430,17 +441,24 @@ void World::fail_reads(std::size_t node, ServerId server) {
   });
 }
 
+Row World::stored_row(std::size_t key) const {
+  Row row = store_[key];
+  row.generation = generation_;
+  return row;
+}
+
 std::vector<Written> World::write(const std::vector<std::pair<std::size_t, Write>>& writes) {
   std::vector<Written> results;
   for (const auto& [key, write] : writes) {
     Row& row = store_[key];
     if (const auto found = obstacles_.find(key); found != obstacles_.end() && found->second.second > now_) {
-      results.push_back({false, row, found->second.first, "an obstacle"});
+      results.push_back({false, stored_row(key), found->second.first, "an obstacle"});
       continue;
     }
-    const bool was_missing = row.version == Version{} && write.was != Version{};
-    const bool takes = row.version == write.was || was_missing;
-    results.push_back({.stored = takes, .now = takes ? Row{} : row, .was_missing = was_missing});
+    const bool is_current = write.row.generation == generation_;
+    const bool was_missing = is_current && row.version == Version{} && write.was != Version{};
+    const bool takes = is_current && (row.version == write.was || was_missing);
+    results.push_back({.stored = takes, .now = takes ? Row{} : stored_row(key), .was_missing = was_missing});
     if (!takes) continue;
     for (const auto& answer : write.answers) answers_[answer->id] = answer;
     judge_.on_row(key, row, write.row, now_);

@@ -1,8 +1,9 @@
 // A cluster in virtual time that exercises keys::Table: members with one table each, their shared store,
 // their apps, and clients. The seed determines settings, key ownership, requests and faults. One run in three
 // is calm: a key has one owner at a time, and the store always responds. Then every response must show the
-// latest value. In the other runs two members may own a key, members pause or die, the store fails, and rows
-// are locked or rejected. With an even seed the keys move between several servers of the store.
+// latest value. In the other runs two members may own a key, members pause or die, the store fails or gets a
+// new generation, and rows are locked or rejected.
+// With an even seed the keys move between several servers of the store.
 #pragma once
 
 #include <array>

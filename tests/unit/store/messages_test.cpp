@@ -208,7 +208,7 @@ TEST_CASE("a receipt outlives its expiry for as long as its message is stored") 
   keys::Write write = at.write_of("r", {});
   write.answers = {keys::receipt_of(kept.id, now), keys::receipt_of(gone.id, now)};
   REQUIRE(test::outcomes(at.store->write(std::array{write}, now)) == "s");
-  const auto receipts = [&at] { return at.store->list_answers({}, 10, now + 9h)->size(); };
+  const auto receipts = [&at] { return std::ranges::count(at.place.of_answers("key"), 'r'); };
   at.sweep(now + 1min);
   CHECK(receipts() == 2);
   CHECK(at.response(kept.id, now + 1h) != nullptr);
@@ -223,14 +223,15 @@ TEST_CASE("a receipt outlives its expiry for as long as its message is stored") 
   CHECK(receipts() == 0);
 }
 
-TEST_CASE("a receipt that expires at the epoch cancels an earlier one") {
+TEST_CASE("a receipt that expires at the epoch counts as none") {
   Outboxes at(GENERATE(from_range(test::engines())));
   const keys::RepeatId id = at.send("k", "a").id;
-  for (const WallTime expires : {now, WallTime{}}) {
-    const store::KeyedResponse receipt{"r", keys::erased({.id = id, .expires = expires})};
-    REQUIRE(at.store->add_answers(std::array{receipt}).has_value());
-    CHECK((at.response(id, now + 1h) != nullptr) == (expires == now));
-  }
+  keys::Write write = at.write_of("r", {});
+  write.answers = {keys::receipt_of(id, now)};
+  REQUIRE(test::outcomes(at.store->write(std::array{write}, now)) == "s");
+  CHECK(at.response(id, now + 1h) != nullptr);
+  at.place.run("UPDATE ringside_answers SET expires = 0");
+  CHECK(at.response(id, now + 1h) == nullptr);
 }
 
 TEST_CASE("a receipt is made up only for a message that is late and no longer stored") {

@@ -11,6 +11,7 @@
 
 #include "daemon/store/engines.hpp"
 #include "daemon/store/postgres_connection.hpp"
+#include "daemon/store/tables.hpp"
 #include "tests/support/temp_dir.hpp"
 
 namespace ringside::test {
@@ -88,6 +89,21 @@ class StorePlace {
     store::sqlite()->sqlite3_close_v2(db);
     INFO(sql);
     REQUIRE(done == SQLITE_OK);
+  }
+  // Returns a column of all stored responses, by their ids, with a space after each.
+  [[nodiscard]] std::string of_answers(const std::string& column) const {
+    const store::Options options{.where = where()};
+    const auto use = store::Tables::Use::read;
+    const auto tables =
+        schema_ ? store::postgres_tables(options, use) : store::file_tables(*store::path_of(options), use);
+    REQUIRE(tables.has_value());
+    std::string all;
+    const auto add = [&all](const store::ResultRow& row) {
+      all.append(row.text(0)).append(" ");
+      return store::Answer<void>();
+    };
+    REQUIRE((*tables)->run("SELECT " + column + " FROM ringside_answers ORDER BY id", add).has_value());
+    return all;
   }
 
  private:

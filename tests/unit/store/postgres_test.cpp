@@ -95,13 +95,15 @@ TEST_CASE("the retry of a write whose reply was lost still tells that its row wa
 TEST_CASE("the source of a copy is read without creating or converting its tables") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
-  const store::Options source{.where = schema.url(), .prepares = store::Options::Prepares::nothing};
+  const test::TempDir folder;
+  const store::Options copy{.where = "file:" + folder.path("copy.db")};
   REQUIRE(test::outcomes(open(schema.url(), "")->write(std::vector<Write>{{"k", row(1, "a"), {}}}, now)) ==
           "s");
-  schema.ask("ALTER TABLE ringside_state DROP slice");
-  const auto opened = store::open(source);
-  REQUIRE(opened.has_value());
-  CHECK((*opened)->list("", "", 10, now)->size() == 1);
+  schema.ask("ALTER TABLE ringside_state DROP slice, DROP alarm, DROP alarm_trace, DROP streams_until");
+  schema.ask("DROP TABLE ringside_streams, ringside_chunks");
+  schema.ask("ALTER TABLE ringside_store DROP generation");
+  REQUIRE(store::copy({.where = schema.url()}, copy, false, {}).has_value());
+  CHECK(open(copy.where, "")->list("", "", 10, now)->size() == 1);
   CHECK(
       schema.ask("SELECT FROM pg_attribute WHERE attrelid = 'ringside_state'::regclass AND attname = 'slice'")
           .size() == 0);
@@ -232,9 +234,9 @@ TEST_CASE("a store that is too old to be read as it is, is refused with the comm
   PostgresSchema schema;
   open(schema.url(), "");
   const store::Options reading{.where = schema.url(), .prepares = store::Options::Prepares::nothing};
-  schema.ask("ALTER TABLE ringside_state DROP slice");
+  schema.ask("DROP INDEX ringside_answers_key");
   CHECK(store::open(reading).has_value());
-  schema.ask(GENERATE("ALTER TABLE ringside_state DROP alarm", "DROP TABLE ringside_answers"));
+  schema.ask(GENERATE("ALTER TABLE ringside_state DROP alarm", "ALTER TABLE ringside_streams DROP forks"));
   const auto opened = store::open(reading);
   REQUIRE_FALSE(opened.has_value());
   CHECK(has(opened.error(), "--write"));

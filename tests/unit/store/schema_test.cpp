@@ -19,7 +19,8 @@ const Names since_slices{"ringside_answers.slice",    "ringside_state.slice",
                          "ringside_chunks",           "ringside_state.alarm_trace",
                          "ringside_messages_failing", "ringside_state.next_message",
                          "ringside_state_next",       "ringside_streams.tail",
-                         "ringside_streams_expires",  "ringside_state.streams_until"};
+                         "ringside_streams_expires",  "ringside_state.streams_until",
+                         "ringside_streams.forks",    "ringside_store.generation"};
 
 Names all_but(const std::string& name = {}) {
   Names names = before_slices;
@@ -30,7 +31,7 @@ Names all_but(const std::string& name = {}) {
 
 store::Answer<Statements> missing(const store::Contents& has, const std::string& app = "shop",
                                   const std::string& known_id = {}) {
-  return store::missing_parts(has, {"text", "bytea"}, "the place", app, known_id);
+  return store::missing_parts(has, {"text", "bytea"}, "the place", {app, known_id});
 }
 
 }  // namespace
@@ -60,7 +61,9 @@ TEST_CASE("a store of the earlier version gets only additions, with which that v
                    "ALTER TABLE ringside_state ADD COLUMN alarm_trace bytea",
                    "ALTER TABLE ringside_state ADD COLUMN next_message bigint NOT NULL DEFAULT 0",
                    "ALTER TABLE ringside_streams ADD COLUMN tail bytea",
-                   "ALTER TABLE ringside_state ADD COLUMN streams_until bigint NOT NULL DEFAULT 0"});
+                   "ALTER TABLE ringside_state ADD COLUMN streams_until bigint NOT NULL DEFAULT 0",
+                   "ALTER TABLE ringside_streams ADD COLUMN forks text NOT NULL DEFAULT ''",
+                   "ALTER TABLE ringside_store ADD COLUMN generation bigint NOT NULL DEFAULT 0"});
 }
 
 TEST_CASE("a creation or conversion that was interrupted is completed") {
@@ -90,6 +93,9 @@ TEST_CASE("a store that has lost tables, or is not this member's, is refused for
             "",
             "update this ringside"},
            {{store::Identity{"id", store::plain_format, "chat"}, all_but()}, "", "the app 'chat'"},
+           {{store::Identity{"id", store::plain_format, "shop", store::unfinished}, all_but()},
+            "",
+            "has not finished"},
        }) {
     CAPTURE(words);
     const auto refused = missing(has, "shop", known_id);

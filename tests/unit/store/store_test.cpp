@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 
 #include <array>
+#include <fstream>
 #include <thread>
 
 #include "tests/unit/store/place.hpp"
@@ -237,19 +238,10 @@ TEST_CASE("a response is stored together with its row, or not at all") {
          *found->at(4) == *first));
   CHECK_FALSE(store->answers(ids, now + 1h)->front());
 
-  const auto listed = *store->list_answers({}, 2, now);
-  REQUIRE(listed.size() == 2);
-  CHECK((listed[0].key == "a" && *listed[0].answer == *first && *listed[1].answer == *second));
-  CHECK(store->list_answers({2, 7}, 10, now)->size() == 1);
-  REQUIRE(store->add_answers(std::vector<store::KeyedResponse>{{"a", answer(1, "new")}, {"c", late}})
-              .has_value());
-  CHECK(store->answers(ids, now)->at(2)->response == "new");
-  CHECK(store->answers(std::vector<keys::WantedResponse>{{{3, 7}, keys::slice_of("c")}}, now)
-            ->front()
-            ->response == "late");
+  CHECK(place.of_answers("key") == "a a b ");
 
   REQUIRE(store->maintain(now + 2h, keys::all_slices).has_value());
-  CHECK(store->list_answers({}, 10, now)->empty());
+  CHECK(place.of_answers("key").empty());
 }
 
 TEST_CASE("erasure removes the stored responses of its key, except those written with it") {
@@ -258,12 +250,7 @@ TEST_CASE("erasure removes the stored responses of its key, except those written
   const auto answer = [](std::uint64_t id) {
     return std::make_shared<const keys::StoredResponse>(keys::StoredResponse{{id, 7}, "Alice", now + 1h});
   };
-  const auto responses = [&] {
-    std::string all;
-    const auto listed = *store->list_answers({}, 10, now);
-    for (const auto& each : listed) all += each.answer->response + " ";
-    return all;
-  };
+  const auto responses = [&] { return place.of_answers("answer"); };
   const Row one = row(1, "a"), gone{row(2, "").version, nullptr, now};
   REQUIRE(store
               ->write(std::vector<Write>{{"a b", one, {}, {answer(1)}},
@@ -296,6 +283,44 @@ TEST_CASE("a table of answers in PostgreSQL from an earlier version gets the ind
             .size() == 1);
 }
 
+TEST_CASE("after a new generation no row is written that was read before, even if the store lacks its key") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto store = open(place.where(), "");
+  const Row one = row(1, "a"), two = row(2, "b");
+  REQUIRE(test::outcomes(store->write(std::vector<Write>{{"a", one, {}}}, now)) == "s");
+  const std::string before = store->status()->incarnation;
+  REQUIRE(store::renew({.where = place.where()}).has_value());
+
+  std::vector<Write> writes{
+      {"a", two, one.version, {test::store_answer(1, "a")}}, {"gone", two, one.version}, {"new", one, {}}};
+  const auto refused = store->write(writes, now);
+  REQUIRE(test::outcomes(refused) == "vvv");
+  CHECK(refused->front().now.version == one.version);
+  CHECK(store->list("", "", 9, now)->size() == 1);
+  CHECK(place.of_answers("key").empty());
+  CHECK(store->status()->incarnation != before);
+
+  writes[0].row.generation = refused->front().now.generation;
+  writes[2].row.generation = store->read(std::array{std::string_view("new")})->front().generation;
+  CHECK(test::outcomes(store->write(writes, now)) == "svs");
+}
+
+TEST_CASE("a sweep removes an expired value whose key still has an alarm, and keeps the row") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto store = open(place.where(), "");
+  Row expiring = row(1, "a");
+  expiring.expires = now + 1h;
+  expiring.alarm = now + 100h;
+  REQUIRE(test::outcomes(store->write(std::vector<Write>{{"a", expiring, {}}}, now)) == "s");
+  const auto swept_at = [&](WallTime time) {
+    REQUIRE(store->maintain(time, keys::all_slices).has_value());
+    return store->read(std::array{std::string_view("a")})->front();
+  };
+  CHECK(swept_at(now + 24h).value != nullptr);
+  const Row left = swept_at(now + 26h);
+  CHECK((left.value == nullptr && left.alarm == expiring.alarm && left.version == expiring.version));
+}
+
 TEST_CASE("a store of another app is refused with a remedy") {
   const StorePlace place(GENERATE(from_range(engines())));
   (void)open(place.where(), "shop");
@@ -315,9 +340,16 @@ TEST_CASE("a store that was created without an app belongs to the first app that
 
 TEST_CASE("a place without tables is no source for a copy, which would empty its target") {
   const StorePlace place(GENERATE(from_range(engines())));
-  const auto source = store::open({.where = place.where(), .prepares = store::Options::Prepares::nothing});
+  const test::TempDir folder;
+  const std::string empty = folder.path("empty.db");
+  std::ofstream(empty).close();
+  const std::string where = place.where().starts_with("file:") ? "file:" + empty : place.where();
+  const auto source = store::open({.where = where, .prepares = store::Options::Prepares::nothing});
   REQUIRE_FALSE(source.has_value());
   CHECK_THAT(source.error().text, Catch::Contains("has no tables of ringside"));
+  const auto copied = store::copy({.where = where}, {.where = "file:" + folder.path("copy.db")}, true, {});
+  REQUIRE_FALSE(copied.has_value());
+  CHECK_THAT(copied.error().text, Catch::Contains("has no tables of ringside"));
 }
 
 TEST_CASE("a store folder that cannot be created is a permanent failure") {
@@ -392,9 +424,7 @@ TEST_CASE("rows that the database rejects are named, and the others of their bat
   const auto listed = store->list("", "", 10, now);
   for (const auto& each : *listed) keys += each.key;
   CHECK(keys == "abdg");
-  const auto answers = store->list_answers({}, 10, now);
-  REQUIRE(answers->size() == 1);
-  CHECK(answers->front().key == "a");
+  CHECK(place.of_answers("key") == "a ");
 }
 
 TEST_CASE("a missing table is a failure of the store, not of a row") {
@@ -420,7 +450,7 @@ TEST_CASE("a row that cannot be deleted is not a store failure, and expired resp
   const auto swept = store->maintain(now + 25h, keys::all_slices);
   REQUIRE_FALSE(swept.has_value());
   CHECK(swept.error().obstacle == keys::Obstacle::rejected);
-  CHECK(store->list_answers({}, 10, now)->empty());
+  CHECK(place.of_answers("key").empty());
 }
 
 }  // namespace ringside::store_test

@@ -182,15 +182,4 @@ TEST_CASE("streams are listed in pages until they expire, and their keys until t
   CHECK(logs.store->list("", "", 99, now + 74h)->size() == 1);
 }
 
-TEST_CASE("a store with messages but without streams can be the source of a copy") {
-  if (test::is_without_postgres()) return;
-  Logs logs("postgres");
-  logs.place.run("ALTER TABLE ringside_state DROP streams_until");
-  const auto source =
-      store::open({.where = logs.place.where(), .prepares = store::Options::Prepares::nothing});
-  REQUIRE(source.has_value());
-  CHECK((*source)->list("", "", 9, now).has_value());
-  CHECK((*source)->read(std::array{std::string_view("k")}).has_value());
-}
-
 }  // namespace ringside::store_streams_test

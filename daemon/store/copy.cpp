@@ -1,0 +1,248 @@
+// Backups and restores (decisions/0099). Rows are copied as they are stored, table by table, so nothing of a key's
+// meaning can be lost on the way.
+#include <algorithm>
+
+#include "daemon/base/joined.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/store/tables.hpp"
+
+namespace ringside::store {
+namespace {
+
+constexpr std::size_t copied_rows_at_once = 2000, copied_bytes_at_once = 1 << 20;
+
+// The columns of a table by their types, without `key` and `slice`, which all tables have.
+struct TableColumns {
+  std::string table;
+  std::vector<std::string> numbers, texts, bytes;
+};
+const std::vector<TableColumns>& copied_tables() {
+  static const std::vector<TableColumns> all{
+      {"ringside_state",
+       {"version", "was", "expires", "changed", "alarm", "next_message", "streams_until"},
+       {"type"},
+       {"value", "alarm_trace"}},
+      {"ringside_answers", {"expires"}, {"id"}, {"answer"}},
+      {"ringside_messages",
+       {"number", "due", "every", "failures", "failing_since"},
+       {"id", "name", "receiver", "cause"},
+       {"request"}},
+      {"ringside_streams",
+       {"version", "length", "closed", "lifetime", "expires"},
+       {"name", "type", "forks"},
+       {"producers", "tail"}},
+      {"ringside_chunks", {"start"}, {"name"}, {"bytes"}}};
+  return all;
+}
+
+// The rows of one table on their way to the target. The cells are key, numbers, texts, bytes and slice.
+class RowBatch {
+ public:
+  // A column that an earlier version lacks is 0, empty or null.
+  RowBatch(const TableColumns& of, const Contents& source)
+      : numbers_(of.numbers.size()), texts_(of.texts.size()) {
+    query_ = "SELECT key";
+    for (const auto& [names, otherwise] : {std::pair(&of.numbers, "CAST(0 AS bigint)"),
+                                           std::pair(&of.texts, "''"), std::pair(&of.bytes, "NULL")})
+      for (const std::string& name : *names) {
+        names_.push_back(name);
+        query_ += ", " + (source.parts.contains(of.table + "." + name) ? name : otherwise);
+      }
+    query_ += " FROM " + of.table;
+    names_.emplace_back("slice");
+    into_ = of.table + " (" + joined(names_, ", ") + ")";
+  }
+
+  [[nodiscard]] const std::string& query() const { return query_; }
+
+  // Adds a row of query(). The slice is computed, because an earlier version has not stored it.
+  void add(const ResultRow& row) {
+    for (int column = 0; std::cmp_less(column + 1, names_.size()); ++column) {
+      if (column > 0 && std::cmp_less_equal(column, numbers_))
+        cells_.emplace_back(row.number(column));
+      else if (std::cmp_less_equal(column, numbers_ + texts_))
+        cells_.emplace_back(keep(row.text(column)));
+      else
+        cells_.emplace_back(row.is_null(column) ? Bytes{} : Bytes{keep(row.text(column))});
+    }
+    cells_.emplace_back(std::int64_t{keys::slice_of(key_of(row.text(0)))});
+  }
+
+  // --- the last row
+  [[nodiscard]] Parameter& cell(std::string_view name) {
+    return *(cells_.end() - (names_.end() - std::ranges::find(names_, name)));
+  }
+  [[nodiscard]] std::int64_t number(std::string_view name) { return std::get<std::int64_t>(cell(name)); }
+  [[nodiscard]] std::string_view text(std::string_view name) {
+    return std::get<std::string_view>(cell(name));
+  }
+  [[nodiscard]] std::string_view& bytes(std::string_view name) { return std::get<Bytes>(cell(name)).view; }
+  void drop() { cells_.resize(cells_.size() - names_.size()); }
+
+  [[nodiscard]] bool is_full() const {
+    return bytes_ >= copied_bytes_at_once || cells_.size() >= copied_rows_at_once * names_.size();
+  }
+  Answer<void> flush(Tables& to, Copied& sum) {
+    auto done = cells_.empty() ? Answer<void>() : to.insert(into_, cells_, names_.size());
+    sum.rows += cells_.size() / names_.size();
+    sum.bytes += std::exchange(bytes_, 0);
+    cells_.clear();
+    kept_.clear();
+    return done;
+  }
+
+ private:
+  std::string_view keep(std::string_view text) {
+    bytes_ += text.size();
+    return kept_.emplace_back(text);
+  }
+
+  const std::size_t numbers_, texts_;
+  std::vector<std::string> names_{"key"};
+  std::string query_, into_;
+  std::vector<Parameter> cells_;
+  std::deque<std::string> kept_;
+  std::size_t bytes_ = 0;
+};
+
+// Leaves out what only waits for a sweep. A backup is kept for long, and must not hold what was deleted or erased.
+class LiveRows {
+ public:
+  explicit LiveRows(WallTime now) : now_(millis(now)) {}
+
+  // Returns whether the batch's last row is needed. The rows must come in the order of copied_tables().
+  bool keeps(std::string_view table, RowBatch& row) {
+    if (table == "ringside_state") {
+      if (has_expired(row)) row.bytes("value") = {};
+      return row.bytes("value").data() != nullptr || row.number("alarm") > 0 ||
+             row.number("next_message") > 0 || row.number("streams_until") > now_;
+    }
+    // A receipt counts for as long as its message is stored.
+    if (table == "ringside_answers")
+      return row.number("expires") > now_ || row.bytes("answer") == keys::erased_response;
+    if (table == "ringside_streams") {
+      if (has_expired(row) && row.number("length") > std::ssize(row.bytes("tail")))
+        gone_.insert(chunks_name(row.number("version")));
+      return !has_expired(row);
+    }
+    return table != "ringside_chunks" || !gone_.contains(row.text("name"));
+  }
+
+ private:
+  bool has_expired(RowBatch& row) const {
+    return row.number("expires") != 0 && row.number("expires") <= now_;
+  }
+
+  const std::int64_t now_;
+  std::set<std::string, std::less<>> gone_;  // the names of the chunks of expired and deleted streams
+};
+
+Answer<void> run_each(Tables& tables, const std::vector<std::string>& statements) {
+  for (const std::string& sql : statements)
+    if (auto done = tables.run(sql); !done) return done;
+  return {};
+}
+
+Answer<std::unique_ptr<Tables>> open_tables(const Options& options, Tables::Use use) {
+  const auto path = path_of(options);
+  auto tables = path ? file_tables(*path, use) : postgres_tables(options, use);
+  if (tables && use != Tables::Use::replace && !(*tables)->has.identity)
+    return without_tables((*tables)->where);
+  return tables;
+}
+
+Answer<void> write_identity(Tables& to, const Identity& identity) {
+  const std::array<Parameter, 4> cells{identity.id, identity.format, identity.app, identity.generation};
+  const auto done = to.run("DELETE FROM ringside_store");
+  return done ? to.insert("ringside_store (id, format, app, generation)", cells, cells.size()) : done;
+}
+
+// Creates what the target lacks. A target without keys has nothing to fall back on, so it is marked.
+Answer<void> prepare_target(const Tables& from, Tables& to, Identity own, bool replaces) {
+  const std::string& app = from.has.identity->app;
+  if (!app.empty() && !own.app.empty() && app != own.app)
+    return Failure{from.where + " has the state of the app " + quote(app) + ", and " + to.where +
+                   " belongs to the app " + quote(own.app) + "; nothing was copied. Name a store of " +
+                   quote(app) + ", or a new one"};
+  if (auto done = run_each(to, to.missing); !done) return done;
+  bool has_keys = false;
+  auto done =
+      to.run("SELECT 1 FROM ringside_state WHERE type <> '" + std::string(keys::own_type) + "' LIMIT 1",
+             [&](const ResultRow&) {
+               has_keys = true;
+               return Answer<void>();
+             });
+  if (done && has_keys && !replaces)
+    return Failure{to.where +
+                   " has state already, and nothing was copied; --replace makes it the same as the source"};
+  own.generation = unfinished;
+  if (done && !has_keys) done = write_identity(to, own);
+  return done ? to.commit_and_continue() : done;
+}
+
+Answer<Copied> copy_rows(Tables& from, Tables& to, const std::function<void(const Copied&)>& on_progress) {
+  Copied sum;
+  LiveRows live(from.now);
+  for (const TableColumns& each : copied_tables()) {
+    if (!from.has.parts.contains(each.table)) continue;
+    RowBatch batch(each, from.has);
+    auto done = from.run(batch.query(), [&](const ResultRow& row) {
+      batch.add(row);
+      if (!live.keeps(each.table, batch))
+        batch.drop();
+      else if (each.table == "ringside_state" && batch.text("type") != keys::own_type)
+        ++sum.keys;
+      if (!batch.is_full()) return Answer<void>();
+      auto flushed = batch.flush(to, sum);
+      if (flushed) on_progress(sum);
+      return flushed;
+    });
+    if (done) done = batch.flush(to, sum);
+    if (!done) return std::move(done).error();
+  }
+  if (auto whole = from.commit(); !whole) return std::move(whole).error();
+  return sum;
+}
+
+// Gives the store a generation after that of `identity`. A closed stream never grows, so its offsets stay right.
+Answer<void> commit_generation(Tables& tables, Identity identity, WallTime now) {
+  identity.generation = std::max(millis(now), identity.generation + 1);
+  auto done = tables.run("UPDATE ringside_streams SET forks = forks || ' ' || CAST(length AS text) || ' " +
+                         std::to_string(identity.generation) + "' WHERE closed = 0");
+  if (done) done = write_identity(tables, identity);
+  if (done) done = tables.announce(identity.generation);
+  return done ? tables.commit() : done;
+}
+
+}  // namespace
+
+Answer<Copied> copy(const Options& from, const Options& to, bool replaces,
+                    const std::function<void(const Copied&)>& on_progress) {
+  const auto source = open_tables(from, Tables::Use::read);
+  if (!source) return source.error();
+  const auto target = open_tables(to, Tables::Use::replace);
+  if (!target) return target.error();
+  Identity identity = (*target)->has.identity.value_or(Identity{new_id(), plain_format, {}});
+  if (auto ready = prepare_target(**source, **target, identity, replaces); !ready)
+    return std::move(ready).error();
+
+  for (const TableColumns& each : copied_tables())
+    if (auto emptied = (*target)->run("DELETE FROM " + each.table); !emptied)
+      return std::move(emptied).error();
+  const auto copied = copy_rows(**source, **target, on_progress);
+  if (!copied) return copied;
+  const Identity& original = *(*source)->has.identity;
+  if (identity.app.empty()) identity.app = original.app;
+  identity.generation = std::max(identity.generation, original.generation);
+  const auto done = commit_generation(**target, identity, (*source)->now);
+  return done ? copied : done.error();
+}
+
+Answer<void> renew(const Options& options) {
+  const auto tables = open_tables(options, Tables::Use::change);
+  if (!tables) return tables.error();
+  if (auto done = run_each(**tables, (*tables)->missing); !done) return done;
+  return commit_generation(**tables, *(*tables)->has.identity, (*tables)->now);
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,153 @@
+// Tables for PostgreSQL. The connection is never opened again, because its transaction would be lost.
+#include <thread>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/store/postgres_rows.hpp"
+#include "daemon/store/postgres_session.hpp"
+#include "daemon/store/tables.hpp"
+
+namespace ringside::store {
+namespace {
+
+constexpr auto longest_statement = std::chrono::hours(24);  // a dead server is noticed by TCP's keepalives
+// A running member asks for its lock within this time, and the server has noticed the end of a stopped one.
+constexpr auto use_watch = 2 * limits::store_check + Millis(500);
+constexpr Millis use_poll{50};  // PostgreSQL does not tell the holder of a lock that another session wants it
+
+class PgTables final : public Tables {
+ public:
+  PgTables(std::shared_ptr<PgEndpoint> endpoint, Use use) : connection_(std::move(endpoint)), use_(use) {}
+
+  // A query for a missing table would end the transaction, so the first look is outside of it.
+  Answer<void> begin() {
+    if (!connection_.connect()) return connection_.failure();
+    where = connection_.database();
+    auto contents = read_contents(connection_, {.is_replaced = use_ == Use::replace});
+    if (!contents) return std::move(contents).error();
+    has = *contents;
+    const auto distributed = contents->has_citus ? is_distributed(connection_) : Answer<bool>(false);
+    if (!distributed) return distributed.error();
+    is_distributed_ = *distributed;
+    connection_.set_timeout(longest_statement);
+    if (auto begun = begin_transaction(use_watch); !begun) return begun;
+
+    if (has.identity) contents = read_contents(connection_, {.is_replaced = use_ == Use::replace});
+    if (!contents) return std::move(contents).error();
+    has = *contents;
+    missing = std::move(contents->missing);
+    return run("SELECT CAST(extract(epoch FROM clock_timestamp()) * 1000 AS bigint)",
+               [this](const ResultRow& row) {
+                 now = row.time(0);
+                 return Answer<void>();
+               });
+  }
+
+  Answer<void> run(const std::string& sql, const TakeRow& take = {}) override {
+    Answer<void> taken;
+    const bool is_done = connection_.scan(sql, [&](const PgRows& rows) {
+      for (int i = 0; taken && i < rows.size(); ++i) taken = take(PgRow(rows, i));
+      return taken.has_value();
+    });
+    return is_done || !taken ? taken : connection_.failure();
+  }
+
+  Answer<void> insert(const std::string& into, std::span<const Parameter> cells, std::size_t width) override {
+    PgParameters parameters(width);
+    std::string sql = "INSERT INTO " + into + " SELECT * FROM unnest(";
+    for (std::size_t column = 0; column < width; ++column) {
+      parameters.add_column(cells.subspan(column), width);
+      sql += (column == 0 ? "$" : ", $") + std::to_string(column + 1);
+    }
+    return connection_.ask(sql + ")", parameters) ? Answer<void>() : connection_.failure();
+  }
+
+  Answer<void> announce(keys::Generation generation) override {
+    if (!has.identity || has.identity->format != distributed_format) return {};
+    return change_mark(connection_, has.identity->id, generation);
+  }
+
+  Answer<void> commit_and_continue() override {
+    const auto done = commit();
+    return done ? begin_transaction({}) : done;
+  }
+  Answer<void> commit() override { return run("COMMIT"); }
+
+ private:
+  // Citus has no snapshot across its workers, so nobody may write while it is read.
+  Answer<void> begin_transaction(Millis watch) {
+    const bool is_snapshot = use_ == Use::read && !is_distributed_;
+    connection_.send(is_snapshot ? "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"
+                                 : "BEGIN ISOLATION LEVEL READ COMMITTED");
+    // A policy must not hide rows silently. The locks of a host that has vanished must not stay for long.
+    if (!connection_.is_cockroach())
+      for (const std::string& setting :
+           {std::string("statement_timeout = 0"), std::string("row_security = off"),
+            std::string("lock_timeout = '") + longest_lock_wait + "'",
+            std::string("idle_in_transaction_session_timeout = ") + (is_snapshot ? "0" : "'10min'")})
+        connection_.send("SET LOCAL " + setting);
+    if (is_distributed_)
+      connection_.send("SET LOCAL citus.multi_shard_modify_mode = 'sequential'");  // for the mark
+    if (!connection_.results()) return connection_.failure();
+    if (use_ != Use::change && !is_snapshot)
+      if (auto taken = take_from_members(watch); !taken) return taken;
+
+    // Members write ringside_state first, so its lock must come first.
+    for (const std::string table :
+         {"ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks"})
+      if (has.parts.contains(table) && !connection_.is_cockroach())
+        if (auto locked =
+                run("LOCK TABLE " + table + (is_snapshot ? " IN ACCESS SHARE MODE" : " IN EXCLUSIVE MODE"));
+            !locked)
+          return locked;
+    return {};
+  }
+
+  // Takes use_lock, and fails if a member has it or asks for it during `watch`. A member behind a pool only asks, but the
+  // pool then has a connection to the database, which may be this one.
+  Answer<void> take_from_members(Millis watch) {
+    if (!connection_.has_advisory_locks()) return {};
+    if (!connection_.ask(std::string("SELECT pg_advisory_xact_lock(") + use_lock + ")"))
+      return connection_.met_lock() ? in_use() : connection_.failure();
+    const PgRows others = connection_.ask(
+        "SELECT FROM pg_stat_activity WHERE datname = current_database() AND usesysid IS NOT NULL AND pid <> "
+        "pg_backend_pid()");
+    if (!others) return connection_.failure();
+    const bool is_alone = others.size() == 0 && !connection_.is_pooled();
+    for (const Instant end = Clock::now() + watch; !is_alone && Clock::now() < end;) {
+      std::this_thread::sleep_for(use_poll);
+      const PgRows waiting = connection_.ask(
+          "SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted AND pg_backend_pid() = "
+          "ANY(pg_blocking_pids(pid))");
+      if (!waiting) return connection_.failure();
+      if (waiting.size() > 0) return in_use();
+    }
+    return {};
+  }
+
+  [[nodiscard]] Failure in_use() const {
+    if (use_ == Use::replace)
+      return {where +
+              " is in use; stop all its members, and any other copy (see the advisory locks in pg_locks)"};
+    return {
+        where +
+        " is in use, and Citus has no snapshot across its workers; stop all members, or back up each node "
+        "with PostgreSQL's tools and call citus_create_restore_point()"};
+  }
+
+  PgConnection connection_;
+  const Use use_;
+  bool is_distributed_ = false;
+};
+
+}  // namespace
+
+Answer<std::unique_ptr<Tables>> postgres_tables(const Options& options, Tables::Use use) {
+  auto settings = parse_url(options.where, use != Tables::Use::read);
+  if (!settings) return std::move(settings).error();
+  auto tables =
+      std::make_unique<PgTables>(std::make_shared<PgEndpoint>(std::move(*settings), options.password), use);
+  if (auto begun = tables->begin(); !begun) return std::move(begun).error();
+  return std::unique_ptr<Tables>(std::move(tables));
+}
+
+}  // namespace ringside::store

@@ -1,0 +1,165 @@
+#include "daemon/store/sqlite_connection.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "daemon/base/text.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::store {
+namespace {
+
+constexpr std::string_view restore_remedy = "move it away and restore a backup (ringside state copy)";
+
+}  // namespace
+
+Answer<void> SqliteConnection::check_library() {
+  if (sqlite() != nullptr) return {};
+  return Failure{
+      "state.store is a file, and SQLite's library libsqlite3.so.0 is missing; install the package "
+      "libsqlite3-0",
+      true};
+}
+
+Answer<void> SqliteConnection::make_folder() const {
+  std::error_code error;
+  const std::string folder = std::filesystem::path(path_).parent_path().string();
+  if (!folder.empty()) std::filesystem::create_directories(folder, error);
+  if (error) return Failure{"the folder " + folder + " cannot be made: " + error.message(), true};
+  return {};
+}
+
+Answer<void> SqliteConnection::open_lock(std::optional<LockFile>& into) const {
+  const int fd = ::open((path_ + "-lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0660);
+  if (fd < 0) return Failure{path_ + "-lock cannot be opened: " + std::strerror(errno), true};
+  into.emplace(fd);
+  return {};
+}
+
+bool SqliteConnection::open(const std::string& name, int flags) {
+  close();
+  sqlite3* db = nullptr;
+  const int opened = sqlite()->sqlite3_open_v2(name.c_str(), &db, flags | SQLITE_OPEN_NOMUTEX, nullptr);
+  db_.reset(db);
+  return opened == SQLITE_OK &&
+         sqlite()->sqlite3_busy_timeout(db, static_cast<int>(lock_timeout.count())) == SQLITE_OK;
+}
+
+void SqliteConnection::close() {
+  statements_.clear();
+  db_.reset();
+}
+
+// The mode 0660 lets a group of users share the file. O_EXCL avoids opening an existing file, because close() would
+// release this process's SQLite locks on it (POSIX.1-2017, fcntl).
+Answer<void> SqliteConnection::open_for_writing(const std::string& file) {
+  const int fd = ::open(file.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
+  if (fd >= 0) ::close(fd);
+  if (fd < 0 && errno != EEXIST) return Failure{path_ + " cannot be made: " + std::strerror(errno), true};
+  return open(file, SQLITE_OPEN_READWRITE) ? Answer<void>() : failure();
+}
+
+bool SqliteConnection::begin_reading(const std::string& parameters, const char* setting) {
+  return open("file:" + http::percent_encode(path_) + parameters, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI) &&
+         run(setting) && run("BEGIN; SELECT 1 FROM sqlite_master");
+}
+
+// To read a file in WAL mode, SQLite creates the log and its index if they are missing (sqlite.org/wal.html, "Read-Only
+// Databases"). Nobody uses the file then. So it is read without them and without locks, and check_snapshot() tells
+// whether a writer has come.
+Answer<void> SqliteConnection::open_for_reading() {
+  if (auto there = check_library(); !there) return there;
+  std::error_code error;
+  const std::string real = std::filesystem::canonical(path_, error);  // the log is beside a link's target
+  if (error) return Failure{"the file " + path_ + " cannot be read: " + error.message(), true};
+  if (::access(real.c_str(), R_OK) != 0)
+    return Failure{"the file " + path_ + " cannot be read: " + std::strerror(errno), true};
+  const FileState state = state_of(real);
+  if (inode_of(real + "-wal") == 0 && inode_of(real + "-journal") == 0) {
+    unlocked_ = state;
+    if (!begin_reading("?immutable=1", "")) return failure();
+  } else if (!begin_reading("", "")) {
+    if (sqlite()->sqlite3_errcode(db()) != SQLITE_CANTOPEN || inode_of(real + "-shm") != 0) return failure();
+    unlocked_ = state;
+    if (!begin_reading("?vfs=unix-none", "PRAGMA locking_mode=EXCLUSIVE"))
+      return failure();  // an index in memory
+  }
+  // SQLite notices missing pages, but fills a last page that was cut with zeros.
+  bool is_cut = false;
+  if (!execute(compile("PRAGMA page_size"), {},
+               [&](const ResultRow& row) { is_cut = state.size % row.number(0) != 0; }))
+    return failure();
+  return is_cut && unlocked_ ? damaged() : Answer<void>();
+}
+
+Answer<void> SqliteConnection::check_snapshot() const {
+  if (!unlocked_ || *unlocked_ == state_of(path_)) return {};
+  return Failure{"the file " + path_ +
+                 " was not in use, and then changed while it was read; repeat the command"};
+}
+
+bool SqliteConnection::run(const char* sql) const {
+  return sqlite()->sqlite3_exec(db(), sql, nullptr, nullptr, nullptr) == SQLITE_OK;
+}
+
+Statement SqliteConnection::compile(const char* sql) const {
+  sqlite3_stmt* made = nullptr;
+  sqlite()->sqlite3_prepare_v3(db(), sql, -1, SQLITE_PREPARE_PERSISTENT, &made, nullptr);
+  return Statement(made);
+}
+
+const Statement& SqliteConnection::cached(std::string_view sql) {
+  auto found = statements_.find(sql);
+  if (found == statements_.end()) found = statements_.emplace(sql, nullptr).first;
+  if (!found->second) found->second = compile(found->first.c_str());
+  return found->second;
+}
+
+Answer<SqliteConnection::ContentsAndMissing> SqliteConnection::read_contents(const Expected& expected) const {
+  Contents has;
+  const auto add = [&](const ResultRow& row) { has.parts.emplace(row.text(0)); };
+  if (!execute(compile(R"(SELECT name FROM sqlite_master UNION ALL SELECT m.name || '.' || c.name
+                          FROM sqlite_master AS m, pragma_table_info(m.name) AS c WHERE m.name LIKE 'ringside%')"),
+               {}, add))
+    return failure();
+  const auto identify = [&](const ResultRow& row) {
+    has.identity = {std::string(row.text(0)), row.number(1), std::string(row.text(2)), row.number(3)};
+  };
+  const char* const sql = has.parts.contains("ringside_store.generation")
+                              ? "SELECT id, format, app, generation FROM ringside_store LIMIT 1"
+                              : "SELECT id, format, app, 0 FROM ringside_store LIMIT 1";
+  if (has.parts.contains("ringside_store") && !execute(compile(sql), {}, identify)) return failure();
+  auto missing = missing_parts(has, {"text", "BLOB", "next_message, key, slice"}, path_, expected);
+  if (!missing) return std::move(missing).error();
+  return std::pair(std::move(has), std::move(*missing));
+}
+
+Failure SqliteConnection::failure() const {
+  const int code = sqlite()->sqlite3_extended_errcode(db());
+  // Only a copy writes with a journal, and a reader cannot roll that back.
+  if (code == SQLITE_READONLY_ROLLBACK) return unfinished_copy(path_);
+  const std::string why = "the file " + path_ + ": " + sqlite()->sqlite3_errmsg(db());
+  switch (code & 0xff) {
+    case SQLITE_FULL: return {why + "; make room on its disk"};
+    case SQLITE_READONLY:
+    case SQLITE_CANTOPEN:
+    case SQLITE_PERM: return {why + "; let this user write to the file and to its folder", true};
+    case SQLITE_NOTADB:
+    case SQLITE_CORRUPT: return {why + "; " + std::string(restore_remedy), true};
+    default: return {why};
+  }
+}
+
+Failure SqliteConnection::damaged() const {
+  return {"the file " + path_ + " is damaged; " + std::string(restore_remedy), true};
+}
+
+Failure SqliteConnection::locked_out() const {
+  return {path_ + "-lock could not be locked within " + print_duration(lock_timeout) +
+          "; its holder (see lslocks) is stopped, or waits for a slow disk or for another program"};
+}
+
+}  // namespace ringside::store

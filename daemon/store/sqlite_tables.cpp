@@ -1,0 +1,126 @@
+// Tables for a file.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+#include "daemon/store/sqlite_connection.hpp"
+#include "daemon/store/tables.hpp"
+
+namespace ringside::store {
+namespace {
+
+class FileTables final : public Tables, SqliteConnection {
+ public:
+  FileTables(std::string path, Use use) : SqliteConnection(std::move(path)), use_(use) {}
+  ~FileTables() override {
+    close();
+    if (!draft_.empty()) ::unlink(draft_.c_str());
+  }
+
+  Answer<void> begin() {
+    if (auto there = check_library(); !there) return there;
+    auto begun = use_ == Use::read     ? open_for_reading()
+                 : use_ == Use::change ? begin_change()
+                                       : begin_replacing();
+    if (!begun) return begun;
+    auto contents = read_contents({.is_replaced = use_ == Use::replace});
+    if (!contents) return std::move(contents).error();
+    where = path_;
+    std::tie(has, missing) = std::move(*contents);
+    now = std::chrono::floor<Millis>(std::chrono::system_clock::now());
+    return {};
+  }
+
+  Answer<void> run(const std::string& sql, const TakeRow& take) override {
+    const Statement statement = compile(sql.c_str());
+    if (!statement) return failure();
+    int step = 0;
+    while ((step = sqlite()->sqlite3_step(statement.get())) == SQLITE_ROW)
+      if (auto taken = take(SqliteRow(statement.get())); !taken) return taken;
+    return step == SQLITE_DONE ? Answer<void>() : failure();
+  }
+
+  Answer<void> insert(const std::string& into, std::span<const Parameter> cells, std::size_t width) override {
+    std::string sql = "INSERT INTO " + into + " VALUES (?";
+    for (std::size_t column = 1; column < width; ++column) sql += ", ?";
+    const Statement& statement = cached(sql + ")");
+    for (; !cells.empty(); cells = cells.subspan(width))
+      if (!execute(statement, cells.first(width))) return failure();
+    return {};
+  }
+
+  Answer<void> announce(keys::Generation) override { return {}; }
+
+  // A former content is replaced through the log, so that the file itself is unchanged until the commit.
+  Answer<void> commit_and_continue() override {
+    if (auto done = run_all("COMMIT"); !done) return done;
+    if (draft_.empty()) return run_all("PRAGMA journal_mode=WAL; BEGIN EXCLUSIVE");
+    close();
+    if (auto named = name_draft(); !named) return named;
+    return lock_others_out(path_);
+  }
+
+  // Without WAL mode the result is one file, which can be moved and read anywhere. A member turns the mode on again.
+  Answer<void> commit() override {
+    if (use_ == Use::read) return check_snapshot();
+    return run_all(use_ == Use::replace ? "COMMIT; PRAGMA journal_mode=DELETE" : "COMMIT");
+  }
+
+ private:
+  Answer<void> run_all(const char* sql) { return SqliteConnection::run(sql) ? Answer<void>() : failure(); }
+
+  Answer<void> begin_change() {
+    if (inode_of(path_) == 0) return without_tables(path_);
+    if (auto made = open_lock(lock_); !made) return made;
+    hold_ = lock_->take(lock_timeout);
+    if (!hold_) return locked_out();
+    if (auto opened = open_for_writing(path_); !opened) return opened;
+    return run_all("PRAGMA synchronous=FULL; BEGIN IMMEDIATE");
+  }
+
+  // A new file gets its name only when it is marked as unfinished. A member would take an empty one for a new store.
+  Answer<void> begin_replacing() {
+    if (inode_of(path_) != 0) return lock_others_out(path_);
+    if (auto made = make_folder(); !made) return made;
+    draft_ = path_ + "-" + new_id();
+    return lock_others_out(draft_);
+  }
+
+  // Each connection in WAL mode holds a shared lock for as long as it is open, also that of a stopped process.
+  Answer<void> lock_others_out(const std::string& file) {
+    if (auto opened = open_for_writing(file); !opened) return opened;
+    auto locked = run_all(
+        "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000; BEGIN EXCLUSIVE");
+    if (locked || sqlite()->sqlite3_errcode(db()) != SQLITE_BUSY) return locked;
+    return Failure{path_ + " is in use; stop the members and other programs that have it open (see lslocks)"};
+  }
+
+  // SQLite would apply the log of a file that was moved away to the new one. NFS has no RENAME_NOREPLACE.
+  Answer<void> name_draft() {
+    for (const char* const ending : {"-wal", "-shm", "-journal"})
+      if (inode_of(path_) == 0) ::unlink((path_ + ending).c_str());
+    if (::renameat2(AT_FDCWD, draft_.c_str(), AT_FDCWD, path_.c_str(), RENAME_NOREPLACE) != 0 &&
+        (errno != EINVAL || ::rename(draft_.c_str(), path_.c_str()) != 0))
+      return Failure{path_ + " cannot be made: " + std::strerror(errno)};
+    draft_.clear();
+    return {};
+  }
+
+  const Use use_;
+  std::string draft_;  // the name of a new file until its first commit
+  std::optional<LockFile> lock_;
+  LockFile::Hold hold_;
+};
+
+}  // namespace
+
+Answer<std::unique_ptr<Tables>> file_tables(const std::string& path, Tables::Use use) {
+  auto tables = std::make_unique<FileTables>(path, use);
+  if (auto begun = tables->begin(); !begun) return std::move(begun).error();
+  return std::unique_ptr<Tables>(std::move(tables));
+}
+
+}  // namespace ringside::store

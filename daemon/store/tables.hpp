@@ -1,0 +1,41 @@
+// A transaction on all tables of a store, for copy() and renew(). Private to store/.
+#pragma once
+
+#include "daemon/store/engines.hpp"
+#include "daemon/store/schema.hpp"
+
+namespace ringside::store {
+
+// The transaction is rolled back unless commit() is called. After an error only the destructor may be called.
+class Tables {
+ public:
+  enum class Use : std::uint8_t {
+    read,     // sees one snapshot, and changes nothing
+    change,   // members wait for the commit
+    replace,  // fails if the store is in use, and keeps members out. The store need not exist
+  };
+  using TakeRow = std::function<Answer<void>(const ResultRow&)>;  // an error ends the statement
+
+  virtual ~Tables() = default;
+
+  virtual Answer<void> run(const std::string& sql, const TakeRow& = {}) = 0;
+  // `into` is a table with a list of `width` columns. `cells` has one row after the other.
+  virtual Answer<void> insert(const std::string& into, std::span<const Parameter> cells,
+                              std::size_t width) = 0;
+  // Tells the servers that do not have ringside_store.
+  virtual Answer<void> announce(keys::Generation) = 0;
+  virtual Answer<void> commit_and_continue() = 0;  // only for Use::replace
+  virtual Answer<void> commit() = 0;               // for Use::read: fails unless all reads saw one snapshot
+
+  // --- as they were when the transaction began
+  std::string where;  // describes the store for messages
+  Contents has;
+  std::vector<std::string> missing;  // see missing_parts()
+  WallTime now{};                    // by the store's clock
+};
+
+// These begin the transaction.
+Answer<std::unique_ptr<Tables>> file_tables(const std::string& path, Tables::Use);
+Answer<std::unique_ptr<Tables>> postgres_tables(const Options&, Tables::Use);
+
+}  // namespace ringside::store
