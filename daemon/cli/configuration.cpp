@@ -142,6 +142,7 @@ Json explain_request(const Context& cli, const http::RequestHead& head, const co
   switch (decision.kind) {
     case Kind::wrong_host: return refuse("421 wrong_host", decision.text);
     case Kind::no_route: return refuse("404 no_route", decision.text);
+    case Kind::ambiguous: return refuse("400 bad_request", decision.text);
     case Kind::missing_key: return refuse("400 missing_key", decision.text);
     case Kind::bad_key: return refuse("400 bad_key", decision.text);
     case Kind::needs_body:  // never, because the body is whole

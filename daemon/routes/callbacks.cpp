@@ -2,56 +2,10 @@
 
 #include <algorithm>
 
-#include "daemon/base/text.hpp"
-#include "daemon/routes/table.hpp"
+#include "daemon/routes/spellings.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
-namespace {
-
-// Returns the path in lower case, with backslashes turned into slashes. Percent escapes are decoded
-// repeatedly, so %2561 becomes "a". A % without two hex digits is kept.
-std::string decoded_path(std::string_view path) {
-  std::string out;
-  const auto ends_with_escape = [&out] {
-    return out.size() >= 3 && out[out.size() - 3] == '%' &&
-           http::all_of(std::string_view(out).substr(out.size() - 2), http::hex_byte);
-  };
-  for (const char c : path) {
-    out += c;
-    while (ends_with_escape()) {
-      const int byte = 16 * http::hex_value(out[out.size() - 2]) + http::hex_value(out.back());
-      out.replace(out.size() - 3, 3, 1, static_cast<char>(byte));
-    }
-    out.back() = out.back() == '\\' ? '/' : http::lower(out.back());
-  }
-  return out;
-}
-
-// Returns the path without the ";name=value" of each segment (RFC 3986 3.3).
-std::string without_parameters(std::string_view path) {
-  std::string out;
-  bool in_parameter = false;
-  for (const char c : path) {
-    in_parameter = c == ';' || (in_parameter && c != '/');
-    if (!in_parameter) out += c;
-  }
-  return out;
-}
-
-// The segments of a decoded path, without parameters and surrounding blanks. Empty ones and "." are left out.
-std::vector<std::string> segments_of(std::string_view path) {
-  constexpr std::string_view blanks = " \t\n\v\f\r";
-  auto segments = split(without_parameters(path), '/');
-  for (std::string& segment : segments) {
-    segment.erase(segment.find_last_not_of(blanks) + 1);
-    segment.erase(0, segment.find_first_not_of(blanks));
-  }
-  std::erase_if(segments, [](const std::string& segment) { return segment.empty() || segment == "."; });
-  return segments;
-}
-
-}  // namespace
 
 Callback::Callback(std::string_view option, std::string_view target)
     : option_(option), path_(path_of(target)), segments_(segments_of(decoded_path(path_))) {}
@@ -116,11 +70,6 @@ std::string Callback::refusal() const {
          std::string(option_) + ")";
 }
 
-bool has_parent_segment(std::string_view target) {
-  if (target.find("..") == target.npos && target.find('%') == target.npos) return false;
-  return std::ranges::count(segments_of(decoded_path(path_of(target))), "..") > 0;
-}
-
 const Callback* find_callback(const Callbacks& callbacks, std::string_view method, std::string_view target) {
   const auto found =
       std::ranges::find_if(callbacks, [&](const Callback& each) { return each.matches(method, target); });
@@ -130,10 +79,8 @@ const Callback* find_callback(const Callbacks& callbacks, std::string_view metho
 const Callback* find_callback(const Callbacks& callbacks, const http::RequestHead& head) {
   if (callbacks.empty()) return nullptr;
   for (const auto& field : head.fields) {
-    if (!http::equals_ignore_case(field.name, "script_name") || !head.target.starts_with(field.value))
-      continue;
-    if (const Callback* found = find_callback(callbacks, head.method, head.target.substr(field.value.size())))
-      return found;
+    const auto rest = behind_script_name(field, head.target);
+    if (const Callback* found = rest ? find_callback(callbacks, head.method, *rest) : nullptr) return found;
   }
   return find_callback(callbacks, head.method, head.target);
 }

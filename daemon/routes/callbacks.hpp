@@ -1,8 +1,8 @@
 // The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor.
 // The app trusts these requests, so no request of a client may reach such a path.
 //
-// Servers and routers map many spellings of a path to one handler. So a callback matches all these spellings,
-// unlike a route (path.hpp). The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
+// Servers and routers map many spellings of a path to one handler (spellings.hpp). So a callback matches all of
+// them. The rules are in proto/spec/forwarding.md, section "Callbacks". Pure.
 #pragma once
 
 #include <string>
@@ -42,17 +42,13 @@ class Callback {
   bool shared_ = false;  // the app may also serve pages at path_, so safe methods (GET) never match
 };
 
-// Whether a server might read a segment of the target's path as "..", and so leave the path's folder.
-[[nodiscard]] bool has_parent_segment(std::string_view target);
-
 using Callbacks = std::vector<Callback>;
 
 // Returns the first callback that the request matches, or nullptr. This is cheap enough for every request:
 // most paths are ruled out without an allocation.
 [[nodiscard]] const Callback* find_callback(const Callbacks&, std::string_view method,
                                             std::string_view target);
-// Like the overload above, but also tries the path minus the prefix that a SCRIPT_NAME header names (RFC
-// 3875 4.1.13). The app's server may strip that prefix, because it trusts headers from its own host.
+// Like the overload above, but also tries the path minus the prefix that a SCRIPT_NAME header names.
 [[nodiscard]] const Callback* find_callback(const Callbacks&, const http::RequestHead&);
 
 }  // namespace ringside::routes

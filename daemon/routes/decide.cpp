@@ -5,6 +5,7 @@
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/routes/ambiguity.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/routes/host_names.hpp"
 
@@ -36,6 +37,12 @@ Kind prepare_body(const Key& key, bool spills, Message& message) {
   return spills ? Kind::key : Kind::too_large;
 }
 
+// Whether the body begins like JSON but is none. Some parsers read such a body up to its error.
+bool is_broken_json(Body body) {
+  return body.text.find_first_of("{[") != body.text.npos && may_be_json(body.text) &&
+         !find_json(body.text, {""}).is_valid;
+}
+
 // Decides a request that matches the route out.entry: by session, member name, key, or the `missing` rule.
 void decide_by_route(const http::RequestHead& head, const Values& values, std::string_view client, Body body,
                      Decision& out) {
@@ -44,6 +51,7 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
     out.kind = Kind::session;
     return;
   }
+  bool passed_over_json = false;
   for (const Key& key : entry.keys) {
     Message message{head.fields, body, &head, &values, client};
     if (key.reads_body()) out.kind = prepare_body(key, entry.rule.spill, message);
@@ -56,6 +64,10 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
     switch (key.make(message, out.text)) {
       case Found::yes:
         if (!entry.rule.node.empty()) out.kind = Kind::node;
+        if (passed_over_json && !key.reads(Key::Source::json) && is_broken_json(body)) {
+          out.kind = Kind::bad_key;
+          out.text = name_of(entry) + ": the body is no valid JSON, and the app might find another key in it";
+        }
         return;
       case Found::bad:
         out.kind = Kind::bad_key;
@@ -63,6 +75,7 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
         return;
       case Found::no: out.missed.push_back(out.text);
     }
+    passed_over_json = passed_over_json || (key.reads(Key::Source::json) && !entry.rule.spill);
   }
   switch (entry.rule.missing) {
     case Missing::reject:
@@ -93,6 +106,9 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
     return refuse(Kind::wrong_host, quote(head.authority) + " is not among ingress.hosts of this node");
   Values values;
   out.entry = table.find(head, values);
+  if (out.entry != nullptr)
+    if (auto why = ambiguity(head, table, *out.entry, values); !why.empty())
+      return refuse(Kind::ambiguous, std::move(why));
   if (out.entry != nullptr && !out.entry->keys.empty() && !table.sessions().empty()) {
     // The key may be built from a session id, to which ringside has appended a mark that names a member
     // (session.hpp). The mark is removed first, so that the key stays the same if the session moves.

@@ -25,6 +25,7 @@ struct Decision {
     encoded,      // refused: the key is in a body that has a Content-Encoding; `text` is the message
     wrong_host,   // refused: the Host is not in ingress.hosts; `text` is the message
     no_route,     // refused: there are routes, and none matches; `text` says which request it was
+    ambiguous,    // refused: the app might read another route, or another key in the path; `text` says why
     missing_key,  // refused: the request has no key; `text` says what is missing
     bad_key,      // refused: the key is invalid, and `text` says why
   };

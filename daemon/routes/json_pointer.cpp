@@ -5,9 +5,26 @@
 
 #include "daemon/base/hex.hpp"
 #include "daemon/base/text.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
 namespace {
+
+// Returns the name in lower case. Unicode's case folding also maps the Kelvin sign and the long s to ASCII.
+std::string folded_name(std::string_view name) {
+  std::string out;
+  while (!name.empty()) {
+    if (take_prefix(name, "\u212A")) {
+      out += 'k';
+    } else if (take_prefix(name, "\u017F")) {
+      out += 's';
+    } else {
+      out += http::lower(name.front());
+      name.remove_prefix(1);
+    }
+  }
+  return out;
+}
 
 // Follows the pointer through the events of nlohmann's SAX parser. An event that returns false ends the parse.
 class JsonSearch {
@@ -28,7 +45,11 @@ class JsonSearch {
   static bool parse_error(std::size_t, const std::string&, const auto&) { return false; }
 
   bool key(const std::string& name) {
-    if (gather('k', name) || depth_ != followed_ || name != pointer_[depth_ - 1]) return true;
+    if (gather('k', name) || depth_ != followed_) return true;
+    if (const std::string& wanted = pointer_[depth_ - 1]; name != wanted) {
+      found_.has_look_alike = found_.has_look_alike || folded_name(name) == folded_name(wanted);
+      return true;
+    }
     found_.is_twice = std::exchange(named_, depth_) >= depth_;
     is_named_ = true;
     return !found_.is_twice;

@@ -17,7 +17,8 @@ struct JsonValue {
   // is absent, null or an empty string.
   std::string text{};
   bool is_twice = false;  // the pointer leads through a name that its object has twice; the search ends there
-  bool is_valid = false;  // the whole text is one JSON value
+  bool has_look_alike = false;  // such an object also, or only, has the name in another case
+  bool is_valid = false;        // the whole text is one JSON value
 };
 // A value is also found if the text is invalid or ends after it. Memory is proportional to the text.
 [[nodiscard]] JsonValue find_json(std::string_view text, const JsonPointer&);

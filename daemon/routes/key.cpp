@@ -5,31 +5,74 @@
 #include <utility>
 
 #include "daemon/base/text.hpp"
+#include "daemon/base/utf8.hpp"
+#include "daemon/routes/spellings.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
 namespace {
 
-// Collects the values of a repeated header, cookie or parameter: keeps the last, and notes if any differs.
+constexpr std::size_t parameters_of_apps =
+    1000;  // common parsers of a query ignore the parameters after these
+
+// Collects the values of a repeated header, cookie or parameter, and keeps the last.
 struct OnlyValue {
   std::optional<std::string_view> last;
-  bool differs = false;
+  std::string_view doubt;  // why an app might read another value, such as " is there twice"; empty: no reason
 
   void offer(std::string_view value) {
-    differs = differs || (last && *last != value);
+    if (last && *last != value) doubt = " has several different values";
     last = value;
+  }
+  // For values that servers join, so that twice "a" becomes "a,a".
+  void offer_once(std::string_view value) {
+    if (last) doubt = " is there twice";
+    offer(value);
   }
   void offer_pair(std::string_view pair, std::string_view name) {
     const auto equals = pair.find('=');
     if (equals != pair.npos && http::trim(pair.substr(0, equals)) == name)
       offer(http::trim(pair.substr(equals + 1)));
   }
+  void note_look_alike() { doubt = " is there in another spelling"; }
+  // A proxy removes the fields that Connection lists (RFC 9110 7.6.1).
+  void check_arrival(const Message& message, std::string_view field_name) {
+    for (const auto& field : message.fields)
+      if (last && field.known == http::Name::connection && http::list_contains(field.value, field_name))
+        doubt = " would not reach the app, because Connection lists its field";
+  }
 };
+
+// Decodes a form value: + is a space, %XX a byte.
+std::optional<std::string> form_decode(std::string_view text) {
+  std::string spaced(text);
+  std::ranges::replace(spaced, '+', ' ');
+  return http::percent_decode(spaced);
+}
+
+// Whether name=value has a name that a server may take for `wanted`, decoded or not.
+bool has_similar_name(std::string_view pair, std::string_view wanted) {
+  const auto name = take_until(pair, '=');
+  if (resembles(name, wanted)) return true;
+  if (name.find_first_of("%+") == name.npos) return false;
+  std::string decoded;  // an invalid escape does not stop every decoder
+  for (std::size_t i = 0; i < name.size(); ++i) {
+    const auto byte = name[i] == '%' ? http::percent_decode(name.substr(i, 3)) : std::nullopt;
+    decoded += byte ? byte->front() : name[i] == '+' ? ' ' : name[i];
+    if (byte) i += 2;
+  }
+  return resembles(decoded, wanted);
+}
 
 OnlyValue find_header(const Message& message, std::string_view name) {
   OnlyValue found;
-  for (const auto& field : message.fields)
-    if (http::equals_ignore_case(field.name, name)) found.offer(field.value);
+  for (const auto& field : message.fields) {
+    if (http::equals_ignore_case(field.name, name))
+      found.offer_once(field.value);
+    else if (field.name.size() == name.size() && resembles(field.name, name))
+      found.note_look_alike();
+  }
+  found.check_arrival(message, name);
   return found;
 }
 
@@ -46,17 +89,65 @@ bool removes_cookie(std::string_view value) {
   return false;
 }
 
-// Finds a cookie among name=value pairs (RFC 6265 4.2.1), which may span several fields (RFC 9113 8.2.3). In
-// Set-Cookie only the first pair is a cookie (RFC 6265 4.1.1).
+// In Set-Cookie only the first pair is a cookie (RFC 6265 4.1.1).
+OnlyValue find_set_cookie(const Message& message, std::string_view name) {
+  OnlyValue found;
+  for (const auto& field : message.fields)
+    if (http::equals_ignore_case(field.name, "set-cookie") && !removes_cookie(field.value))
+      found.offer_pair(field.value.substr(0, field.value.find(';')), name);
+  return found;
+}
+
+// Whether a parser that also ends a cookie at a comma (RFC 2109 4.3.4) or a blank finds `name` in this value.
+bool hides_cookie(std::string_view value, std::string_view name) {
+  for (auto at = value.find_first_of(", \t"); at != value.npos; at = value.find_first_of(", \t")) {
+    value.remove_prefix(at + 1);
+    const auto end = value.find_first_of("=, \t");
+    if (end != value.npos && has_similar_name(value.substr(0, end), name) &&
+        http::trim(value.substr(end)).starts_with('='))
+      return true;
+  }
+  return false;
+}
+
+// Finds a cookie among name=value pairs (RFC 6265 4.2.1). The fields of HTTP/2 have been joined into one.
 OnlyValue find_cookie(const Message& message, std::string_view name) {
   OnlyValue found;
+  std::size_t fields = 0;
+  bool is_in_quotes = false;  // some parsers let a quoted value go on behind a semicolon
   for (const auto& field : message.fields) {
-    if (!http::equals_ignore_case(field.name, message.request != nullptr ? "cookie" : "set-cookie")) continue;
-    if (message.request == nullptr && removes_cookie(field.value)) continue;
-    auto rest = message.request != nullptr ? field.value : field.value.substr(0, field.value.find(';'));
-    while (!rest.empty()) found.offer_pair(take_until(rest, ';'), name);
+    if (!http::equals_ignore_case(field.name, "cookie")) continue;
+    ++fields;
+    for (auto rest = field.value; !rest.empty();) {
+      const auto pair = http::trim(take_until(rest, ';'));
+      const auto equals = std::min(pair.find('='), pair.size());
+      const auto value = http::trim(pair.substr(std::min(equals + 1, pair.size())));
+      if (equals < pair.size() && http::trim(pair.substr(0, equals)) == name) {
+        found.offer(value);
+        if (is_in_quotes) found.doubt = " follows a quote that is not closed";
+      } else if (has_similar_name(pair, name)) {
+        found.note_look_alike();
+      }
+      if (hides_cookie(pair, name)) found.doubt = " follows a comma or a blank instead of a semicolon";
+      if (value.starts_with('"') && (!value.substr(1).ends_with('"') || value.ends_with("\\\"")))
+        is_in_quotes = true;
+    }
   }
+  if (found.last && fields > 1) found.doubt = " is in one of several Cookie fields";  // RFC 6265 5.4
+  found.check_arrival(message, "cookie");
   return found;
+}
+
+// Whether a cookie's value is a second spelling of a plain one. Some servers remove quotes, decode escapes or
+// stop at a comma or a blank, and others do not.
+bool is_disguised(std::string_view value) {
+  for (auto at = value.find('%'); at != value.npos; at = value.find('%', at + 1))
+    if (const auto byte = http::percent_decode(value.substr(at, 3));
+        byte && http::is_letter_or_digit(byte->front()))
+      return true;
+  if (value.size() < 2 || !value.starts_with('"') || !value.ends_with('"'))
+    return value.find_first_of(", \t") != value.npos;
+  return http::all_of(value.substr(1, value.size() - 2), http::token_byte);
 }
 
 // Finds ;name=value in any segment of the path (RFC 3986 3.3).
@@ -83,22 +174,26 @@ std::size_t closing_brace(std::string_view text) {
   return text.npos;
 }
 
-// Decodes a form value: + is a space, %XX a byte.
-std::optional<std::string> form_decode(std::string_view text) {
-  std::string spaced(text);
-  std::ranges::replace(spaced, '+', ' ');
-  return http::percent_decode(spaced);
-}
-
 OnlyValue find_parameter(const http::RequestHead& head, std::string_view name) {
   OnlyValue found;
   std::string_view query = head.target;
   take_until(query, '?');
-  while (!query.empty()) {
-    std::string_view parameter = take_until(query, '&');
-    const auto raw = take_until(parameter, '=');
+  for (std::size_t count = 1; !query.empty(); ++count) {
+    const std::string_view parameter = take_until(query, '&');
+    std::string_view value = parameter;
+    const auto raw = take_until(value, '=');
     const bool coded = raw.find_first_of("%+") != raw.npos;
-    if (coded ? form_decode(raw) == name : raw == name) found.offer(parameter);
+    const bool is_wanted = coded ? form_decode(raw) == name : raw == name;
+    if (is_wanted)
+      found.offer_once(value);
+    else if (has_similar_name(parameter, name))
+      found.note_look_alike();
+    if (is_wanted && count > parameters_of_apps) found.doubt = " follows too many other parameters";
+    if (parameter.find(';') == parameter.npos) continue;
+    // Some servers also end a parameter at a semicolon (HTML 4.01 B.2.2), and some drop one that has any.
+    for (auto rest = parameter; !rest.empty();)
+      if (has_similar_name(take_until(rest, ';'), name))
+        found.doubt = " borders on a semicolon; write that as %3B";
   }
   return found;
 }
@@ -244,6 +339,8 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
         found != Found::yes)
       return found == Found::bad ? bad(" is too expensive to search for " + quote(part.pattern->text()))
                                  : missing(" with a match of " + quote(part.pattern->text()));
+    if (part.source == Source::cookie && head != nullptr && is_disguised(value))
+      return bad(" has needless quotes or escapes, or a comma or a blank without quotes");
     if (value.empty()) return head != nullptr ? bad(" is empty") : missing();
     if (part.source == Source::json && value.size() > limits::json_key_bytes)
       out += hash_text(value);
@@ -252,15 +349,16 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
     return Found::yes;
   };
   const auto take_decoded = [&](const std::optional<std::string>& value) {
-    return value ? take(*value) : bad(" holds a % that is not followed by two hex digits");
+    if (!value) return bad(" holds a % that is not followed by two hex digits");
+    return is_utf8(*value) ? take(*value) : bad(" is not UTF-8");  // servers replace or drop such bytes
   };
   const auto take_only = [&](const OnlyValue& found) {
+    if (!found.doubt.empty() && head != nullptr) return bad(std::string(found.doubt));
     if (!found.last) return missing();
-    if (found.differs && head != nullptr) return bad(" has several different values");
     if (part.source == Source::query) return take_decoded(form_decode(*found.last));
     return part.source == Source::param ? take_decoded(http::percent_decode(*found.last)) : take(*found.last);
   };
-  const auto path = [head] { return head->target.substr(0, head->target.find('?')); };
+  const auto path = [head] { return path_of(head->target); };
   switch (part.source) {
     case Source::text: out += part.text; return Found::yes;
     case Source::variable: {
@@ -276,14 +374,19 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
       return found;
     }
     case Source::host: {
+      if (head->authority.ends_with('.') || head->authority.find(".:") != std::string_view::npos)
+        return bad(" ends with a dot");  // some servers remove it
       std::string host(head->authority);
       std::ranges::transform(host, host.begin(), http::lower);
       return host.empty() ? missing() : take(host);
     }
     case Source::query: return take_only(find_parameter(*head, part.text));
-    case Source::cookie: return take_only(find_cookie(message, part.text));
+    case Source::cookie:
+      return take_only(head != nullptr ? find_cookie(message, part.text)
+                                       : find_set_cookie(message, part.text));
     case Source::param: return take_only(find_path_parameter(path(), part.text));
-    case Source::path: return take(path());
+    case Source::path:
+      return path().find('%') == std::string_view::npos ? take(path()) : take(normal_path(path()));
     case Source::whole_query:
       return path().size() + 1 < head->target.size() ? take(head->target.substr(path().size() + 1))
                                                      : missing();
@@ -293,6 +396,8 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
       const JsonValue found =
           may_be_json(message.body.text) ? find_json(message.body.text, part.pointer) : JsonValue();
       if (found.is_twice) return bad(", or an object around it, is there twice");
+      if (found.has_look_alike && head != nullptr)
+        return bad(", or an object around it, is there in another spelling");
       // A response may be a sequence of documents. A request that the app cannot parse is for no key.
       if (!found.is_valid && head != nullptr && message.body.is_whole)
         return missing(" (the body is no JSON object or array)");
@@ -300,6 +405,15 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
     }
   }
   return Found::no;
+}
+
+bool Key::reads_same_path(const Message& one, const Message& other) const {
+  return std::ranges::all_of(parts_, [&](const Part& part) {
+    if (part.source != Source::variable && part.source != Source::path) return true;
+    std::string first, second;
+    const Found found = add(part, one, first);
+    return found == add(part, other, second) && first == second;
+  });
 }
 
 std::string Key::prefix() const {

@@ -5,13 +5,14 @@
 //   {query:user}               a parameter of the query, decoded like a form: %XX, and + for a space
 //   {cookie:session}           a cookie, unchanged
 //   {client}                   the client's address, unless the path has a variable of that name
-//   {path}, {query}            the path or the query, unchanged, with the same exception
+//   {path}, {query}            the normal_path() or the unchanged query, with the same exception
 //   {param:jsessionid}         a parameter of a path segment (;name=value), percent-decoded
 //   {json:/params/id}          a value in the body (json_pointer.hpp)
 //   {header:Location ~ /(.+)}  what a pattern finds in a part (pattern.hpp); also in {body ~ PATTERN}
 //
 // A request that lacks one of the template's parts has no key. A request is invalid if a part is empty. It is
-// also invalid if a part has several different values, because the app might use another value than ringside.
+// also invalid if the app might read another value than ringside: the part is there twice, has a name that only
+// resembles the wanted one (spellings.hpp), or would not reach the app.
 // In a response an empty part is missing, and of several values the last one counts, as for a browser.
 #pragma once
 
@@ -75,6 +76,9 @@ class Key {
   // Writes the message's key to `out`. With Found::no, `out` instead names what is missing ("query parameter
   // user"). With Found::bad, `out` is the error, in one sentence.
   Found make(const Message&, std::string& out) const;
+
+  // Whether the parts that read the path give the same for two requests that match the route.
+  [[nodiscard]] bool reads_same_path(const Message&, const Message&) const;
 
   [[nodiscard]] bool reads(Source source) const {
     return (sources_ >> static_cast<unsigned>(source) & 1U) != 0;

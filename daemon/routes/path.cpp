@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
+#include "daemon/routes/spellings.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
@@ -33,9 +34,11 @@ Result<Path, std::string> Path::parse(std::string_view text) {
   if (!http::all_of(text, http::target_byte))  // the HTTP parser refuses other bytes (RFC 9112 3.2)
     return quote(text) + " holds a byte that no request's path can have; write it percent-encoded";
   Path path;
+  std::string_view last;
   while (!text.empty()) {
     const auto segment = take_segment(text);
-    if (path.rest_) return "** matches the rest of the path, so nothing can follow it";
+    if (path.rest_) return std::string(last) + " matches the rest of the path, so nothing can follow it";
+    last = segment;
     if (segment == "**") {
       path.rest_ = true;
     } else if (segment == "*") {
@@ -43,46 +46,60 @@ Result<Path, std::string> Path::parse(std::string_view text) {
     } else if (segment.find('*') != segment.npos) {
       return quote(segment) + ": a * stands for a whole segment, alone between slashes";
     } else if (segment.find_first_of("{}") == segment.npos) {
-      path.segments_.push_back({.literal = true, .text = std::string(segment)});
+      path.segments_.push_back(
+          {.literal = true, .text = std::string(segment), .normal = normal_path(segment)});
     } else {
       if (!segment.starts_with('{') || segment.find_first_of("{}", 1) != segment.size() - 1)
         return quote(segment) + ": a variable is a whole segment, e.g. /users/{id}/cart";
-      const auto name = segment.substr(1, segment.size() - 2);
+      path.rest_ = segment.ends_with("...}");
+      const auto name = segment.substr(1, segment.size() - (path.rest_ ? 5 : 2));
       if (!is_variable_name(name))
         return quote(name) + " is not a variable's name: letters, digits and _, not first a digit";
       if (std::ranges::find(path.variables_, name) != path.variables_.end())
         return "the variable " + quote(name) + " is used twice";
       if (path.variables_.size() == limits::route_variables)
         return "more than " + std::to_string(limits::route_variables) + " variables";
-      path.segments_.push_back(
-          {.literal = false, .text = {}, .variable = static_cast<int>(path.variables_.size())});
+      path.segments_.push_back({.literal = false,
+                                .text = {},
+                                .variable = static_cast<int>(path.variables_.size()),
+                                .takes_rest = path.rest_});
       path.variables_.emplace_back(name);
     }
   }
   return path;
 }
 
-bool Path::match(std::string_view path, Values& values) const noexcept {
-  if (!path.starts_with('/')) return false;  // such as "*", the target of "OPTIONS *"
-  for (const Segment& wanted : segments_) {
-    if (path.empty()) return false;
-    auto segment = take_segment(path);
-    if (ignores_parameters_) segment = segment.substr(0, segment.find(';'));
-    if (wanted.literal ? segment != wanted.text : segment.empty()) return false;
-    if (wanted.variable >= 0) values[static_cast<std::size_t>(wanted.variable)] = segment;
-  }
-  return rest_ || path.empty();
+bool Path::Segment::is(std::string_view other, Compare compare) const noexcept {
+  return compare == Compare::exactly ? other == text : http::equals_ignore_case(other, normal);
 }
 
-bool Path::covers(const Path& other) const noexcept {
-  if (rest_ ? other.segments_.size() < segments_.size()
-            : other.rest_ || other.segments_.size() != segments_.size())
-    return false;
-  return std::equal(segments_.begin(), segments_.end(), other.segments_.begin(),
-                    [](const Segment& mine, const Segment& theirs) {
-                      if (mine.literal) return theirs.literal && theirs.text == mine.text;
-                      return !theirs.literal || !theirs.text.empty();
-                    });
+std::span<const Path::Segment> Path::compared(Compare compare) const noexcept {
+  const bool ends_with_slash = !rest_ && segments_.back().literal && segments_.back().text.empty();
+  return {segments_.data(), segments_.size() - (compare == Compare::loosely && ends_with_slash ? 1 : 0)};
+}
+
+bool Path::match(std::string_view path, Values& values, Compare compare) const noexcept {
+  if (!path.starts_with('/')) return false;  // such as "*", the target of "OPTIONS *"
+  for (const Segment& wanted : compared(compare)) {
+    if (path.empty()) return false;
+    const auto rest = path.substr(1);
+    auto segment = take_segment(path);
+    if (ignores_parameters_) segment = segment.substr(0, segment.find(';'));
+    if (wanted.literal ? !wanted.is(segment, compare) : segment.empty()) return false;
+    if (wanted.variable >= 0)
+      values[static_cast<std::size_t>(wanted.variable)] = wanted.takes_rest ? rest : segment;
+  }
+  return rest_ || path.empty() || (compare == Compare::loosely && path == "/");
+}
+
+bool Path::covers(const Path& other, Compare compare) const noexcept {
+  const auto own = compared(compare), others = other.compared(compare);
+  if (rest_ ? others.size() < own.size() : other.rest_ || others.size() != own.size()) return false;
+  return std::equal(
+      own.begin(), own.end(), others.begin(), [compare](const Segment& mine, const Segment& theirs) {
+        if (!mine.literal) return !theirs.literal || !theirs.text.empty();
+        return theirs.literal && mine.is(compare == Compare::exactly ? theirs.text : theirs.normal, compare);
+      });
 }
 
 }  // namespace ringside::routes

@@ -2,10 +2,12 @@
 //
 // Paths are compared segment by segment, byte by byte, as received. Nothing is decoded or normalized, so the
 // app gets the path that was matched. {id} and * match one segment that is not empty; ** must be last and
-// matches the rest, which may be empty.
+// matches the rest, which may be empty. {name...} must be last too, and matches such a segment and the rest.
 #pragma once
 
 #include <array>
+#include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,15 +23,21 @@ using Values = std::array<std::string_view, limits::route_variables>;
 // Whether the name consists of letters, digits and _, not starting with a digit.
 [[nodiscard]] bool is_variable_name(std::string_view name);
 
+enum class Compare : std::uint8_t {
+  exactly,
+  loosely,  // as many routers do: case and a last slash are ignored. The path must be a normal_path()
+};
+
 class Path {
  public:
   // Parses a template. The error is one sentence.
   [[nodiscard]] static Result<Path, std::string> parse(std::string_view text);
 
   // Whether `path`, a target without its query, matches. Stores the variables' segments in the Values.
-  [[nodiscard]] bool match(std::string_view path, Values&) const noexcept;
+  [[nodiscard]] bool match(std::string_view path, Values&, Compare = Compare::exactly) const noexcept;
   // Whether every path that matches `other` matches this one too.
-  [[nodiscard]] bool covers(const Path& other) const noexcept;
+  [[nodiscard]] bool covers(const Path& other, Compare = Compare::exactly) const noexcept;
+  [[nodiscard]] bool matches_all() const { return rest_ && segments_.empty(); }  // it is /**
 
   void ignore_parameters() { ignores_parameters_ = true; }  // a segment then ends at its first semicolon
 
@@ -38,9 +46,15 @@ class Path {
  private:
   struct Segment {
     bool literal = true;
-    std::string text;   // the text to match, if `literal`
-    int variable = -1;  // the variable's index in Values; -1: the segment is a literal or a *
+    std::string text;         // the text to match, if `literal`
+    std::string normal{};     // normal_path() of the text
+    int variable = -1;        // the variable's index in Values; -1: the segment is a literal or a *
+    bool takes_rest = false;  // {name...}
+
+    [[nodiscard]] bool is(std::string_view other, Compare) const noexcept;  // for a literal
   };
+  [[nodiscard]] std::span<const Segment> compared(Compare) const noexcept;
+
   std::vector<Segment> segments_;
   bool rest_ = false, ignores_parameters_ = false;
   std::vector<std::string> variables_;

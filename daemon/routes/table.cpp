@@ -34,6 +34,11 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
     return fault("match", "is missing: the path that the route takes, e.g. /users/{id}/**");
   auto path = Path::parse(rule.match);
   if (!path) return fault("match", path.error());
+  if (const auto readings = readings_of(rule.match); !readings || readings->size() > 1)
+    return fault("match",
+                 quote(rule.match) + " " +
+                     (readings ? "can be read as " + quote(readings->back()) : readings.error()) +
+                     ", so its requests would be refused; write * for such a segment, or end with **");
   for (const auto& method : rule.methods)
     if (method.size() > limits::method_bytes || !http::all_of(method, http::token_byte))
       return fault("methods", quote(method) + " is not a method");
@@ -119,6 +124,9 @@ Result<Table, std::vector<Fault>> Table::compile(const Rules& rules) {
            {},
            "never matches: " + name_of(*shade) + " takes all of its requests; the first match wins"});
     table.wants_client_ = table.wants_client_ || any_reads(entry->keys, Key::Source::client);
+    table.reads_paths_ = table.reads_paths_ || !entry->path.matches_all() ||
+                         any_reads(entry->keys, Key::Source::path) ||
+                         any_reads(entry->keys, Key::Source::param);
     table.learns_ = table.learns_ || !entry->learn.empty();
     for (const Key& key : entry->learn.empty() ? entry->keys : entry->learn)
       if (entry->rule.keeps_keys()) table.stay_prefixes_.push_back(key.prefix());

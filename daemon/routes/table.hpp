@@ -11,6 +11,7 @@
 #include "daemon/routes/key.hpp"
 #include "daemon/routes/path.hpp"
 #include "daemon/routes/rule.hpp"
+#include "daemon/routes/spellings.hpp"
 
 namespace ringside::routes {
 
@@ -36,11 +37,6 @@ struct Fault {
   std::string text{};        // one sentence
 };
 
-// The path of a target: everything before the query.
-[[nodiscard]] inline std::string_view path_of(std::string_view target) {
-  return target.substr(0, target.find('?'));
-}
-
 class Table {
  public:
   // Compiles the rules, or returns all errors, at most one for each rule.
@@ -52,6 +48,7 @@ class Table {
   [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
   [[nodiscard]] bool wants_client() const { return wants_client_; }  // some key uses {client}
   [[nodiscard]] bool learns() const { return learns_; }              // some route has `learn`
+  [[nodiscard]] bool reads_paths() const { return reads_paths_; }    // the path can change a route or a key
   // Whether a route with `stay` or `learn` can give this key, judging by the text with which it begins.
   [[nodiscard]] bool may_stay(std::string_view key) const {
     return std::ranges::any_of(stay_prefixes_,
@@ -64,7 +61,7 @@ class Table {
   std::vector<Entry> entries_;
   std::vector<Session> sessions_;
   std::vector<std::string> stay_prefixes_;
-  bool wants_client_ = false, learns_ = false;
+  bool wants_client_ = false, learns_ = false, reads_paths_ = false;
 };
 
 }  // namespace ringside::routes

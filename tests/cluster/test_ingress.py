@@ -37,15 +37,15 @@ class Ingress(SharedClusterTest):
         hosts = self.cluster.hosts
         owners = set()
         for number in range(12):
-            owner = hosts[0].owner(f"user:{number}/x")
+            owner = hosts[0].owner(f"user:{number}@x")
             owners.add(owner)
             for host in hosts:
-                answer = self.ask(host, f"/echo/users/{number}%2Fx/cart?y=%2F", Ringside_Key="forged")
+                answer = self.ask(host, f"/echo/users/{number}%40x/cart%2F1?y=%2F", Ringside_Key="forged")
                 said = answer.json()
                 self.assertEqual((answer.status, said["app"]), (200, owner))
-                self.assertEqual(said["path"], f"/echo/users/{number}%2Fx/cart?y=%2F")
+                self.assertEqual(said["path"], f"/echo/users/{number}%40x/cart%2F1?y=%2F")
                 headers = {name.lower(): value for name, value in said["headers"]}
-                self.assertEqual(headers["ringside-key"], f"user:{number}/x")
+                self.assertEqual(headers["ringside-key"], f"user:{number}@x")
         self.assertEqual(owners, {"a", "b", "c"})
 
     def test_header_method_and_fallbacks_decide_as_the_file_says(self):

@@ -53,6 +53,54 @@ class Headers(PublicClients):
                 self.assertEqual((message.head + message.wire).lower().count(b"x.mine: kept"), 2)
 
 
+class TwoMeanings(PublicClients):
+    ROUTES = """[{match: "/k/{k}/**", key: "{k}"}, {match: /query, key: "{query:id}"},
+                 {match: /header, key: "{header:X-User}"}, {match: /cookie, key: "{cookie:id}"}, {match: /json, key: "{json:/id}"},
+                 {match: "/**", missing: random}]"""
+
+    def curl(self, path, *flags):
+        """The body of the response over HTTP/2."""
+        return subprocess.run(["curl", "-s", "--noproxy", "*", "--http2-prior-knowledge", "--path-as-is", *flags,
+                               f"http://127.0.0.1:{self.entry.ingress_port}{path}"],
+                              capture_output=True, check=True, timeout=WAIT_SECONDS).stdout
+
+    def test_a_path_that_could_name_another_key_or_route_does_not_reach_the_app(self):
+        self.start(routes=self.ROUTES)
+        for path in ("/k/a/../b/page", "/k/a/%2e%2e/b", "/k/a/..;v/b", "/k/a%2Fb", "/k/a;v/page", "/x/../k/b", "/%6b/b", "/K/b", "/k//b",
+                     "/header/", "http://shop/k/a/../b"):
+            with self.subTest(path):
+                answer = fetch(self.entry.ingress_port, path)
+                self.assertEqual((answer.status, answer["Ringside-Error"]), (400, "bad_request"))
+        self.assertIn(b"has the segment '..'", self.curl("/k/a/../b/page"))
+        self.assertIn(b" 400 ", self.raw(self.entry, b"GET /k/a#/b HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"))
+        self.assertEqual(self.app.taken(), [])
+        code, out, _ = run("route", "--explain", "GET", "/k/a;v/page", "--routes", self.ROUTES)
+        self.assertEqual(code, 1)
+        self.assertIn("400 bad_request\nbecause   a server could read the request as GET /k/a/page, for another key", out)
+
+    def test_a_key_that_the_app_could_read_differently_does_not_reach_it(self):
+        self.start(routes=self.ROUTES)
+        for path, fields, body in (("/query?id=a&id[]=b", "", ""), ("/query?id=a&x;id=b", "", ""),
+                                   ("/header", "X-User: a\r\nX_User: b\r\n", ""),
+                                   ("/header", "X-User: a\r\nConnection: X-User\r\n", ""),
+                                   ("/cookie", "Cookie: x=1\r\nCookie: id=a\r\n", ""), ("/cookie", "Cookie: id=a; x=1, id=b\r\n", ""),
+                                   ("/json", "", '{"id": "a", "ID": "b"}')):
+            with self.subTest(path=path, fields=fields):
+                head = f"POST {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n{fields}Content-Length: {len(body)}\r\n\r\n"
+                self.assertIn(b"bad_key", self.raw(self.entry, (head + body).encode()))
+        self.assertEqual(self.app.taken(), [])
+
+    def test_a_request_with_one_meaning_reaches_the_app_as_it_was_sent(self):
+        self.start(routes='[{match: "/docs/{name...}", key: "{name}"}, ' + self.ROUTES[1:])
+        keys = {"/k/%61/x%2Fy//z;v": "a", "/docs/a%2Fb": "a/b", "/docs/a/b": "a/b", "/query?id=a&x=/../;y": "a"}
+        for path in keys:
+            self.assertEqual(fetch(self.entry.ingress_port, path).status, 200)
+        self.curl("/cookie", "-H", "Cookie: x=1", "-H", "Cookie: id=a")  # HTTP/2 may split the field
+        self.assertEqual(fetch(self.entry.api_port, route("a", "/x/../y")).status, 200)  # this key is not in the app's path
+        self.assertEqual({message.target.decode(): message.values(b"ringside-key")[0].decode() for message in self.app.taken()},
+                         {**keys, "/cookie": "a", "/x/../y": "a"})
+
+
 class Callbacks(PublicClients):
     def with_store(self):
         return "--state-store", f"file:{self.folder}/state.db"

@@ -1,5 +1,5 @@
 // Routes and requests: what takes a request, what its key is, and what the app gets to see. Templates are
-// matched here a second time, in the plainest way.
+// matched here a second time, in the plainest way, and also with the path that a plain resolver of RFC 3986 gives.
 //
 // The payload: a line for each route, "MATCH KEY MISSING METHOD,...", of which all but the first may be
 // missing; an empty line; the request's head, with plain line ends. Flag 0: the listener answers for the
@@ -54,8 +54,8 @@ bool takes(const Rule& rule, std::string_view method, std::string_view path) {
   auto there = parts_of(path);
   if (reads_parameter(rule))
     for (std::string& part : there) part.resize(std::min(part.find(';'), part.size()));
-  if (wanted.back() == "**") {
-    wanted.pop_back();
+  if (wanted.back() == "**" || wanted.back().ends_with("...}")) {
+    if (wanted.back() == "**") wanted.pop_back();
     if (there.size() > wanted.size()) there.resize(wanted.size());
   }
   return std::equal(wanted.begin(), wanted.end(), there.begin(), there.end(),
@@ -70,6 +70,56 @@ std::size_t first_that_takes(const Rules& rules, const http::RequestHead& head) 
   for (std::size_t i = 0; i < rules.size(); ++i)
     if (takes(rules[i], head.method, routes::path_of(head.target))) return i + 1;
   return 0;
+}
+
+// Decodes the unreserved characters (RFC 3986 6.2.2.2), and removes the dot segments (5.2.4).
+std::string resolved(std::string_view path) {
+  std::string decoded;
+  for (std::size_t i = 0; i < path.size(); ++i) {
+    const char c = path[i] == '%' ? http::percent_decode(path.substr(i, 3)).value_or("%").front() : '%';
+    const bool is_unreserved = http::is_letter_or_digit(c) || c == '-' || c == '.' || c == '_' || c == '~';
+    decoded += is_unreserved ? c : path[i];
+    if (is_unreserved) i += 2;
+  }
+  std::string out;
+  const auto parts = parts_of(decoded);
+  for (const std::string& part : parts) {
+    if (part == ".." && !out.empty()) out.resize(out.rfind('/'));
+    if (part != "." && part != "..") out += "/" + part;
+  }
+  return parts.back() == "." || parts.back() == ".." ? out + "/" : out;
+}
+
+// The decoded value of a template that is one variable; nullopt for all other templates.
+std::optional<std::string> plain_key(const Rule& rule, const std::string& path) {
+  const std::string& key = rule.key.front();
+  if (!key.starts_with('{')) return std::nullopt;
+  const auto wanted = parts_of(rule.match), there = parts_of(path);
+  std::size_t start = 1;
+  for (std::size_t i = 0; i < std::min(wanted.size(), there.size()); start += there[i++].size() + 1) {
+    if (wanted[i] == key) return http::percent_decode(there[i]);
+    if (wanted[i] == key.substr(0, key.size() - 1) + "...}") return http::percent_decode(path.substr(start));
+  }
+  return std::nullopt;
+}
+
+// A request that reaches an app has the same route and key for an app that resolves its path.
+void check_resolved(const http::RequestHead& head, const Rules& rules, const routes::Decision& decision) {
+  if (!decision.is_for_an_app() || decision.entry == nullptr) return;
+  // The plain match compares bytes, so it cannot tell what a template with escapes means.
+  if (std::ranges::any_of(rules, [](const Rule& rule) { return rule.match.find('%') != std::string::npos; }))
+    return;
+  const std::string path = resolved(routes::path_of(head.target));
+  auto other = head;
+  other.target = path;
+  require(first_that_takes(rules, other) == decision.entry->number, "the resolved path has another route");
+  if (decision.kind != routes::Decision::Kind::key) return;
+  const Rule& rule = decision.entry->rule;
+  if (const auto key = plain_key(rule, path))
+    require_same(decision.text, *key, "the resolved path has another key");
+  else if (rule.key.front() == "{path}")
+    require(http::percent_decode(decision.text) == http::percent_decode(path),
+            "the resolved path is another key");
 }
 
 // A route is called useless only if no request is its own.
@@ -125,11 +175,13 @@ void check_decision(const http::RequestHead& head, const Rules& rules, const rou
   const bool wrong_host = decision.kind == routes::Decision::Kind::wrong_host;
   const auto decided = decision.entry == nullptr ? 0 : decision.entry->number;
   require(wrong_host ? decided == 0 : decided == plain, "the decision is not what is explained");
-  const bool refused = wrong_host || decision.kind == routes::Decision::Kind::no_route ||
+  const bool refused = wrong_host || decision.kind == routes::Decision::Kind::ambiguous ||
+                       decision.kind == routes::Decision::Kind::no_route ||
                        decision.kind == routes::Decision::Kind::missing_key ||
                        decision.kind == routes::Decision::Kind::bad_key;
   require(!refused || !decision.text.empty(), "a refusal without a reason");
   if (decision.kind == routes::Decision::Kind::key) check_key(decision.text);
+  check_resolved(head, rules, decision);
 }
 
 }  // namespace

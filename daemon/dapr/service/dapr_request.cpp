@@ -8,6 +8,7 @@
 #include "daemon/dapr/json_parts.hpp"
 #include "daemon/routes/callbacks.hpp"
 #include "daemon/routes/header_key.hpp"
+#include "daemon/routes/spellings.hpp"
 #include "daemon/worker/exchange/own_response.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/request/route.hpp"

@@ -320,11 +320,15 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
     case Kind::server: return;
     case Kind::wrong_host: return refuse(out, api::Code::wrong_host, decision.text);
     case Kind::no_route: return refuse(out, api::Code::no_route, decision.text);
+    case Kind::ambiguous: return refuse(out, api::Code::bad_request, decision.text);
     case Kind::missing_key:
       refuse(out, api::Code::missing_key, decision.text);
       if (decision.entry != nullptr) out.problem.remedy = "Send what the detail names.";
       return;
-    case Kind::bad_key: return refuse(out, api::Code::bad_key, decision.text);
+    case Kind::bad_key:
+      refuse(out, api::Code::bad_key, decision.text);
+      if (decision.entry != nullptr) out.problem.remedy = "Correct what the detail names and send it again.";
+      return;
     case Kind::needs_body: out.kind = Route::Kind::needs_body; return;
     case Kind::too_large:
       refuse(out, api::Code::body_too_large, decision.text);

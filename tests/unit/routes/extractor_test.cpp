@@ -34,6 +34,7 @@ std::string decided(const Rule& rule, std::string_view target, Body body = {}, F
     case Kind::encoded: return "ENCODED";
     case Kind::missing_key: return "MISSING";
     case Kind::bad_key: return "BAD";
+    case Kind::ambiguous: return "AMBIGUOUS";
     default: return "OTHER";
   }
 }
@@ -122,7 +123,7 @@ TEST_CASE("the path, its parameters and patterns give keys") {
 
 TEST_CASE("only a route that reads a path parameter matches its path without the parameters") {
   CHECK(decided({.match = "/cart/{id}", .key = {"{id}.{param:s}"}}, "/cart;s=1/7;t=2") == "7.1");
-  CHECK(decided({.match = "/cart/{id}", .key = {"{id}"}}, "/cart/7;t=2") == "7;t=2");
+  CHECK(decided({.match = "/cart/{id}", .key = {"{id}"}}, "/cart/7;t=2") == "AMBIGUOUS");
 }
 
 TEST_CASE("a JSON pointer gives the value in a request's body") {
@@ -142,7 +143,7 @@ TEST_CASE("a JSON pointer gives the value in a request's body") {
       {"/id", R"({"x": 1, "x": 2, "id": "a"})", "a"},
       {"/id", R"({"id": null})", "MISSING"},
       {"/id", R"({"id": ""})", "MISSING"},
-      {"/id", R"({"ID": "a"})", "MISSING"},
+      {"/id", R"({"ID": "a"})", "BAD"},
       {"/01", R"([1, 2])", "MISSING"},
       {"/2", R"([1, 2])", "MISSING"},
       {"/a/b", R"({"a": 1, "c": {"b": 2}})", "MISSING"},

@@ -63,7 +63,8 @@ TEST_CASE("path variables are percent-decoded once and otherwise unchanged") {
   CHECK(made("{id}", {"/users/a%2fb/cart"}) == "yes a/b");
   CHECK(made("{id}", {"/users/%2525"}) == "yes %25");
   CHECK(made("{id}", {"/users/a+b"}) == "yes a+b");
-  CHECK(made("{id}", {"/users/%00%ff"}) == std::string("yes \0\xff", 6));
+  CHECK(made("{id}", {"/users/%c3%a9"}) == "yes \xc3\xa9");
+  CHECK(made("{id}", {"/users/%ff"}) == "bad the path variable 'id' is not UTF-8");
   CHECK(made("{id}", {"/users/.."}) == "yes ..");
   CHECK(made("{id}", {"/users/%zz"}) ==
         "bad the path variable 'id' holds a % that is not followed by two hex digits");
@@ -77,7 +78,8 @@ TEST_CASE("a header's value is used unchanged, and its name ignores case") {
   CHECK(made("{header:X-Tenant}", {}) == "no header 'X-Tenant'");
   CHECK(made("{header:X-Tenant}", {.fields = {{"X-Tenants", "a"}}}) == "no header 'X-Tenant'");
   CHECK(made("{header:X-Tenant}", {.fields = {{"X-Tenant", ""}}}) == "bad the header 'X-Tenant' is empty");
-  CHECK(made("{header:X-Tenant}", {.fields = {{"X-Tenant", "a"}, {"x-tenant", "a"}}}) == "yes a");
+  CHECK(made("{header:X-Tenant}", {.fields = {{"X-Tenant", "a"}, {"x-tenant", "a"}}}) ==
+        "bad the header 'X-Tenant' is there twice");
   CHECK(made("{header:X-Tenant}", {.fields = {{"X-Tenant", "a"}, {"x-tenant", "b"}}}) ==
         "bad the header 'X-Tenant' has several different values");
 }
@@ -115,23 +117,23 @@ TEST_CASE("a query parameter is decoded like a form field") {
       {"", "no query parameter 'user'"},
       {"?", "no query parameter 'user'"},
       {"?users=42", "no query parameter 'user'"},
-      {"?USER=42", "no query parameter 'user'"},
+      {"?USER=42", "bad the query parameter 'user' is there in another spelling"},
       {"?a=user", "no query parameter 'user'"},
       {"?user", "bad the query parameter 'user' is empty"},
       {"?user=", "bad the query parameter 'user' is empty"},
       {"?user=%4", "bad the query parameter 'user' holds a % that is not followed by two hex digits"},
-      {"?user=1&user=1", "yes 1"},
+      {"?user=1&user=1", "bad the query parameter 'user' is there twice"},
       {"?user=1&us%65r=2", "bad the query parameter 'user' has several different values"},
   }));
   INFO(row.query);
   CHECK(made("{query:user}", {"/users/1" + row.query}) == row.result);
 }
 
-TEST_CASE("a cookie's value is used unchanged and found in any Cookie field") {
+TEST_CASE("a cookie's value is used unchanged") {
   CHECK(made("{cookie:sid}", {.fields = {{"Cookie", "a=b; sid=x%20y; c=d"}}}) == "yes x%20y");
-  CHECK(made("{cookie:sid}", {.fields = {{"cookie", "a=b"}, {"cookie", "sid=\"q\""}}}) == "yes \"q\"");
+  CHECK(made("{cookie:sid}", {.fields = {{"cookie", "a=b; sid=\"q:r\""}}}) == "yes \"q:r\"");
   CHECK(made("{cookie:sid}", {.fields = {{"Cookie", "sid=a=b"}}}) == "yes a=b");
-  CHECK(made("{cookie:sid}", {.fields = {{"Cookie", "SID=1; xsid=2; sid"}}}) == "no cookie 'sid'");
+  CHECK(made("{cookie:sid}", {.fields = {{"Cookie", "sids=1; xsid=2; x=sid"}}}) == "no cookie 'sid'");
   CHECK(made("{cookie:sid}", {.fields = {{"Cookie", "sid="}}}) == "bad the cookie 'sid' is empty");
   CHECK(made("{cookie:sid}", {.fields = {{"Cookie", "sid=1; sid=1"}}}) == "yes 1");
   CHECK(made("{cookie:sid}", {.fields = {{"Cookie", "sid=1;sid=2"}}}) ==

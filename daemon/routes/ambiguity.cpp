@@ -1,0 +1,92 @@
+#include "daemon/routes/ambiguity.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/text.hpp"
+
+namespace ringside::routes {
+namespace {
+
+bool has_method(const Entry& entry, std::string_view method) {
+  const auto is_it = [method](const std::string& each) { return http::equals_ignore_case(each, method); };
+  return entry.rule.methods.empty() || std::ranges::any_of(entry.rule.methods, is_it);
+}
+
+// Frameworks replace a request's method by the value of such a field.
+bool overrides_method(const http::Field& field) {
+  return resembles(field.name, "x-http-method-override") || resembles(field.name, "x-http-method") ||
+         resembles(field.name, "x-method-override");
+}
+
+// A request with the route that matches its bytes.
+struct Matched {
+  const http::RequestHead& head;
+  const Table& table;
+  const Entry& entry;
+  const Values& values;
+
+  // Returns an earlier route that a lenient router would choose, or nullptr.
+  [[nodiscard]] const Entry* rival(std::string_view method, std::string_view path) const {
+    Values unused;
+    for (const Entry* other = table.entries().data(); other != &entry; ++other) {
+      if (!has_method(*other, method) || !other->path.match(path, unused, Compare::loosely)) continue;
+      // Routes such as /a and /a/ show that this app tells the two apart.
+      const bool is_told_apart =
+          other->path.covers(entry.path, Compare::loosely) && !other->path.covers(entry.path);
+      if (!is_told_apart) return other;
+    }
+    return nullptr;
+  }
+
+  [[nodiscard]] bool has_same_key(std::string_view path, const Values& read) const {
+    http::RequestHead other;
+    other.target = path;
+    return std::ranges::all_of(entry.keys, [&](const Key& key) {
+      return key.reads_same_path({{}, {}, &head, &values}, {{}, {}, &other, &read});
+    });
+  }
+
+  // Compares the request with one reading of its path, with each method that the app may see.
+  [[nodiscard]] std::string check_reading(std::string_view path) const {
+    const auto because = [path](std::string_view method, std::string_view what) {
+      return "a server could read the request as " + std::string(method) + " " + std::string(path) +
+             ", for another " + std::string(what);
+    };
+    Values read;
+    if (!entry.path.match(path, read, Compare::loosely) || rival(head.method, path) != nullptr)
+      return because(head.method, "route");
+    if (path != path_of(head.target) && !has_same_key(path, read)) return because(head.method, "key");
+    for (const auto& field : head.fields)
+      if (overrides_method(field) && (!has_method(entry, field.value) || rival(field.value, path) != nullptr))
+        return because(field.value, "route");
+    // Routers give a HEAD to the handler of GET, unless it has one of its own.
+    if (head.method == "HEAD" && entry.rule.methods.empty())
+      if (const Entry* other = rival("GET", path); other != nullptr && !other->keys.empty())
+        return because("GET", "route");
+    return {};
+  }
+
+  [[nodiscard]] std::string check_path(std::string_view path) const {
+    if (!table.reads_paths()) return check_reading("/");
+    if (is_plain_path(path)) return check_reading(path);
+    const auto readings = readings_of(path);
+    if (!readings) return "the path " + readings.error() + ", which servers read in different ways";
+    for (const std::string& reading : *readings)
+      if (auto why = check_reading(reading); !why.empty()) return why;
+    return {};
+  }
+};
+
+}  // namespace
+
+std::string ambiguity(const http::RequestHead& head, const Table& table, const Entry& entry,
+                      const Values& values) {
+  const auto strips_prefix = [&head](const http::Field& field) {
+    return !field.value.empty() && behind_script_name(field, head.target);
+  };
+  if (table.reads_paths() && std::ranges::any_of(head.fields, strips_prefix))
+    return "a server could remove the start of the path, because the header SCRIPT_NAME names it";
+  return Matched{head, table, entry, values}.check_path(path_of(head.target));
+}
+
+}  // namespace ringside::routes
