@@ -1,4 +1,5 @@
 """The requests that each app server gets, directly and through a proxy. A check is a function of a Trial."""
+import contextlib
 import http.client
 import itertools
 import json
@@ -7,6 +8,7 @@ import select
 import socket
 import threading
 import time
+import urllib.parse
 from collections import deque
 from dataclasses import dataclass, field
 
@@ -103,7 +105,7 @@ class Trial:
     """One server, requested in one way."""
 
     where: object  # requests go: a port, or the path of a socket
-    fresh: bool
+    way: str  # a name in suite.WAYS
     server: object  # its row in the table
     process: object  # its main process
     asked: int = 0
@@ -112,6 +114,7 @@ class Trial:
 
     def __post_init__(self):
         self.lock, self.numbers = threading.Lock(), itertools.count()
+        self.fresh = self.way == "direct"
 
     def client(self):
         return Client(self.where, self.fresh)
@@ -161,6 +164,39 @@ def one_by_one(trial):
     for trial.check, (method, options) in KINDS.items():
         trial.ask(client, method, **options)
         trial.ask(client, "GET")
+
+
+# Paths for the routes of suite.py. Each server must serve the first kind. ringside or the server may refuse the second.
+USUAL_PATHS = ("/k/a", "/k/a/", "/k/%61/page", "/k/a%20b/page", "/k/a+b/page", "/k/a%40b.example/page", "/k/a/.hidden", "/k/a/page;v=1",
+               "/k/a/page?next=/k/b", "/docs/a/b", "/other/k/a", "http://localhost/k/a/page")
+ODD_PATHS = ("/k/a/../b/page", "/k/a/%2e%2e/b/page", "/k/./a/page", "/other/../k/a", "/k/a%2Fb/page", "/k/a;v=1/page", "/k/a%3Bv/page",
+             "/k//a/page", "//k/a/page", "/%6b/a/page", "/k;v=1/a/page", "/k/a\\b/page", "/k/a/b%2Fc", "/k/a//page", "/k/a%3Fb/page",
+             "/k/a%23b/page", "/k/a%2561/page", "/docs/a%2Fb", "/docs/a//b")
+
+
+def key_in(path):
+    """The key that an app with these routes finds in the path that its server reports."""
+    first, _, rest = path[1:].partition("/")
+    return {"k": rest.partition("/")[0], "docs": rest}.get(first, "all")
+
+
+def spellings(trial):
+    """The key that the app gets is the one in the path that it gets."""
+    if trial.way != "ringside":
+        return
+    for sent in USUAL_PATHS + ODD_PATHS:
+        trial.asked += 1
+        with contextlib.closing(trial.client().connection) as connection:
+            connection.request("GET", sent)
+            answer = connection.getresponse()
+            body = answer.read()
+        if answer.status == 200:
+            path, key, _ = body.decode().removeprefix("GET ").rsplit(" ", 2)
+            found = key_in(path)
+            if urllib.parse.unquote(key) not in (found, urllib.parse.unquote(found) if trial.server.keeps_escapes else found):
+                trial.failures.append((trial.check, f"GET {sent}", f"the key {key} with the path {path}"))
+        elif sent in USUAL_PATHS or answer.status not in (400, 403, 404):
+            trial.failures.append((trial.check, f"GET {sent}", f"status {answer.status}, {reason(answer, body)}"))
 
 
 def crowd(trial):
@@ -222,4 +258,4 @@ def renewal(trial):
         load.join()
 
 
-CHECKS = (one_by_one, crowd, pause, renewal)
+CHECKS = (one_by_one, spellings, crowd, pause, renewal)

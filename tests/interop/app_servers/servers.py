@@ -26,6 +26,7 @@ class Server:
     # It loses requests while it replaces its processes, also without a proxy, and an old process may continue while its
     # connections are busy.
     renews_badly: bool = False
+    keeps_escapes: bool = False  # it leaves escapes of reserved characters, such as %2F, in the path for the app to decode
     protocol: str = "http1"  # `app.protocol` of ringside
 
 
@@ -117,7 +118,8 @@ SERVERS = [
            f"{PYTHON} -m waitress --listen 127.0.0.1:{{port}} --channel-timeout {IDLE} --cleanup-interval 1 wsgi:application",
            environment={"PYTHONPATH": "{apps}"}),
     Server("Cheroot", f"{MODULES}/cheroot",
-           f"{PYTHON} -m cheroot --bind 127.0.0.1:{{port}} --timeout {IDLE} wsgi", environment={"PYTHONPATH": "{apps}"}),
+           f"{PYTHON} -m cheroot --bind 127.0.0.1:{{port}} --timeout {IDLE} wsgi", environment={"PYTHONPATH": "{apps}"},
+           keeps_escapes=True),
     # A worker of uWSGI 2.0.21 that gets the signal just after accept() exits, and so resets that connection.
     Server("uWSGI, http-socket", "uwsgi-core /usr/lib/uwsgi/plugins/python3_plugin.so",
            "uwsgi-core --plugin python3 --http-socket 127.0.0.1:{port} --master --processes 3 --chdir {apps} --module wsgi "
@@ -144,5 +146,5 @@ SERVERS = [
     Server("Node.js, cluster", "node", "node {apps}/server.js {port}", renew=SIGHUP, closes_idle=(5, 6)),
     Server("Go net/http", "go", f"{{apps}}/server-go {{port}} {IDLE}", build="go build -o {apps}/server-go {apps}/server.go"),
     Server("Yaws", "yaws erlc", "yaws -i --conf {folder}/yaws.conf --id app{port} --erlarg -noinput", {"yaws.conf": YAWS},
-           environment={"HOME": "{folder}"}, build="erlc -o {apps} {apps}/echo_app.erl"),
+           environment={"HOME": "{folder}"}, build="erlc -o {apps} {apps}/echo_app.erl", keeps_escapes=True),
 ]

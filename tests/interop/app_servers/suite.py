@@ -3,7 +3,8 @@
 
 Each server of the table (servers.py) gets the same requests (checks.py) in three ways: directly, each request on its own
 connection; through HAProxy; through ringside, both without settings for this server. Each way has its own instance of the
-server. Fails if ringside loses more requests of a kind than the direct way or HAProxy, at any server.
+server. Fails if ringside loses more requests of a kind than the direct way or HAProxy, at any server. Behind
+ringside, each app must also report a path that agrees with its key.
 """
 import argparse
 import collections
@@ -43,7 +44,7 @@ listen entry
 
 RINGSIDE = """
 listen: {{ingress: ["127.0.0.1:{port}"]}}
-routes: [{{match: "/**", key: "all"}}]
+routes: [{{match: "/k/{{k}}/**", key: "{{k}}"}}, {{match: "/docs/{{name...}}", key: "{{name}}"}}, {{match: "/**", key: "all"}}]
 app: {{protocol: {protocol}}}
 """
 
@@ -111,7 +112,7 @@ def attempt(server, way, apps, binary, rounds):
         trial = None
         try:
             process, app = start_server(server, folder, apps, stack)
-            trial = Trial(WAYS[way](server, app, folder, stack, binary), way == "direct", server, process)
+            trial = Trial(WAYS[way](server, app, folder, stack, binary), way, server, process)
             for check in CHECKS * rounds:
                 trial.check = check.__name__
                 check(trial)
@@ -147,6 +148,8 @@ def worse(outcome):
     """Whether ringside loses more requests of any kind than another way, apart from those whose loss is chance."""
     lost = {way: collections.Counter(check for check, _, _ in result["failures"]) for way, result in outcome.items()}
     ours = lost.pop("ringside", {})
+    if "spellings" in ours:  # only ringside gives the app a key
+        return True
     if ours.pop(REPEATS_LOST, 0) > RENEWALS * RENEWAL_CLIENTS:  # more than were in flight
         return True
     return any(count > of_other[check] for check, count in ours.items() for of_other in lost.values())

@@ -113,7 +113,7 @@ TEST_CASE("the path, its parameters and patterns give keys") {
       {"{param:sid}", "/a;sid=7/b;sid=7", "7"},
       {"{param:sid}", "/a;sid=7/b;sid=8", "BAD"},
       {"{param:sid}", "/a;sid=", "BAD"},
-      {"{param:sid}", "/a;sid=%z", "BAD"},
+      {"{param:sid}", "/a;sid=%z", "AMBIGUOUS"},
       {"{param:sid}", "/sid=7", "MISSING"},
       {"{param:sid}", "/a;xsid=7?b;sid=8", "MISSING"},
   }));

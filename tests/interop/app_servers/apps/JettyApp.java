@@ -1,6 +1,7 @@
 // The app (README.md) on Jetty. Arguments: port, milliseconds after which an idle connection is closed.
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.util.Objects;
 import javax.servlet.http.HttpServletRequest;
 import javax.servlet.http.HttpServletResponse;
 import org.eclipse.jetty.server.Request;
@@ -27,7 +28,8 @@ public class JettyApp {
                     return;
                 }
                 ByteArrayOutputStream body = new ByteArrayOutputStream();
-                String line = request.getMethod() + " " + path + " " + ProcessHandle.current().pid() + "\n";
+                String key = Objects.toString(request.getHeader("Ringside-Key"), "-");
+                String line = request.getMethod() + " " + path + " " + key + " " + ProcessHandle.current().pid() + "\n";
                 body.write(line.getBytes());
                 body.write(sent);
                 response.setContentType("text/plain");

@@ -11,6 +11,7 @@ sub {
         $left -= $read;
     }
     return [$1, [], []] if $env->{PATH_INFO} =~ m{^/status/(\d+)};
-    my $body = "$env->{REQUEST_METHOD} $env->{PATH_INFO} $$\n$sent";
+    my $key = $env->{HTTP_RINGSIDE_KEY} // '-';
+    my $body = "$env->{REQUEST_METHOD} $env->{PATH_INFO} $key $$\n$sent";
     return [200, ['Content-Type' => 'text/plain', 'Content-Length' => length $body], [$body]];
 }

@@ -21,7 +21,8 @@ async def app(scope, receive, send):
     if scope["path"].startswith("/status/"):
         status = int(scope["path"].removeprefix("/status/"))
     else:
-        body = f"{scope['method']} {scope['path']} {os.getpid()}\n".encode() + sent
+        key = dict(scope["headers"]).get(b"ringside-key", b"-").decode()
+        body = f"{scope['method']} {scope['path']} {key} {os.getpid()}\n".encode() + sent
         headers.append((b"content-length", str(len(body)).encode()))
     await send({"type": "http.response.start", "status": status, "headers": headers})
     await send({"type": "http.response.body", "body": body})

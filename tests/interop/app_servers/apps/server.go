@@ -23,7 +23,11 @@ func answer(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain")
-	fmt.Fprintf(w, "%s %s %d\n", r.Method, r.URL.Path, os.Getpid())
+	key := r.Header.Get("Ringside-Key")
+	if key == "" {
+		key = "-"
+	}
+	fmt.Fprintf(w, "%s %s %s %d\n", r.Method, r.URL.Path, key, os.Getpid())
 	w.Write(sent)
 }
 

@@ -23,7 +23,8 @@ if (cluster.isPrimary) {
   let finishing = false;
   const server = http.createServer((request, response) => {
     if (finishing) response.setHeader('Connection', 'close');
-    const path = request.url.split('?')[0];
+    const path = decodeURIComponent(new URL(request.url, 'http://localhost').pathname);
+    const key = request.headers['ringside-key'] ?? '-';
     const sent = [];
     request.on('data', (piece) => sent.push(piece));
     request.on('end', () => {
@@ -32,7 +33,7 @@ if (cluster.isPrimary) {
         response.end();
         return;
       }
-      const body = Buffer.concat([Buffer.from(`${request.method} ${path} ${process.pid}\n`), ...sent]);
+      const body = Buffer.concat([Buffer.from(`${request.method} ${path} ${key} ${process.pid}\n`), ...sent]);
       response.writeHead(200, { 'Content-Type': 'text/plain', 'Content-Length': body.length });
       response.end(body);
     });

@@ -12,6 +12,6 @@ def application(environ, start_response):
     if path.startswith("/status/"):
         start_response(path.removeprefix("/status/") + " Told", [])
         return []
-    body = f"{environ['REQUEST_METHOD']} {path} {os.getpid()}\n".encode() + sent
+    body = f"{environ['REQUEST_METHOD']} {path} {environ.get('HTTP_RINGSIDE_KEY', '-')} {os.getpid()}\n".encode() + sent
     start_response("200 OK", [("Content-Type", "text/plain"), ("Content-Length", str(len(body)))])
     return [body]
