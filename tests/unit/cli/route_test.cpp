@@ -30,13 +30,13 @@ test::CliRun explain(std::vector<std::string> words, const std::string& address)
 TEST_CASE("route explains which route takes a request, where its key is from, who owns it, and its limits") {
   const test::HttpServer server(
       [](const std::string& request) { return test::answer_as(test::sample_view(), request); });
-  const auto run = explain({"POST", "http://shop/users/a%2Fb/x?y=1#z"}, server.address());
+  const auto run = explain({"POST", "http://shop/users/a%40b/x?y=1#z"}, server.address());
   CHECK(run.err.empty());
   CHECK(run.exit == 0);
-  CHECK_THAT(run.out, Contains("request   POST /users/a%2Fb/x?y=1\n"
+  CHECK_THAT(run.out, Contains("request   POST /users/a%40b/x?y=1\n"
                                "route 1   POST /users/{id}/**  takes it\n"
                                "goes to   the owner of the key\n"
-                               "key       user:a/b  from user:{id}\n"
+                               "key       user:a@b  from user:{id}\n"
                                "owner     laptop-"));
   CHECK_THAT(run.out, Contains("limits    timeout 2s, retry 0, concurrency 7\n"));
   const auto later = explain({"GET", "/users/1", "-H", "Host: shop", "-H", "x-tenant: t"}, server.address());

@@ -138,7 +138,7 @@ TEST_CASE("a route gives the key, and the request reaches the owner with its pat
   pair.start();
   for (const Host* owner : {&pair.a, &pair.b}) {
     const auto number = pair.number_of(*owner, "user:");
-    const auto path = "/users/" + number + "//x/../y?z=%2F";
+    const auto path = "/users/" + number + "//x%2F;y?z=%2F";
     const auto reply = exchange(pair.a.ingress_port(), get(path, "Ringside-Key: forged\r\n"));
     INFO(reply);
     CHECK_THAT(reply, Contains("Ringside-Served-By: " + owner->server().name + "\r\n"));

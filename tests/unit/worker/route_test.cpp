@@ -288,14 +288,10 @@ TEST_CASE("on ingress the first matching route gives the key, or decides on a re
   };
   using Kind = Route::Kind;
   const auto row = GENERATE_COPY(values<Row>({
-      {"GET", "/users/a%2Fb/x?y=1", {}, Kind::key, "user:a/b", 1},
+      {"GET", "/users/a%40b/x?y=1", {}, Kind::key, "user:a@b", 1},
+      {"GET", "/users/a%2Fb/x?y=1", {}, Kind::refused, "as GET /users/a/b/x, for another key", 0},
       {"GET", "/users/42", {{"Ringside-Key", "other"}}, Kind::key, "user:42", 1},
-      {"GET",
-       "/users/%4",
-       {},
-       Kind::refused,
-       "route 1 (/users/{id}/**): the path variable 'id' holds a %",
-       0},
+      {"GET", "/users/%4", {}, Kind::refused, "the path has a % that is not followed by two hex digits", 0},
       {"PUT", "/users/42", {{"x-tenant", "a"}}, Kind::key, "tenant-a", 2},
       {"PUT", "/users/42", {{"x-tenant", ""}}, Kind::refused, "the header 'X-Tenant' is empty", 0},
       {"PUT",
