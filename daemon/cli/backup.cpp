@@ -66,6 +66,9 @@ class KeyRestorer {
 
   void restore(const std::string& key) {
     const keys::Row row = backup_.row(key);
+    // Nothing is deleted before the backup has shown that it can replace it.
+    for (const keys::StreamPtr& stream : keys::streams_of(row.streams))
+      backup_.for_each_piece(key, *stream, 0, [](std::string_view) {});
     const std::string encoded = http::percent_encode(key);
     const Json present = Json::parse(body_of(call({"/v1/streams?key=" + encoded}))).at("streams");
     const auto path_of = [&](const std::string& name) {
@@ -184,7 +187,7 @@ std::optional<Backup> Backup::of_flag(const Context& cli) {
 }
 
 keys::Row Backup::row(const std::string& key) {
-  const keys::Row stored = must(store_->read(std::array{std::string_view(key)})).front();
+  const keys::Row stored = checked(store_->read(std::array{std::string_view(key)})).front();
   std::vector<keys::StreamPtr> lasting;
   for (const keys::StreamPtr& each : keys::streams_of(stored.streams))
     if (each->expires > now_) lasting.push_back(each);
@@ -195,8 +198,8 @@ keys::Row Backup::row(const std::string& key) {
 }
 
 void Backup::for_each_key(const std::string& prefix, const std::function<void(const store::Listed&)>& visit) {
-  for (auto page = must(store_->list(prefix, "", backup_page, now_)); !page.empty();
-       page = must(store_->list(prefix, page.back().key, backup_page, now_)))
+  for (auto page = checked(store_->list(prefix, "", backup_page, now_)); !page.empty();
+       page = checked(store_->list(prefix, page.back().key, backup_page, now_)))
     for (const store::Listed& each : page) visit(each);
 }
 
@@ -212,7 +215,7 @@ void Backup::for_each_piece(const std::string& key, const keys::Stream& stream, 
     from += std::ssize(bytes);
   };
   while (from < stream.tail_start()) {
-    const auto chunks = must(store_->read_chunks(key, stream, from));
+    const auto chunks = checked(store_->read_chunks(key, stream, from));
     if (chunks.empty()) throw Stop(failed, "the backup lacks a part of the stream " + quote(stream.name));
     for (const keys::Chunk& chunk : chunks) add(chunk.start, chunk.bytes->bytes());
   }
@@ -237,8 +240,8 @@ Json Backup::list_keys(const std::string& prefix) {
 Json Backup::list_streams(const std::string& key) {
   std::vector<store::KeyedStream> all;
   if (key.empty()) {
-    for (auto page = must(store_->list_streams("", "", backup_page, now_)); !page.empty();
-         page = must(store_->list_streams(all.back().key, all.back().stream->name, backup_page, now_)))
+    for (auto page = checked(store_->list_streams("", "", backup_page, now_)); !page.empty();
+         page = checked(store_->list_streams(all.back().key, all.back().stream->name, backup_page, now_)))
       all.insert(all.end(), page.begin(), page.end());
   } else {
     const keys::Row found = row(key);

@@ -29,6 +29,13 @@ class Backup {
                     const std::string& offset);
 
  private:
+  // connect() fails if a file has been overwritten during the read.
+  template <class T>
+  T checked(store::Answer<T> result) {
+    must(store_->connect());
+    return must(std::move(result));
+  }
+
   std::unique_ptr<store::Store> store_;
   std::string app_;
   WallTime now_;

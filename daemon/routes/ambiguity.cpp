@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
 namespace {
@@ -12,10 +13,26 @@ bool has_method(const Entry& entry, std::string_view method) {
   return entry.rule.methods.empty() || std::ranges::any_of(entry.rule.methods, is_it);
 }
 
-// Frameworks replace a request's method by the value of such a field.
-bool overrides_method(const http::Field& field) {
-  return resembles(field.name, "x-http-method-override") || resembles(field.name, "x-http-method") ||
-         resembles(field.name, "x-method-override");
+// Returns the methods by which frameworks may replace that of the request. Some take one element of a list.
+std::vector<std::string> overriding_methods(const http::RequestHead& head) {
+  std::vector<std::string> methods;
+  const auto add = [&methods](std::string_view list) {
+    while (!list.empty()) methods.emplace_back(http::next_element(list));
+  };
+  for (const auto& field : head.fields)
+    if (resembles(field.name, "x-http-method-override") || resembles(field.name, "x-http-method") ||
+        resembles(field.name, "x-method-override"))
+      add(field.value);
+  for (auto query = head.target.substr(std::min(path_of(head.target).size() + 1, head.target.size()));
+       !query.empty();) {
+    auto value = take_until(query, '&');
+    const auto name = take_until(value, '=');
+    if (name.find('%') == name.npos ? resembles(name, "_method") : resembles(decoded_path(name), "_method"))
+      add(decoded_path(value));
+  }
+  std::ranges::sort(methods);
+  methods.erase(std::ranges::unique(methods).begin(), methods.end());
+  return methods;
 }
 
 // A request with the route that matches its bytes.
@@ -24,6 +41,7 @@ struct Matched {
   const Table& table;
   const Entry& entry;
   const Values& values;
+  const std::vector<std::string> overrides = overriding_methods(head);
 
   // Returns an earlier route that a lenient router would choose, or nullptr.
   [[nodiscard]] const Entry* rival(std::string_view method, std::string_view path) const {
@@ -56,9 +74,12 @@ struct Matched {
     if (!entry.path.match(path, read, Compare::loosely) || rival(head.method, path) != nullptr)
       return because(head.method, "route");
     if (path != path_of(head.target) && !has_same_key(path, read)) return because(head.method, "key");
-    for (const auto& field : head.fields)
-      if (overrides_method(field) && (!has_method(entry, field.value) || rival(field.value, path) != nullptr))
-        return because(field.value, "route");
+    // A router that ignores a last slash leaves it out of a variable that takes the rest.
+    if (std::ranges::any_of(read, [](std::string_view value) { return value.ends_with('/'); }))
+      return "a server could ignore the last slash of the path, and read another key";
+    if (overrides.size() > 1) return "the request names several methods to use in place of its own";
+    for (const std::string& method : overrides)
+      if (!has_method(entry, method) || rival(method, path) != nullptr) return because(method, "route");
     // Routers give a HEAD to the handler of GET, unless it has one of its own.
     if (head.method == "HEAD" && entry.rule.methods.empty())
       if (const Entry* other = rival("GET", path); other != nullptr && !other->keys.empty())

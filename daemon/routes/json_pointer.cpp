@@ -137,9 +137,14 @@ JsonValue find_json(std::string_view text, const JsonPointer& pointer) {
   return found;
 }
 
+// Some parsers also read UTF-16 and UTF-32 (RFC 4627 3). Those count here, so that they are noticed as invalid.
 bool may_be_json(std::string_view start) {
-  const auto first = start.find_first_not_of(" \t\r\n\xEF\xBB\xBF");  // white space, and a byte order mark
-  return first == start.npos || start[first] == '{' || start[first] == '[';
+  using namespace std::string_view_literals;
+  const auto first = start.find_first_not_of(" \t\r\n\xEF\xBB\xBF\xFE\xFF\0"sv);  // also byte order marks
+  if (first == start.npos) return true;
+  const bool is_wide = start.find_first_of("\xFE\xFF\0"sv) < first;
+  return (start[first] == '{' || start[first] == '[') &&
+         (!is_wide || first + 1 == start.size() || start[first + 1] == 0);
 }
 
 std::string hash_text(std::string_view text) {

@@ -24,6 +24,10 @@ std::string mark_of(const std::string& store_id, keys::Generation generation) {
   return "ringside_" + store_id + (generation == 0 ? "" : "_" + std::to_string(generation));
 }
 
+std::string add_mark(const std::string& mark) {
+  return "ALTER TABLE ringside_state ADD CONSTRAINT " + mark + " CHECK (slice >= 0)";
+}
+
 std::string set_lock_wait(const std::string& time) {
   return "SET LOCAL lock_timeout = '" + time + "'";
 }
@@ -88,8 +92,7 @@ bool distribute_tables(PgConnection& connection, const std::string& mark, std::i
   if (!connection.ask(set_lock_wait(longest_lock_wait))) return false;
   if (format == plain_format &&
       !(add_slice_to_key(connection, "ringside_state", "key") &&
-        add_slice_to_key(connection, "ringside_answers", "id") &&
-        connection.ask("ALTER TABLE ringside_state ADD CONSTRAINT " + mark + " CHECK (slice >= 0)")))
+        add_slice_to_key(connection, "ringside_answers", "id") && connection.ask(add_mark(mark))))
     return false;
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
   for (const std::string table :
@@ -233,8 +236,9 @@ Answer<void> change_mark(PgConnection& coordinator, const std::string& store_id,
                          keys::Generation generation) {
   const auto former = read_mark(coordinator, store_id);
   if (!former) return former.error();
-  if (!coordinator.ask("ALTER TABLE ringside_state RENAME CONSTRAINT " + mark_of(store_id, *former) + " TO " +
-                       mark_of(store_id, generation)))
+  // Citus cannot rename a constraint. NOT VALID spares it a read of all rows.
+  if (!coordinator.ask("ALTER TABLE ringside_state DROP CONSTRAINT " + mark_of(store_id, *former)) ||
+      !coordinator.ask(add_mark(mark_of(store_id, generation)) + " NOT VALID"))
     return coordinator.failure();
   return {};
 }

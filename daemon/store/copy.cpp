@@ -122,10 +122,12 @@ class LiveRows {
       return row.number("expires") > now_ || row.bytes("answer") == keys::erased_response;
     if (table == "ringside_streams") {
       if (has_expired(row) && row.number("length") > std::ssize(row.bytes("tail")))
-        gone_.insert(chunks_name(row.number("version")));
+        gone_.push_back(row.number("version"));
       return !has_expired(row);
     }
-    return table != "ringside_chunks" || !gone_.contains(row.text("name"));
+    if (table != "ringside_chunks") return true;
+    if (!std::exchange(is_sorted_, true)) std::ranges::sort(gone_);
+    return !std::ranges::binary_search(gone_, std::string(row.text("name")), {}, chunks_name);
   }
 
  private:
@@ -134,7 +136,8 @@ class LiveRows {
   }
 
   const std::int64_t now_;
-  std::set<std::string, std::less<>> gone_;  // the names of the chunks of expired and deleted streams
+  std::vector<std::int64_t> gone_;  // the ids of expired and deleted streams that have chunks
+  bool is_sorted_ = false;
 };
 
 Answer<void> run_each(Tables& tables, const std::vector<std::string>& statements) {

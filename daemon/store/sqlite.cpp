@@ -70,7 +70,7 @@ class File final : public SqlStore, SqliteConnection {
   // Fails if the database file or its log was deleted or replaced, because SQLite would keep writing to the
   // old file unnoticed. Checks the tables again if another program has replaced them.
   Answer<void> connect() override {
-    if (is_only_read()) return {};
+    if (is_only_read()) return check_snapshot();
     for (const auto& [path, inode] : files_)
       if (inode_of(path) != inode)
         return Failure{path +

@@ -66,7 +66,9 @@ class FileTables final : public Tables, SqliteConnection {
   // Without WAL mode the result is one file, which can be moved and read anywhere. A member turns the mode on again.
   Answer<void> commit() override {
     if (use_ == Use::read) return check_snapshot();
-    return run_all(use_ == Use::replace ? "COMMIT; PRAGMA journal_mode=DELETE" : "COMMIT");
+    if (auto done = run_all("COMMIT"); !done || use_ == Use::change) return done;
+    if (SqliteConnection::run("PRAGMA journal_mode=DELETE")) return {};
+    return Failure{"the copy is whole, but only together with " + path_ + "-wal: " + failure().text};
   }
 
  private:
@@ -93,7 +95,8 @@ class FileTables final : public Tables, SqliteConnection {
   Answer<void> lock_others_out(const std::string& file) {
     if (auto opened = open_for_writing(file); !opened) return opened;
     auto locked = run_all(
-        "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000; BEGIN EXCLUSIVE");
+        "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000; PRAGMA "
+        "secure_delete=ON; BEGIN EXCLUSIVE");
     if (locked || sqlite()->sqlite3_errcode(db()) != SQLITE_BUSY) return locked;
     return Failure{path_ + " is in use; stop the members and other programs that have it open (see lslocks)"};
   }

@@ -139,6 +139,7 @@ class Alarms(ClusterTest):
     def test_a_copy_of_a_store_has_the_alarms_of_keys_without_a_value(self):
         host = self.start()
         self.post(host, "k", Ringside_Alarm="1h")
+        host.kill()
         for _ in range(2):
             self.assertEqual(run("state", "copy", "--replace", store_of(self.folder), f"file:{self.folder}/copy.db")[0], 0)
         copy = sqlite3.connect(self.folder / "copy.db")

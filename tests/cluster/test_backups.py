@@ -256,6 +256,15 @@ class SingleKeys(Members):
         self.restore_keys(backup, "--prefix", "user:", "--replace")
         self.assertEqual([self.value(key) for key in ("user:7", "user:new", "users")], [b"user:7", None, b"1"])
 
+    def test_a_backup_that_lacks_a_part_of_a_stream_deletes_nothing(self):
+        self.begin()
+        data = self.fill("k", 300_000)
+        backup = self.back_up()
+        self.query(backup, "DELETE FROM ringside_chunks WHERE start > 0")
+        self.append("k", b"more")
+        self.assertIn("lacks a part", self.restore_keys(backup, "k", code=1))
+        self.assertTrue(self.content("k") == data + b"more")
+
     def test_the_longest_appends_are_restored(self):
         self.begin()
         text, message = noise(2 * MIB), b'"' + noise(2 * MIB - 2) + b'"'

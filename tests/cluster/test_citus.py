@@ -118,6 +118,9 @@ class Distribution(OnCitus):
         self.start(store)
         self.fill()
         self.stop()
+        for stores in [store, f"file:{self.folder}/backup.db"], [f"file:{self.folder}/backup.db", store, "--replace"]:
+            code, _, said = run("state", "copy", *stores, timeout=WAIT_SECONDS)
+            self.assertEqual(code, 0, said)
         self.start(store)
         self.assert_filled()
         code, out, _ = run("state", "check", store, timeout=WAIT_SECONDS)
@@ -134,6 +137,8 @@ class Distribution(OnCitus):
         self.fill()
         self.stop()
         copy(first, self.database.store())
+        self.start(self.database.store(), "a")  # it distributes the tables
+        self.stop()
         copy(first, self.database.store(), "--replace")
         copy(self.database.store(), second)
         self.start(second, "a")
@@ -160,7 +165,8 @@ class Distribution(OnCitus):
         self.assertEqual(self.post("k").body, b"1")
         daemon = self.cluster.hosts[-1].daemon
         daemon.kill(signal.SIGSTOP)
-        self.assertEqual(run("state", "renew", self.database.store(), timeout=WAIT_SECONDS)[0], 0)
+        code, _, said = run("state", "renew", self.database.store(), timeout=WAIT_SECONDS)
+        self.assertEqual(code, 0, said)
         self.database.sql("DELETE FROM ringside_state")
         self.database.coordinator.stop()
         self.addCleanup(self.database.coordinator.start)
@@ -233,7 +239,7 @@ class Detour(OnCitus):
         self.wait(lambda: "through the coordinator" in self.entry.daemon.log(), "a warning names the worker")
         self.fill()
         reads = metric(self.entry, "ringside_state_reads_total")
-        wait_logged(worker, "conname = $1", 1, 60 + WAIT_SECONDS)
+        wait_logged(worker, "starts_with(conname, $1)", 1, 60 + WAIT_SECONDS)
         wait_logged(self.database.coordinator, "pg_postmaster_start_time", 6)  # two checks a second
         self.assertEqual(metric(self.entry, "ringside_state_reads_total"), reads)
 
@@ -378,6 +384,7 @@ class Growth(OnCitus):
 
     def test_shards_move_to_a_third_worker_under_load_without_a_wrong_count(self):
         self.start(self.database.store())
+        self.assertEqual(run("state", "renew", self.database.store(), timeout=WAIT_SECONDS)[0], 0)  # the new worker needs the new mark
         self.fill()
         self.begin_load()
         self.go_on(1)

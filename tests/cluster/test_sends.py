@@ -402,8 +402,10 @@ class Faults(OwnMembers):
         self.send_from(key, receiver, b"1")
         self.wait_states(key, "failing")
         backup = f"file:{self.folder}/backup.db"
+        self.a.kill()
         self.assertEqual(run("state", "copy", store_of(self.folder), backup)[0], 0)
         self.apps.handlers[receiver] = append
+        self.restart(self.a)
         self.wait_states(key)
         self.a.kill()
         self.assertEqual(run("state", "copy", "--replace", backup, store_of(self.folder))[0], 0)

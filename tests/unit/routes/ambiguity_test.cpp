@@ -73,10 +73,10 @@ TEST_CASE("a path with a dot segment, or with what servers read in many ways, is
 }
 
 TEST_CASE("a path in which a server could find another key is refused") {
-  check_targets(
-      site, "AMBIGUOUS",
-      {"/k/a%2Fb", "/k/a%2fb/x", "/k/a%5Cb", "/k/a;v=1/x", "/k/a%3Bv=1", "/k/;v/b", "/k/%2Fb", "/k/a%20",
-       "/k/%0Aa", "/docs/a//b", "/docs/a;v/b", "/files/a%2Fb", "/files/a;v", "/files//a"});
+  check_targets(site, "AMBIGUOUS",
+                {"/k/a%2Fb", "/k/a%2fb/x", "/k/a%5Cb", "/k/a;v=1/x", "/k/a%3Bv=1", "/k/;v/b", "/k/%2Fb",
+                 "/k/a%20", "/k/%0Aa", "/docs/a//b", "/docs/a/", "/docs/a%2F", "/docs/a;v/b", "/files/a%2Fb",
+                 "/files/a;v", "/files//a"});
   check_targets(site, "BAD", {"/k/%ff", "/k/%c0%ae"});
   check_targets(site, "a",
                 {"/k/%61", "/k/a/", "/k/a//x", "/k/a/x%2Fy", "/k/a/x;v=1", "/k/a/%ff", "/k/a/x%5Cy",
@@ -135,6 +135,9 @@ TEST_CASE("a method or a prefix that would select another route is refused") {
   CHECK(decided(rules, {"/k/a", {{"X-HTTP-Method-Override", "delete"}}, "POST"}) == "AMBIGUOUS");
   CHECK(decided(rules, {"/k/a", {{"X_HTTP_Method", "PUT"}}}) == "AMBIGUOUS");
   CHECK(decided(rules, {"/k/a", {{"X-HTTP-Method-Override", "DELETE"}}}) == "a");
+  CHECK(decided(rules, {"/k/a", {{"X-HTTP-Method", "PUT, DELETE"}}, "POST"}) == "AMBIGUOUS");
+  CHECK(decided(rules, {"/k/a?x&%5Fmethod=DELETE", {}, "POST"}) == "AMBIGUOUS");
+  CHECK(decided(rules, {"/k/a?method=DELETE&_method=PUT", {}, "POST"}) == "rest");
   CHECK(decided(rules, {"/x/k/a", {{"Script_Name", "/x"}}}) == "AMBIGUOUS");
   CHECK(decided(rules, {"/k/a", {{"Script_Name", "/x"}}}) == "a");
 }
@@ -189,12 +192,13 @@ TEST_CASE("a JSON body in which a parser could find another value is refused") {
   for (const std::string_view body :
        Texts{R"({"task": {"id": "a", "ID": "b"}})", R"({"task": {"Id": "b"}})",
              R"({"Task": {}, "task": {"id": "a"}})", R"({"ta\u017f\u212a": {"id": "b"}})",
-             R"({"task": {"id": "b"}} x)"}) {
+             R"({"task": {"id": "b"}} x)", std::string_view("\0{\0}", 4),
+             std::string_view("\xFF\xFE{\0}\0", 6)}) {
     CAPTURE(body);
     CHECK(decided(rules, {.target = "/?id=q", .body = body}) == "BAD");
   }
   CHECK(decided(rules, {.body = R"({"ID": 1, "task": {"_id": 2, "x": {"ID": 3}, "id": "a"}})"}) == "a");
-  for (const std::string_view body : Texts{"", " ", "{}", "text"})
+  for (const std::string_view body : Texts{"", " ", "{}", "text", std::string_view("\0\0\0\0{\n", 6)})
     CHECK(decided(rules, {.target = "/?id=q", .body = body}) == "q");
 }
 
