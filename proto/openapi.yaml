@@ -1341,7 +1341,8 @@ components:
       in: header
       description: >-
         Allows retries of a method that is not idempotent. With state.store a repeat gets the stored answer of the
-        first request. Without it the app must recognise repetitions
+        first request, and a new value gets 429 `answers_full` if the key has reached state.answers_per_key. Without
+        state.store the app must recognise repetitions
       schema: {type: string}
     request_id:
       {name: X-Request-Id, in: header, description: "Passed on unchanged, and returned in request_id of problems", schema: {type: string}}
@@ -2363,6 +2364,7 @@ components:
         - state_changed
         - state_too_large
         - answer_not_kept
+        - answers_full
         - idempotency_mismatch
         - turn_aborted
         - outbox_full

@@ -62,6 +62,10 @@ constexpr CodeRow table[] = {
      "Read what the request has changed with another request; to have larger answers kept, raise "
      "state.answer_max.",
      maybe, 0},
+    {Code::answers_full, "answers_full", 429, "The key has too many stored answers",
+     "Wait for the seconds in Retry-After and send it again; if it lasts, shorten state.answer_ttl or raise "
+     "state.answers_per_key.",
+     no, 1},
     {Code::idempotency_mismatch, "idempotency_mismatch", 422,
      "The Idempotency-Key has been used for a request with another body",
      "Send a new request with a new Idempotency-Key, and a repeat with the body of the first request.", no,

@@ -29,6 +29,7 @@ enum class Code : std::uint8_t {
   state_changed,
   state_too_large,
   answer_not_kept,
+  answers_full,
   idempotency_mismatch,
   turn_aborted,
   outbox_full,

@@ -301,6 +301,9 @@ inline constexpr std::int64_t placed_keys = 250'000;
 inline constexpr std::size_t placed_key_bytes = 128;
 inline constexpr std::size_t holder_hints = 512;  // most holders of other members' keys remembered, per shard
 inline constexpr auto holder_check_period = 60s;  // how often an owner checks an entry with its holder
+inline constexpr auto grant_check_period = 500ms;  // the same, until the holder's app has accepted a request
+// Most of `placed_keys` that such entries may use. Beyond that an owner grants no keys, and begins them itself.
+inline constexpr std::size_t granted_keys = placed_keys / 10;
 inline constexpr auto lost_grant_time =
     500ms;  // how long a grant may still arrive after its connection broke
 inline constexpr auto redirect_time =
@@ -393,8 +396,15 @@ inline constexpr auto store_far = 1ms;                // a round trip
 inline constexpr auto store_crowded = 10s;            // how long the further writers keep their connections
 inline constexpr std::size_t response_ids = 200'000;  // most ids of stored responses in memory, per key
 inline constexpr std::size_t response_ids_read = 32;  // most such ids that are read together with a key's row
-inline constexpr std::size_t state_lists = 64;        // most listings of keys or alarms waiting for the store
-inline constexpr int state_list = 1000;               // most keys on one page of GET /v1/state
+inline constexpr std::size_t response_listings = 16;  // most listings of such ids that wait for one server
+// A stored response counts towards state.answers_per_key with its size, its key, and this many bytes.
+inline constexpr std::size_t response_overhead_bytes = 256;
+inline constexpr std::size_t response_groups = 32;  // a key sums up its responses in fewer groups, by expiry
+// A refusal is stored only while its key uses less than state.answers_per_key divided by this.
+inline constexpr std::int64_t refusals_divisor = 16;
+inline constexpr std::int64_t state_answers_per_key = 1 << 30;  // upper bound of that option, in bytes
+inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
+inline constexpr int state_list = 1000;         // most keys on one page of GET /v1/state
 // Upper bounds of the options state.answer_max, state.value_max and state.stream_max, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;

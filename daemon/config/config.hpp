@@ -156,7 +156,8 @@ struct Config {
     Millis ttl{0};                       // lifetime of an unchanged value; 0: unlimited
     Millis answer_ttl{24 * 3'600'000};   // how long a response is kept for an Idempotency-Key; 0: not kept
     std::int64_t answer_max = 64 << 10;  // maximum size of one stored response, in bytes
-    std::int64_t stream_max = 1 << 30;   // maximum length of one stream, in bytes
+    std::int64_t answers_per_key = 64 << 20;  // bytes of one key's stored responses; 0: no limit
+    std::int64_t stream_max = 1 << 30;        // maximum length of one stream, in bytes
   } state;
   struct {
     std::vector<std::pair<std::string, std::string>> apps;  // other apps: app.id -> listen.dapr address

@@ -409,6 +409,11 @@ const auto option_table = std::to_array<Option>({
      .help = "Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.",
      .reason = "each answer is stored for a day, and small ones are the rule.",
      .range = {0, limits::state_answer_max}},
+    {.path = RINGSIDE_OPTION(state.answers_per_key),
+     .help = "Maximum size of all stored answers of one key. At this size a request with a new "
+             "Idempotency-Key gets 429 until answers have expired. 0: no limit.",
+     .reason = "about 100,000 small answers, and one client in a loop does not fill a disk.",
+     .range = {0, limits::state_answers_per_key}},
     {.path = RINGSIDE_OPTION(state.stream_max),
      .help = "Maximum length of one stream. An append beyond it is refused.",
      .reason = "far more than a conversation has, and one writer in a loop does not fill a disk.",

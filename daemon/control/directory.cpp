@@ -87,8 +87,10 @@ void Directory::receive(const net::IncomingCall& call) const {
   for (const std::string& key : message->keys) {
     if (announces)
       service.use_stay(key, record);
+    else if (const keys::Holder held = service.holder(key, keys::StayUse::visit, now); held.here)
+      answer += held.is_provisional ? 'p' : 'y';
     else
-      answer += service.holder(key, keys::StayUse::visit, now).here ? 'y' : 'n';
+      answer += 'n';
   }
   if (is_open_here) plane_.workers_.give_up_keys({});  // ends the streams of keys that have a holder now
   call.responder.answer(0, std::move(answer));
@@ -117,7 +119,10 @@ void Directory::check(const std::string& member, std::vector<std::string> names)
   const auto apply = [&service = plane_.workers_.key_service(), member, names,
                       asked](std::string_view answer) {
     for (std::size_t i = 0; i < names.size() && answer.size() == names.size(); ++i)
-      if (answer[i] == 'n') service.use_stay(names[i], [&](keys::Stay& stay) { stay.forget(member, asked); });
+      service.use_stay(names[i], [&](keys::Stay& stay) {
+        if (answer[i] == 'n') stay.forget(member, asked);
+        if (answer[i] == 'y') stay.confirm(member, asked);
+      });
   };
   if (!api::is_serving_holder(*plane_.view, member)) return apply(std::string(names.size(), 'n'));
   plane_.peers->call(api::find_member(*plane_.view, member)->address,

@@ -222,6 +222,7 @@ class Request {
   // Whether the request is at this node's app or waits for it. A drain waits for such requests.
   [[nodiscard]] bool at_app() const;
   [[nodiscard]] bool is_stream() const { return flow() != nullptr && flow()->is_stream; }
+  [[nodiscard]] bool is_endless() const { return flow() != nullptr && flow()->endless; }
   // Whether the client waits for 100 Continue.
   [[nodiscard]] bool awaits_continue() const { return awaits_continue_; }
 

@@ -80,6 +80,7 @@ void KeyService::publish(Table::Counts& before, const Table::Counts& now) {
   add(metrics_.placed, before.placed, now.placed);
   if (now.untried_alarms != before.untried_alarms)
     untried_alarms_ += now.untried_alarms - before.untried_alarms;
+  if (now.granted != before.granted) granted_ += now.granted - before.granted;
   before = now;
 }
 

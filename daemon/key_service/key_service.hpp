@@ -124,6 +124,7 @@ class KeyService {
   [[nodiscard]] bool is_full() const {
     return metrics_.placed.value() >= limits::placed_keys;
   }  // no key may begin
+  [[nodiscard]] bool may_grant() const { return granted_ < limits::granted_keys; }
   SharedLoads loads;
 
   // --- handover, on the control thread (keys/handover.hpp)
@@ -195,7 +196,7 @@ class KeyService {
   std::atomic<Duration> clock_lead_ =
       Duration::min();  // the store's clock minus the steady one; min: unknown
   std::atomic<Instant> doubts_until_ = Instant();
-  std::atomic<std::size_t> untried_alarms_ = 0;
+  std::atomic<std::size_t> untried_alarms_ = 0, granted_ = 0;
   PerLane<std::atomic<Instant>> armed_{{never, never}};  // when the scheduler next checks for due timers
 
   mutable std::mutex mutex_;  // guards call_waits_ and sooner_, which requests seldom need

@@ -172,22 +172,31 @@ void TurnLease::release() {
   transaction_.responses.clear();
 }
 
-bool StayLease::acquire(std::string_view key, StayUse use, Millis idle,
-                        const std::function<bool(Stay&)>& may_enter) {
+bool StayLease::acquire(std::string_view key, StayUse use, const std::function<bool(Stay&)>& may_enter) {
   assert(!use_);
   key_ = key;
   service_.use_stay(key, [&](Stay& stay) {
     if (!may_enter(stay)) return;
-    stay.enter(use, idle, Clock::now());
+    const Instant now = Clock::now();
+    stay.enter(use, now);
+    was_provisional_ = stay.holder(now).is_provisional;
     use_ = use;
   });
   return use_.has_value();
 }
 
+void StayLease::accept(Millis idle) {
+  if (!use_ || use_ == StayUse::visit || std::exchange(is_accepted_, true)) return;
+  idle_ = idle;
+  if (was_provisional_) service_.use_stay(key_, &Stay::accept);
+}
+
 void StayLease::release() {
+  if (!std::exchange(use_, std::nullopt)) return;
   // The time is taken first, so that the table sees a stay of 0s as ended and removes it at once.
-  if (const auto use = std::exchange(use_, std::nullopt))
-    service_.use_stay(key_, [use, now = Clock::now()](Stay& stay) { stay.leave(*use, now); });
+  service_.use_stay(key_, [this, now = Clock::now()](Stay& stay) { stay.leave(idle_, now); });
+  idle_.reset();
+  is_accepted_ = false;
 }
 
 }  // namespace ringside::keys

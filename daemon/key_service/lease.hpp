@@ -126,13 +126,26 @@ class StayLease {
 
   // Enters the key's stay (Stay::enter()) if `may_enter` agrees, and returns whether it has. Both happen under one
   // lock, so that two workers cannot begin a key at different members.
-  bool acquire(std::string_view key, StayUse, Millis idle, const std::function<bool(Stay&)>& may_enter);
+  bool acquire(std::string_view key, StayUse, const std::function<bool(Stay&)>& may_enter);
+  // Say what has become of the request, before release(). Without a call it counts as refused. Only an accepted
+  // request keeps a new stay, for `idle`. One without a response still restarts the idle time of an earlier stay,
+  // because the app may have served it. All three do nothing for a visit, or after accept().
+  void accept(Millis idle);
+  void await_response() { set_idle(Millis::zero()); }
+  void refuse() { set_idle(std::nullopt); }
   void release();
   [[nodiscard]] std::optional<StayUse> use() const { return use_; }  // nullopt: not acquired
 
  private:
+  void set_idle(std::optional<Millis> idle) {
+    if (use_ && use_ != StayUse::visit && !is_accepted_) idle_ = idle;
+  }
+
   KeyService& service_;
   std::optional<StayUse> use_;
+  std::optional<Millis> idle_;  // for Stay::leave()
+  bool is_accepted_ = false;
+  bool was_provisional_ = false;  // the stay, when the request entered
   std::string key_;
 };
 

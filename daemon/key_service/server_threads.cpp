@@ -174,13 +174,17 @@ store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
 
 store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
   std::vector<WantedResponse> wanted;
-  std::optional<Listing> listing;
+  std::vector<Listing> listings;
   const Shares shares(*this, shards, 0, [&](Table& table) {
     const std::size_t count = table.take_lookups(wanted, Clock::now(), id_);
-    if (!listing && !is_listing_) listing = table.take_listing(id_);
+    while (listings_ + listings.size() < limits::response_listings) {
+      auto listing = table.take_listing(id_);
+      if (!listing) break;
+      listings.push_back(std::move(*listing));
+    }
     return count;
   });
-  if (listing) list_responses(std::move(*listing));
+  for (Listing& listing : listings) list_responses(std::move(listing));
   if (shares.empty()) return {};
   const auto responses =
       ask(Role::reader, [&](store::Store& store) { return store.answers(wanted, service_.now().wall); });
@@ -379,18 +383,16 @@ void ServerThreads::add_query(Query query, bool is_urgent) {
 }
 
 void ServerThreads::list_responses(Listing listing) {
-  is_listing_ = true;
-  const auto run = [key = listing.key](store::Store& store) {
-    return store.response_ids(key, limits::response_ids);
-  };
+  ++listings_;
+  const auto run = [listing](store::Store& store) { return store.response_ids(listing.key, listing.most); };
   const auto take = [this, listing](const store::Answer<ResponseList>& list) {
-    if (list && *list) {
-      const ResponseIds::Generation ids(**list);
-      service_.with_key(listing.key, [&](Table& table) { table.listed(listing, ids); });
-    }
-    is_listing_ = false;
+    const Now now = service_.now();
+    std::optional<ResponseIds::Stored> stored;
+    if (list && *list) stored.emplace(**list, now.wall);
+    service_.with_key(listing.key, [&](Table& table) { table.listed(listing, stored, now); });
+    --listings_;
   };
-  query(run, take, true);
+  query(run, take, false);  // urgent queries overtake each other, so a listing could wait for ever
 }
 
 // Dequeues and returns up to `most` queries. If the queue is empty, waits for a query until `until`.
@@ -403,8 +405,8 @@ std::vector<ServerThreads::Query> ServerThreads::take_queries(std::size_t most, 
   return taken;
 }
 
-// Runs the maintenance, and the listings of keys and alarms: they may be slow, and no request for a key waits
-// for this thread. After a failed query the server is checked at once; if that fails too, the server has failed.
+// Runs the maintenance, and the listings of keys and alarms: they may be slow, and a request for a key waits
+// for this thread only in list_responses(). After a failed query the server is checked at once; if that fails too, the server has failed.
 void ServerThreads::maintain() {
   obs::LogPace query_failures;
   for (Instant due{}; !stopping_;) {

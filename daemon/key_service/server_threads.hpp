@@ -86,7 +86,7 @@ class ServerThreads {
   const ServerId id_;
   std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
   std::atomic<bool> stopping_ = false;
-  std::atomic<bool> is_listing_ = false;     // a query of list_responses() is queued or running
+  std::atomic<std::size_t> listings_ = 0;    // queries of list_responses() that are queued or running
   std::atomic<bool> has_restarted_ = false;  // the reader has yet to handle a new incarnation
 
   // --- of the writers

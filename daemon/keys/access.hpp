@@ -50,7 +50,8 @@ struct Seen {
   OutboxPtr outbox{};            // Row::outbox
   // For a call in a turn: earlier versions that the app was given. The commit checks that their value is the same.
   std::array<Version, 2> given{};
-  StreamsPtr streams{};  // Row::streams
+  StreamsPtr streams{};     // Row::streams
+  ResponseUse responses{};  // set only for a request with an Idempotency-Key
 
   [[nodiscard]] bool has_message(RepeatId id) const {
     return id == alarm_id(alarm) || find_message(outbox, id);

@@ -7,9 +7,9 @@
 namespace ringside::keys {
 namespace {
 
-std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list) {
+std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list, WallTime now) {
   auto ids = std::make_unique<ResponseIds>(Version());
-  ids->add_stored(Version(), ResponseIds::Generation(list));
+  ids->add_stored(Version(), {list, now});
   return ids;
 }
 
@@ -79,6 +79,8 @@ void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
   seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
   seen.outbox = row.outbox;
   seen.streams = row.streams;
+  if (responses && access.repeat && !access.is_message)
+    seen.responses = responses->use(name.size(), now.wall);
   seen.has_expired = seen.value != row.value;
   seen.joins_turn = shares(access) && std::ranges::any_of(traffic->running, &Traffic::Running::shares);
   traffic->running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
@@ -104,7 +106,10 @@ void Key::give_turns(Now now, KeyContext& context) {
       }
       const bool is_new = next.is_looked_up || !may_have_response(next, now.wall);
       if (!next.response && !is_new && next.lookup == 0) want_lookup(next, context);
+      const bool awaits_sizes =
+          context.settings.response_bytes > 0 && !next.is_message && responses && responses->is_listing();
       ready = next.response || (is_new && !traffic->is_running(next.repeat));
+      if (awaits_sizes && !next.response) ready = false;
     }
     const bool is_next = !queued || context.settings.concurrency == 0;
     const bool free = !next.takes_turn || (is_next && turns.have_room(shares(next), context.settings));
@@ -174,6 +179,7 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
     for (auto& each : traffic->running)
       if (!each.is_erased && each.is_among(change.callers)) each.erased_outbox = row.outbox;
     traffic->erase_responses(row.version);
+    if (responses) responses->erase();
     row.outbox = nullptr;
     row.streams = nullptr;
   }
@@ -203,8 +209,9 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
   }
   if (change.response) {
     traffic->recorded.push_back({run.is_erased ? erased(*change.response) : change.response, row.version});
-    if (!responses) responses = all_responses({});
-    responses->add({change.response->id, change.response->expires}, now.wall);
+    if (!responses) responses = all_responses({}, now.wall);
+    const StoredResponse& kept = *traffic->recorded.back().response;
+    responses->add({kept.id, kept.expires, kept.response.size()}, now.wall);
   }
   want_write(context);
 }
@@ -288,7 +295,7 @@ void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
   const bool is_older = traffic->written_since && found.version.count() < stored.count();
   if (!has_unstored() && !is_older) {
     take(found, traffic->tenure_reading, now.wall, context);
-    take_responses(loaded.responses);
+    take_responses(loaded.responses, now.wall);
   }
   // If the store's row has a version unknown to this node, the unstored change conflicts with it. Waiting
   // requests must not see that change, so reads_done does not advance until written() has the write's result.
@@ -364,9 +371,9 @@ void Key::take(const Row& found, std::int64_t valid_in, WallTime now, KeyContext
 }
 
 // Call after take(), with the list that was read together with the row.
-void Key::take_responses(const ResponseList& list) {
+void Key::take_responses(const ResponseList& list, WallTime now) {
   if (list)
-    responses = list->empty() ? nullptr : all_responses(*list);
+    responses = list->empty() ? nullptr : all_responses(*list, now);
   else if (!responses)
     responses = std::make_unique<ResponseIds>(row.version);
 }

@@ -39,6 +39,7 @@ struct Settings {
   std::size_t sharing = 64;              // most requests that share a turn
   std::size_t memory = 64 << 20;         // bytes per table above which unused rows are evicted
   std::size_t failing_alarms = 100'000;  // most retrying alarms per table; others wait for the next poll
+  std::int64_t response_bytes = 0;  // state.answers_per_key; 0: no limit, so no request waits for a Listing
 };
 
 // The lookup of one waiting request's stored response.
@@ -187,6 +188,7 @@ enum class Handover : std::uint8_t {
 struct Listing {
   std::string key;
   Version since;
+  std::size_t most;  // the listing fails if the key has more responses
 };
 
 // Millions of records may be cached, so the order of the fields avoids padding.
@@ -274,7 +276,7 @@ struct Key {
   void take(const Row&, std::int64_t valid_in, WallTime now, KeyContext&);
   void check_for_loss(Version found, WallTime now, KeyContext&) const;
   void note_stored(Version, WallTime now);
-  void take_responses(const ResponseList&);
+  void take_responses(const ResponseList&, WallTime now);
 };
 
 }  // namespace ringside::keys

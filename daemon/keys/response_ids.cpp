@@ -14,6 +14,42 @@ std::uint32_t short_id(RepeatId id) {
 
 }  // namespace
 
+void ResponseSizes::add(const ResponseId& response, WallTime now) {
+  if (response.bytes <= erased_response.size() || response.expires <= now) return;
+  groups_.erase(groups_.begin(), std::ranges::upper_bound(groups_, now, {}, &Group::ends));
+  if (groups_.empty()) width_ = ResponseSizes().width_;
+  insert({response.expires, 1, response.bytes});
+}
+
+void ResponseSizes::add(const ResponseSizes& other) {
+  for (const Group& group : other.groups_) insert(group);
+}
+
+void ResponseSizes::insert(Group group) {
+  group.ends += (width_ - group.ends.time_since_epoch() % width_) % width_;
+  auto at = std::ranges::lower_bound(groups_, group.ends, {}, &Group::ends);
+  if (at == groups_.end() || at->ends != group.ends) at = groups_.insert(at, {group.ends, 0, 0});
+  at->count += group.count;
+  at->bytes += group.bytes;
+  if (groups_.size() < limits::response_groups) return;
+  width_ *= 2;
+  for (const Group& each : std::exchange(groups_, {})) insert(each);
+}
+
+ResponseUse ResponseSizes::use(std::size_t key_bytes, WallTime now) const {
+  ResponseUse use;
+  for (auto group = groups_.rbegin(); group != groups_.rend() && group->ends > now; ++group) {
+    use.bytes += static_cast<std::int64_t>(group->bytes +
+                                           group->count * (key_bytes + limits::response_overhead_bytes));
+    use.shrinks = group->ends;
+  }
+  return use;
+}
+
+ResponseIds::Stored::Stored(std::span<const ResponseId> responses, WallTime now) : Generation(responses) {
+  for (const ResponseId& each : responses) sizes.add(each, now);
+}
+
 ResponseIds::Generation::Generation(std::span<const ResponseId> responses) {
   ids.reserve(responses.size());
   for (const ResponseId& each : responses) {
@@ -24,7 +60,7 @@ ResponseIds::Generation::Generation(std::span<const ResponseId> responses) {
 }
 
 bool ResponseIds::may_have(RepeatId id, WallTime now) const {
-  return stored_ != Stored::known || now < incomplete_until_ ||
+  return list_ != List::known || now < incomplete_until_ ||
          std::ranges::binary_search(newer_.ids, short_id(id)) ||
          std::ranges::binary_search(older_.ids, short_id(id));
 }
@@ -38,19 +74,25 @@ void ResponseIds::add(const ResponseId& response, WallTime now) {
   }
   newer_.ids.insert(std::ranges::upper_bound(newer_.ids, short_id(response.id)), short_id(response.id));
   newer_.expires = std::max(newer_.expires, response.expires);
+  sizes_.add(response, now);
 }
 
-void ResponseIds::add_stored(Version since, const Generation& stored) {
-  if (since != since_ || std::exchange(stored_, Stored::known) == Stored::known) return;
+void ResponseIds::add_stored(Version since, const Stored& stored) {
+  if (since != since_ || std::exchange(list_, List::known) == List::known) return;
   std::vector<std::uint32_t> ids(older_.ids.size() + stored.ids.size());
   std::ranges::merge(older_.ids, stored.ids, ids.begin());
   older_.ids = std::move(ids);
   older_.expires = std::max(older_.expires, stored.expires);
+  sizes_.add(stored.sizes);
+}
+
+void ResponseIds::listing_failed(Version since) {
+  if (since == since_ && is_listing()) list_ = List::failed;
 }
 
 std::optional<Version> ResponseIds::start_listing() {
-  if (stored_ != Stored::unknown) return std::nullopt;
-  stored_ = Stored::requested;
+  if (list_ != List::unknown) return std::nullopt;
+  list_ = List::requested;
   return since_;
 }
 

@@ -109,6 +109,12 @@ struct WantedResponse {  // where the store looks for the response to a request
 struct ResponseId {  // identifies a stored response
   RepeatId id;
   WallTime expires{};
+  std::size_t bytes = 0;  // of StoredResponse::response
+};
+// What the unexpired responses of a key use of state.answers_per_key.
+struct ResponseUse {
+  std::int64_t bytes = 0;
+  WallTime shrinks{};  // when `bytes` falls next; the epoch: it is 0
 };
 using ResponseList = std::optional<std::vector<ResponseId>>;  // all of one key; nullopt: too many to list
 

@@ -17,11 +17,12 @@ Instant Stay::end() const {
 
 Holder Stay::holder(Instant now) const {
   if (basis_ == Basis::none || now >= end()) return {};
-  return basis_ == Basis::here ? Holder{.here = true} : Holder{false, member_, basis_ == Basis::hinted};
+  return basis_ == Basis::here ? Holder{.here = true, .is_provisional = !is_accepted_}
+                               : Holder{false, member_, basis_ == Basis::hinted};
 }
 
 void Stay::touch(Instant now) {
-  if (!is_entry() && now < end()) at_ = std::max(at_, now);
+  if (basis_ == Basis::hinted && now < end()) at_ = std::max(at_, now);
 }
 
 void Stay::assign(Basis basis, std::string_view member, Instant now) {
@@ -29,25 +30,26 @@ void Stay::assign(Basis basis, std::string_view member, Instant now) {
   if (member_.get() != member) member_ = std::string(member);
   at_ = now;
   limit_ = 0;
+  is_accepted_ = false;
 }
 
-void Stay::enter(StayUse use, Millis idle, Instant now) {
+void Stay::enter(StayUse use, Instant now) {
   if (use == StayUse::request && basis_ != Basis::here) assign(Basis::here, {}, now);
-  if (use != StayUse::visit && basis_ == Basis::here) {
-    at_ = now;
-    limit_ = std::max(limit_, static_cast<std::uint32_t>(idle.count()));
-  }
+  if (use != StayUse::visit && basis_ == Basis::here) at_ = std::min(at_, now);  // ends await()
   ++open_;
 }
 
-void Stay::leave(StayUse use, Instant now) {
+void Stay::leave(std::optional<Millis> idle, Instant now) {
   assert(open_ > 0);
   --open_;
-  if (use != StayUse::visit) await(now);
+  if (!idle || basis_ != Basis::here) return;
+  at_ = std::max(at_, now);
+  limit_ = std::max(limit_, static_cast<std::uint32_t>(idle->count()));
+  if (limit_ > 0) accept();  // the stay may have been given up and begun again during the request
 }
 
 void Stay::await(Instant until) {
-  if (basis_ == Basis::here) at_ = std::max(at_, until);
+  if (basis_ == Basis::here) at_ = std::max<Instant>(at_, until - Millis(limit_));
 }
 
 void Stay::give_up() {
@@ -89,6 +91,11 @@ void Stay::end_grant(std::string_view member, GrantEnd end, Instant now) {
   if (end == GrantEnd::unknown) assign(Basis::granted, member, now + limits::lost_grant_time);
   if (end == GrantEnd::not_sent && limit_ != 0) forget(member, now);  // no grant has reached the member
   if (end == GrantEnd::accepted && at_ <= now) record(member, now);
+  if (end == GrantEnd::provisional) assign(Basis::granted, member, std::max(at_, now));
+}
+
+void Stay::confirm(std::string_view member, Instant asked) {
+  if (basis_ == Basis::granted && member_.get() == member && at_ <= asked) record(member, asked);
 }
 
 bool Stay::outlasts(const ClaimRound& round) const {
@@ -153,15 +160,18 @@ bool Stays::scan(std::string& cursor, std::size_t count, Instant now, const Visi
 // `sign` is 1, or -1 as an unsigned number.
 void Stays::count(const Record& record, std::size_t sign) {
   const Stay::Basis basis = record.stay.basis_;
+  const std::size_t places = sign * (1 + (record.size - 1) / limits::placed_key_bytes);
   if (basis == Stay::Basis::here) counts_.held += sign;
+  if (basis == Stay::Basis::granted) counts_.granted += places;
   if (basis == Stay::Basis::hinted)
     counts_.hints += sign;
   else if (basis != Stay::Basis::none)
-    counts_.placed += sign * (1 + (record.size - 1) / limits::placed_key_bytes);
+    counts_.placed += places;
 }
 
 void Stays::apply(Record& record, Instant now, const std::function<void(Stay&)>& change) {
   Stay& stay = record.stay;
+  const bool was_granted = stay.basis_ == Stay::Basis::granted;
   count(record, SIZE_MAX);
   if (now >= stay.end()) stay.basis_ = Stay::Basis::none;
   change(stay);
@@ -177,7 +187,11 @@ void Stays::apply(Record& record, Instant now, const std::function<void(Stay&)>&
     return;
   }
   // A use does not postpone the timer. It fires early instead, and is then set again.
-  const Instant due = stay.is_entry() ? now + limits::holder_check_period : stay.end();
+  const bool is_granted = stay.basis_ == Stay::Basis::granted;
+  const Instant due = is_granted        ? now + limits::grant_check_period
+                      : stay.is_entry() ? now + limits::holder_check_period
+                                        : stay.end();
+  if (was_granted && !is_granted) timers_.cancel(record);  // saves a check for most new keys
   if (due < (record.queued() ? record.at() : never)) timers_.set(record, due);
 }
 

@@ -2,6 +2,9 @@
 //
 // The key stays at the member whose app serves it, its holder, until it is unused for the time that its route
 // names. The key's owner in the ring knows the holder: its entries are the cluster's directory.
+//
+// A stay is provisional until the app has accepted a request. A provisional stay ends with its last open request,
+// so that refused requests leave nothing behind (decisions/0097).
 #pragma once
 
 #include <boost/flyweight.hpp>
@@ -10,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -21,14 +25,15 @@
 namespace ringside::keys {
 
 struct Holder {
-  bool here = false;     // this node's app holds the key
-  std::string member{};  // the holder's name, if another member holds the key; empty: none is known
-  bool is_hint = false;  // `member` is only known from a response
+  bool here = false;            // this node's app holds the key
+  std::string member{};         // the holder's name, if another member holds the key; empty: none is known
+  bool is_hint = false;         // `member` is only known from a response
+  bool is_provisional = false;  // with `here`: the app has not accepted a request yet
 };
 
 enum class StayUse : std::uint8_t {
-  request,  // a request on a route with `stay`: it begins a stay, or restarts the stay's idle time
-  learned,  // a request on a route with `learn`: it only restarts the idle time
+  request,  // a request on a route with `stay`: it may begin a stay, or restart the stay's idle time
+  learned,  // a request on a route with `learn`: it may only restart the idle time
   // A request for the key that arrives by any other path: an alarm, a /v1/state call, or a request on another
   // route. It also goes to the holder, but neither begins a stay nor restarts its idle time.
   visit,
@@ -45,15 +50,17 @@ class Stay {
  public:
   [[nodiscard]] Holder holder(Instant now) const;
   [[nodiscard]] bool is_open() const { return open_ > 0; }
-  void touch(Instant now);  // restarts the idle time when a request for the key passes this node
+  void touch(Instant now);  // keeps a hint when a request for the key passes this node
 
   // --- at the holder
 
-  // Call when a request enters this node's app. A stay cannot expire until leave(). It then lasts for the
-  // longest `idle` of its requests that are no visits. `idle` is at most limits::stay_max.
-  void enter(StayUse, Millis idle, Instant now);
-  void leave(StayUse, Instant now);
-  void await(Instant until);  // a request will come, so the idle time begins no sooner, or when one enters
+  // Call when a request enters this node's app. A stay cannot expire until leave().
+  void enter(StayUse, Instant now);
+  void accept() { is_accepted_ = true; }  // the app has accepted an open request that is no visit
+  // Restarts the idle time, which is the longest `idle` so far, at most limits::stay_max. nullopt: the request was a
+  // visit or was refused, and changes nothing.
+  void leave(std::optional<Millis> idle, Instant now);
+  void await(Instant until);  // a request will come, so the stay lasts until then, or until one enters
   void give_up();             // ends this node's stay even with open requests, which must still call leave()
 
   // --- at other members
@@ -72,8 +79,11 @@ class Stay {
   [[nodiscard]] std::uint32_t grant_bound() const { return limit_ == 0 ? UINT32_MAX : limit_; }
   // Returns whether an attempt that is sent to `member` now is a grant. If so, end_grant() must follow.
   [[nodiscard]] bool begin_grant(std::string_view member);
-  enum class GrantEnd : std::uint8_t { accepted, refused, not_sent, unknown };
+  // `provisional`: the member has taken the grant, but its app may not have accepted the request.
+  enum class GrantEnd : std::uint8_t { accepted, provisional, refused, not_sent, unknown };
   void end_grant(std::string_view member, GrantEnd, Instant now);
+  // Call when `member` has reported a stay that is not provisional, in answer to a message that was sent at `asked`.
+  void confirm(std::string_view member, Instant asked);
 
   // claim() records that a member reports holding the key; the first claim of a round wins. If this node
   // holds the key too, the claim loses unless HeldBy::outranks_owner is set.
@@ -88,7 +98,7 @@ class Stay {
     here,     // this node's app has served the key
     hinted,   // a response for the key came from `member_`
     claimed,  // `member_` has reported that it holds the key
-    granted,  // `member_` was chosen, and may not know it yet
+    granted,  // `member_` was chosen, and may not know it yet, or its stay may be provisional
   };
 
   [[nodiscard]] Instant end() const;  // never: the time alone does not end the present basis
@@ -100,8 +110,9 @@ class Stay {
   boost::flyweight<std::string> member_;
   Instant at_{};                  // of an entry: older answers do not change it; otherwise the last use
   std::uint32_t limit_ = 0;       // `here`: the idle time in ms; `granted`: the bound, or 0
-  std::uint32_t open_ : 21 = 0;   // requests for the key now at this node's app, including visits
+  std::uint32_t open_ : 20 = 0;   // requests for the key now at this node's app, including visits
   std::uint32_t grants_ : 8 = 0;  // attempts in flight that are grants
+  bool is_accepted_ : 1 = false;  // `here`: the stay is not provisional
   Basis basis_ : 3 = Basis::none;
 };
 
@@ -121,14 +132,16 @@ class Stays {
 
   [[nodiscard]] Instant next_due() const { return timers_.next(); }
   bool fire(Instant now);  // handles the earliest stay if it is due, and returns whether it was
-  // Adds the entries that are due for a check (limits::holder_check_period), by the name of their holder.
+  // Adds the entries that are due for a check (limits::holder_check_period, limits::grant_check_period), by the name of
+  // their holder.
   using ByMember = std::map<std::string, std::vector<std::string>>;
   void take_unchecked(ByMember&);
 
   [[nodiscard]] Slices slices() const;  // those that have a stay
   struct Counts {
-    std::size_t held = 0;    // keys that this node holds
-    std::size_t placed = 0;  // these and the directory's entries, as limits::placed_keys counts them
+    std::size_t held = 0;     // keys that this node holds
+    std::size_t placed = 0;   // these and the directory's entries, as limits::placed_keys counts them
+    std::size_t granted = 0;  // the part of `placed` that is unconfirmed grants
     std::size_t hints = 0;
   };
   [[nodiscard]] const Counts& counts() const { return counts_; }

@@ -247,18 +247,25 @@ std::size_t Table::take_lookups(std::vector<WantedResponse>& wanted, Instant now
 }
 
 std::optional<Listing> Table::take_listing(ServerId server) {
+  // Besides the responses that the limit allows, there may be receipts and expired responses.
+  const std::size_t most = limits::response_ids + static_cast<std::size_t>(context_.settings.response_bytes) /
+                                                      limits::response_overhead_bytes;
   for (const Lookup& lookup : context_.queue(server).looking_up) {
     const Key& key = *lookup.key;
     if (const auto since = key.responses ? key.responses->start_listing() : std::nullopt)
-      return Listing{key.name, *since};
+      return Listing{key.name, *since, most};
   }
   return std::nullopt;
 }
 
-void Table::listed(const Listing& listing, const ResponseIds::Generation& ids) {
+void Table::listed(const Listing& listing, const std::optional<ResponseIds::Stored>& stored, Now now) {
   if (const Key* const key = find(listing.key); key == nullptr || !key->responses) return;
   Key& key = open(listing.key);
-  key.responses->add_stored(listing.since, ids);
+  if (stored)
+    key.responses->add_stored(listing.since, *stored);
+  else
+    key.responses->listing_failed(listing.since);
+  key.give_turns(now, context_);
   rest(key);
 }
 
@@ -444,8 +451,13 @@ void Table::scan(List list, std::size_t count, const std::function<void(Key&)>& 
 Table::Counts Table::counts() const {
   std::size_t unstored = 0;
   for (const ServerQueue& queue : context_.queues) unstored += queue.commits.size();
-  return {busy_.size() + cached_.size(), bytes_, unstored, alarms_ - failing_alarms_, stays_.counts().held,
-          stays_.counts().placed};
+  return {busy_.size() + cached_.size(),
+          bytes_,
+          unstored,
+          alarms_ - failing_alarms_,
+          stays_.counts().held,
+          stays_.counts().placed,
+          stays_.counts().granted};
 }
 
 void Table::note_served(std::string_view name) {

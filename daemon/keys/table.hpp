@@ -69,9 +69,10 @@ class Table {
   void read(std::span<const Loaded>, Now, ServerId = 0);
   void looked_up(std::span<const StoredResponsePtr>, Now, ServerId = 0);  // a null element: none is stored
   void written(std::span<const Written>, Now, ServerId = 0, std::size_t writer = 0);
-  // Call after take_lookups(). Returns a key of that batch whose later lookups a listing would save, if any.
+  // Call after take_lookups(). Returns a key of that batch whose stored responses are unknown, if any.
+  // One call of listed() must follow, because requests with a new Idempotency-Key wait for it.
   [[nodiscard]] std::optional<Listing> take_listing(ServerId = 0);
-  void listed(const Listing&, const ResponseIds::Generation&);  // no call is needed if the listing fails
+  void listed(const Listing&, const std::optional<ResponseIds::Stored>&, Now);  // nullopt: it has failed
   // After a failed batch, call reads_failed() or write_failed() on every table, even those not in the batch.
   // reads_failed() refuses the requests of the batch and those that are queued behind it. Their
   // cached rows are read again later, as after verify().
@@ -129,10 +130,10 @@ class Table {
   [[nodiscard]] bool list_served(std::vector<std::string>& keys, std::size_t bytes) const;
 
   struct Counts {
-    std::size_t keys = 0, bytes = 0;   // totals of the records that are in use or cached
-    std::size_t unstored = 0;          // keys with changes that the store does not have yet
-    std::size_t untried_alarms = 0;    // keys whose messages are scheduled or in flight, and do not pause
-    std::size_t held = 0, placed = 0;  // as in Stays::Counts
+    std::size_t keys = 0, bytes = 0;  // totals of the records that are in use or cached
+    std::size_t unstored = 0;         // keys with changes that the store does not have yet
+    std::size_t untried_alarms = 0;   // keys whose messages are scheduled or in flight, and do not pause
+    std::size_t held = 0, placed = 0, granted = 0;  // as in Stays::Counts
 
     friend bool operator==(const Counts&, const Counts&) = default;
   };

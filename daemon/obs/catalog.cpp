@@ -146,6 +146,7 @@ constexpr Row metric_catalog[] = {
     also(&W::full_queue, "queue"),
     also(&W::full_queue_wait, "queue_wait"),
     also(&W::full_route, "route"),
+    also(&W::full_answers, "answers_per_key"),
     also(&W::full_event_streams, "event_streams"),
     also(&W::full_log_streams, "log_streams"),
     also(&W::full_long_polls, "long_polls"),

@@ -62,7 +62,7 @@ struct WorkerMetrics {
   Gauge stream_readers;                                        // whose connection this worker has
   Counter stream_readers_slow;                                 // disconnected for not reading
   // Requests refused because of overload, by the limit that was reached.
-  Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait;
+  Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait, full_answers;
   Histogram refusal_seconds;  // time from request head to refusal; omits full_queue_wait refusals
   // Active requests of each route that sets `concurrency`, by index in `routes`.
   std::array<Gauge, limits::routes> route_requests;

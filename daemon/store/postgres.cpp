@@ -290,7 +290,7 @@ class Postgres final : public SqlStore {
 
   void send_ids(const KeyArrays& wanted, std::size_t most) {
     connection().send_prepared(
-        "SELECT key, id, expires FROM ringside_answers WHERE " + in_slices() +
+        "SELECT key, id, expires, octet_length(answer)::bigint FROM ringside_answers WHERE " + in_slices() +
             "key = ANY($2) ORDER BY key LIMIT $3",
         PgParameters::of(wanted.slices, wanted.texts, static_cast<std::int64_t>(most)));
   }

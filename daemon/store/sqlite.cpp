@@ -144,7 +144,7 @@ class File final : public SqlStore {
 
   Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
     keys::ResponseList list(std::in_place);
-    auto done = select("SELECT id, expires FROM ringside_answers WHERE key = ?1 LIMIT ?2",
+    auto done = select("SELECT id, expires, length(answer) FROM ringside_answers WHERE key = ?1 LIMIT ?2",
                        {key_text(key), static_cast<std::int64_t>(most + 1)},
                        [&](const ResultRow& row) { add_response_id(list, row, 0, most); });
     if (!done) return std::move(done).error();

@@ -80,7 +80,8 @@ KeyedResponse response_of(const ResultRow& row) {
 void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
   if (list && list->size() == most) list.reset();
   if (list)
-    list->push_back({keys::parse_repeat_id(row.text(first)).value_or(keys::RepeatId{}), row.time(first + 1)});
+    list->push_back({keys::parse_repeat_id(row.text(first)).value_or(keys::RepeatId{}), row.time(first + 1),
+                     static_cast<std::size_t>(row.number(first + 2))});
 }
 
 void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {

@@ -85,8 +85,8 @@ void add_cached_rows(Node& node) {
 void add_stays(Node& node) {
   for (const std::string& key : key_names(key_count))
     node.service.use_stay(key, [now = Clock::now()](keys::Stay& stay) {
-      stay.enter(keys::StayUse::request, limits::stay_idle, now);
-      stay.leave(keys::StayUse::request, now);
+      stay.enter(keys::StayUse::request, now);
+      stay.leave(limits::stay_idle, now);
     });
 }
 

@@ -16,7 +16,6 @@ from script import JSON_ROUTES, LEARN_ROUTES, REFUSALS, STAY_ROUTES, TURN_ROUTES
 
 # A slow machine or a full app causes these without any fault of ringside.
 LOAD_ERRORS = ("timeout", "overloaded", "store_unreachable", "state_unconfirmed")
-ASK_FOR_ANOTHER_ATTEMPT = (401, 403, 407, 408, 425, 429)
 MOST_ATTEMPTS = 1000  # a request that waits is tried four times a second; only a loop without a pause needs more
 TIMER_SLACK = 0.5  # seconds by which ringside's time limit may seem early to the app
 
@@ -80,7 +79,8 @@ def check_holder(context, script, key, member):
 def note_made_key(context, script, answer):
     """A client has the whole answer. If two apps have named the key, nobody knows which of them holds it."""
     is_named = script.made == "made-in-header" or (script.made != PLAIN and script.made_key.encode() in answer.body)
-    if is_named and answer.status < 400 and script.route != "learn-0s" and script.repeat == PLAIN and script.arrivals == 1:
+    is_accepted = answer.status < 400 and not script.grpc_code
+    if is_named and is_accepted and script.route != "learn-0s" and script.repeat == PLAIN and script.arrivals == 1:
         context.makers[script.made_key] = script
 
 
@@ -154,7 +154,8 @@ def check_answer_of_app(context, script, answer):
         note_made_key(context, script, answer)
     if "set-cookie" in fields:
         context.cookies[script.key] = fields["set-cookie"].split(";")[0]
-    is_final = answer.status < 500 and answer.status not in ASK_FOR_ANOTHER_ATTEMPT and not script.grpc_code
+    # A refusal is stored only if its key has a row, so only a replay shows that it is.
+    is_final = (answer.status < 400 or fields.get("ringside-repeat") == "replayed") and not script.grpc_code
     if context.has_store and identity(script) and is_complete and is_final:
         context.settled.setdefault(identity(script), (script, time.monotonic()))
 

@@ -260,17 +260,20 @@ std::size_t HttpExchange::reply_window() const {
 void HttpExchange::reply_body(std::string_view data) {
   if (diverted_to_ != nullptr && diverted_to_->on_response_body(data) == Next::stop) return;
   if (forwarding_.piece_passed(Clock::now(), data.size())) set_timer();
+  if (forwarding_.is_endless() && !data.empty()) stages_->on_endless(nullptr);
   downstream_->send_reply_body(data);
 }
 
 void HttpExchange::reply_body_of(net::Pipe& pipe) {
   if (diverted_to_ != nullptr) return reply_body(content_of(pipe));
   if (forwarding_.piece_passed(Clock::now(), pipe.size())) set_timer();
+  if (forwarding_.is_endless()) stages_->on_endless(nullptr);
   downstream_->send_reply_body_of(pipe);
 }
 
 void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (diverted_to_ != nullptr && diverted_to_->on_response_end(trailers) == Next::stop) return;
+  if (forwarding_.is_endless()) stages_->on_endless(&trailers);
   std::optional<http::Trailers> changed;
   if (std::ranges::any_of(trailers, http::is_ringside, &http::Field::known))
     stages_->on_trailers(changed.emplace(trailers));

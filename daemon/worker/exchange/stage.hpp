@@ -58,6 +58,8 @@ class Stage {
   virtual Next on_interim(http::ResponseHead&) { return Next::go; }
   virtual Next on_response(Response&) { return Next::go; }
   virtual void on_trailers(http::Trailers&) {}  // called only for trailers with a Ringside-* field
+  // A piece of a Response::is_endless is passed on, or its end with these trailers.
+  virtual void on_endless(const http::Trailers* /*end*/) {}
   virtual void on_end() {}  // releases the stage's resources; runs even if on_start() was skipped
 
   // --- only for the stage that was given to HttpExchange::divert()

@@ -32,6 +32,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::body_too_large:
     case api::Code::state_too_large:
     case api::Code::key_queue_full:
+    case api::Code::answers_full:
     case api::Code::outbox_full:
     case api::Code::stream_full:
     case api::Code::overloaded: return GrpcStatus::resource_exhausted;

@@ -11,6 +11,7 @@
 #include "daemon/routes/learner.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 #include "daemon/worker/state/placement.hpp"
+#include "daemon/worker/state/state_fields.hpp"
 
 namespace ringside::worker {
 
@@ -19,7 +20,9 @@ class LearnStage final : public Stage {
   using Stage::Stage;
 
   Next on_response(Response& response) override {
-    if (!forwarding_.at_app() || !exchange_.has_client() || response.head.status >= 400) return Next::go;
+    if (!forwarding_.at_app() || !exchange_.has_client() || response.head.status >= 400 ||
+        is_failure(response.head, nullptr))
+      return Next::go;
     routes::Values values;
     const routes::Entry* const route =
         request_.route != nullptr ? request_.route : context_.routes.back().find(request_.http(), values);
@@ -114,9 +117,9 @@ class LearnStage final : public Stage {
       is_taken = !known.is_hint && api::is_serving_holder(*context_.view, known.member);
       return !is_new || (!is_taken && !service.is_full());
     };
-    if (!leases_.emplace_back(service).acquire(key, keys::StayUse::request, request_.metadata.stay_time,
-                                               may_enter))
+    if (!leases_.emplace_back(service).acquire(key, keys::StayUse::request, may_enter))
       return on_result(is_taken ? keys::Announced::taken : keys::Announced::full, context_.view->name);
+    leases_.back().accept(request_.metadata.stay_time);
     const keys::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
     // The client knows its own key. Any other may still be unconfirmed, even if this node holds it already.
     if ((!is_new && key == request_.key) ||

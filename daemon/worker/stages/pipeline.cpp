@@ -18,12 +18,12 @@ namespace {
 
 // The stages for keys with turns. Allocated on first use, because most stateless services never need them.
 struct TurnStages {
-  TurnStages(HttpExchange& exchange, WaitsStage& waits, TimingStage& timing)
+  TurnStages(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing)
       : gate(exchange, waits, timing),
         small_body(exchange, gate, timing),
         body_turn(exchange, gate, timing),
         state(exchange, gate),
-        commit(exchange, gate, state,
+        commit(exchange, affinity, gate, state,
                [this](auto& response, auto& replayable) { return replay.record(response, replayable); }),
         transaction(exchange, gate, commit),
         replay(exchange, gate, commit, timing) {}
@@ -86,7 +86,7 @@ class Stages {
 
  private:
   TurnStages& turn_stages() {
-    if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, waits_, timing_);
+    if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, affinity_, waits_, timing_);
     return *turn_;
   }
 
@@ -164,6 +164,7 @@ class TypedPipeline final : public Pipeline {
   Next on_interim(http::ResponseHead& head) override { return in_reverse(HOOK(on_interim(head))); }
   Next on_response(Response& response) override { return in_reverse(HOOK(on_response(response))); }
   void on_trailers(http::Trailers& trailers) override { in_reverse(HOOK(on_trailers(trailers))); }
+  void on_endless(const http::Trailers* end) override { in_reverse(HOOK(on_endless(end))); }
   void on_end() override { in_reverse(HOOK(on_end())); }
 
   Next resume(const Stage& after, Response& response) override {

@@ -49,7 +49,10 @@ class ReplayStage final : public Stage, Upstream {
       fingerprint_ = std::make_unique<Fingerprint>(request_.http(), gate_.turn.repeat);
       fingerprint_->add_body(exchange_.request_body().kept());
     }
-    if (!gate_.turn.seen->response) return Next::go;
+    if (!gate_.turn.seen->response) {
+      auto refusal = refuse_new_response(context_, *gate_.turn.seen);
+      return refusal ? answer(std::move(*refusal)) : Next::go;
+    }
     replay();
     return Next::stop;
   }

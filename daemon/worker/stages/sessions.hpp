@@ -24,7 +24,7 @@ class SessionStage final : public Stage {
 
   Next on_response(Response& response) override {
     const bool at_app = forwarding_.at_app();
-    if (request_.metadata.session && at_app) count(response.head);
+    if (request_.metadata.session && at_app && response.head.status < 400) count(response.head);
     const bool is_refusal = !at_app && api::find_row(response.notes.error) != nullptr;
     if (!request_.sessions.empty() && !is_refusal) mark(response);
     return Next::go;
@@ -32,6 +32,7 @@ class SessionStage final : public Stage {
 
  private:
   // Updates this node's set of active sessions, which a drain waits for. A successful DELETE ends a session.
+  // Refused requests do not count, or any client could delay a drain.
   void count(const http::ResponseHead& head) const {
     const auto& sessions = context_.all_metrics.sessions;
     const std::uint32_t key_hash = forwarding_.routing().key_hash();

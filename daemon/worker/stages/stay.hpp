@@ -48,8 +48,7 @@ class RequestStay {
     request_.load = keys::to_text(load);
     const bool has_room = takes_offers(view) && load.keys < offer.bound && !service_.is_full();
     if (has_room && offer.ring == view.ring->digest())
-      has_held_ = lease_.acquire(request_.key, keys::StayUse::request, request_.metadata.stay_time,
-                                 [](keys::Stay&) { return true; });
+      has_held_ = lease_.acquire(request_.key, keys::StayUse::request, [](keys::Stay&) { return true; });
   }
 
   // Call before an attempt at this node's app. The key may have got or lost a holder since the request was placed.
@@ -57,7 +56,7 @@ class RequestStay {
   [[nodiscard]] Entered enter(keys::StayUse use) {
     if (use == keys::StayUse::visit && !counts_visit()) return Entered::yes;
     Entered entered = Entered::is_elsewhere;
-    lease_.acquire(request_.key, use, request_.metadata.stay_time, [&](keys::Stay& stay) {
+    lease_.acquire(request_.key, use, [&](keys::Stay& stay) {
       const keys::Holder holder = stay.holder(Clock::now());
       const bool is_new = use == keys::StayUse::request && !holder.here;
       if (!holder.here && (routing_.to_holder() || api::is_serving_holder(*context_.view, holder.member)))
@@ -71,6 +70,10 @@ class RequestStay {
     });
     return entered;
   }
+  // What has become of the attempt at this node's app (keys::StayLease).
+  void note_sent() { lease_.await_response(); }
+  void note_acceptance() { lease_.accept(request_.metadata.stay_time); }
+  void note_refusal() { lease_.refuse(); }
   void leave() {
     lease_.release();
     has_held_ = false;
@@ -140,7 +143,7 @@ class RequestStay {
   // Returns false if the key begins here.
   [[nodiscard]] bool grant(keys::Stay& stay) {
     const api::View& view = *context_.view;
-    if (!decides() || api::ringpop_member(view) != nullptr) return false;
+    if (!service_.may_grant() || !decides() || api::ringpop_member(view) != nullptr) return false;
     const auto choice = service_.loads.with([&](keys::Loads& all, keys::Load own) {
       return all.begin({*view.ring, view.address, own, refused_}, true, limits::room_margin, context_.rng);
     });

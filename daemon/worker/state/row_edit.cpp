@@ -55,6 +55,10 @@ void RowEdit::run(bool reread) {
 // value may be stale, and without a write the store would not check its version.
 void RowEdit::on_granted(keys::Seen&& seen) {
   const auto change = edit_(seen);
+  if (auto refusal = change && change->response ? refuse_new_response(context_, seen) : std::nullopt) {
+    lease_.release();
+    return end(std::move(*refusal));
+  }
   changes_ = change.has_value();
   if (kind_ == Kind::change && !changes_ && !is_reread_ && options_.rereads) {
     lease_.release();
@@ -94,6 +98,18 @@ void RowEdit::end(const End& end) {
 
 api::Problem store_unavailable(const Context& context, std::string_view key) {
   return {api::Code::store_unreachable, context.store->trouble(key)};
+}
+
+std::optional<api::Problem> refuse_new_response(Context& context, const keys::Seen& seen) {
+  const std::int64_t most = context.config.state.answers_per_key;
+  if (most == 0 || seen.responses.bytes < most) return std::nullopt;
+  context.metrics.full_answers.add();
+  const auto wait =
+      std::chrono::ceil<std::chrono::seconds>(seen.responses.shrinks - context.key_service->now().wall);
+  return api::Problem{.code = api::Code::answers_full,
+                      .detail = "the stored answers of the key use " + std::to_string(seen.responses.bytes) +
+                                " bytes, and state.answers_per_key is " + print_size(most),
+                      .retry_after_s = std::max(1, static_cast<int>(wait.count()))};
 }
 
 api::Problem stale_caller() {

@@ -6,6 +6,7 @@
 #include <variant>
 #include <vector>
 
+#include "daemon/base/limits.hpp"
 #include "proto/http/syntax.hpp"
 #include "proto/http1/parser.hpp"
 #include "proto/http1/writer.hpp"
@@ -146,6 +147,12 @@ std::string Fingerprint::body() const {
 bool is_final(int status) noexcept {
   constexpr std::array unfinished{401, 403, 407, 408, 425, 429};
   return status < 500 && std::ranges::find(unfinished, status) == unfinished.end();
+}
+
+bool is_stored_unchanged(int status, const keys::Seen& seen, std::int64_t answers_per_key) noexcept {
+  if (status < 400) return true;
+  return is_final(status) && seen.version != keys::Version() &&
+         (answers_per_key == 0 || seen.responses.bytes * limits::refusals_divisor < answers_per_key);
 }
 
 std::string_view repeat_note(Replayable replayable) noexcept {

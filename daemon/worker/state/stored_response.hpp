@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "daemon/keys/row.hpp"
+#include "daemon/keys/access.hpp"
 #include "daemon/security/secret.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "proto/http/message.hpp"
@@ -47,6 +47,10 @@ class Fingerprint {
 // Whether a repeat gets this response instead of running again. False if the response asks for credentials
 // (401, 403, 407) or for a retry (408, 425, 429, 5xx).
 [[nodiscard]] bool is_final(int status) noexcept;
+
+// Whether a response that changes nothing is stored. Any client can cause a refusal (400 or more). So a refusal makes
+// no row, and uses only a part of `answers_per_key`, which is in bytes; 0: no limit.
+[[nodiscard]] bool is_stored_unchanged(int status, const keys::Seen&, std::int64_t answers_per_key) noexcept;
 
 // A buffered response that owns its bytes.
 struct WholeResponse {

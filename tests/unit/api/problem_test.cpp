@@ -74,6 +74,7 @@ TEST_CASE("the statuses of the codes are those of the contract") {
       {Code::unknown_app, 404, "no"},
       {Code::turn_aborted, 409, "no"},
       {Code::outbox_full, 429, "no"},
+      {Code::answers_full, 429, "no"},
       {Code::no_stream, 404, "no"},
       {Code::bad_offset, 400, "no"},
       {Code::stream_gone, 410, "no"},

@@ -113,6 +113,7 @@ const std::vector<Sample> samples = {
     {"state.ttl", "720h"},
     {"state.answer_ttl", "1h"},
     {"state.answer_max", "0"},
+    {"state.answers_per_key", "0"},
     {"state.stream_max", "16MiB"},
     {"dapr.apps", "shop=10.0.0.5:3500,till=till:3500", "{shop: '10.0.0.5:3500', till: 'till:3500'}"},
     {"ringpop.enforce_checksum", "false"},

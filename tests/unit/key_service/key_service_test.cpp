@@ -58,7 +58,7 @@ struct Node {
   }
   // The request stays open, so the stay lasts however slowly the test runs.
   void hold(std::string_view key) {
-    service.use_stay(key, [](Stay& stay) { stay.enter(StayUse::request, limits::stay_idle, Clock::now()); });
+    service.use_stay(key, [](Stay& stay) { stay.enter(StayUse::request, Clock::now()); });
   }
   // "here", the name of a member, or empty.
   [[nodiscard]] std::string holder(std::string_view key) {
@@ -195,10 +195,11 @@ TEST_CASE("a stay ends after its idle time only when its lease is destroyed") {
   };
   {
     StayLease lease(node.service);
-    CHECK_FALSE(lease.acquire("k", StayUse::request, limits::stay_idle, [](Stay&) { return false; }));
+    CHECK_FALSE(lease.acquire("k", StayUse::request, [](Stay&) { return false; }));
     CHECK_FALSE(lease.use());
     CHECK(node.holder("k") == "");
-    CHECK(lease.acquire("k", StayUse::request, limits::stay_idle, [](Stay&) { return true; }));
+    CHECK(lease.acquire("k", StayUse::request, [](Stay&) { return true; }));
+    lease.accept(limits::stay_idle);
     CHECK(is_held_later());
   }
   CHECK(node.holder("k") == "here");

@@ -15,8 +15,8 @@ constexpr Version since{5};
 RepeatId id(std::uint64_t number) {
   return {0, number};
 }
-ResponseIds::Generation generation(const List& list) {
-  return ResponseIds::Generation(list);
+ResponseIds::Stored generation(const List& list) {
+  return {list, {}};
 }
 ResponseIds known(const List& list = {}) {
   ResponseIds ids(since);
@@ -133,7 +133,7 @@ TEST_CASE("ids that did not come with the row are listed once, after the first l
   if (others_change) node.others_write("b");
   node.reread();
   const std::size_t bytes = node.table.counts().bytes;
-  node.table.listed(listing, generation({{id(1), far}}));
+  node.table.listed(listing, generation({{id(1), far}}), node.now);
   CHECK((node.table.counts().bytes > bytes) == !others_change);
   CHECK(node.looks_up(2) == others_change);
   CHECK(node.listing.has_value() == others_change);
@@ -143,7 +143,7 @@ TEST_CASE("ids that did not come with the row are listed once, after the first l
 TEST_CASE("a listing for a key that has been evicted is ignored") {
   ListingNode node(std::nullopt, {.memory = 0});
   REQUIRE(node.looks_up(1));
-  node.table.listed(node.listing.value(), generation({}));
+  node.table.listed(node.listing.value(), generation({}), node.now);
   CHECK(node.table.find("k") == nullptr);
 }
 
@@ -157,6 +157,50 @@ TEST_CASE("a refused write discards the ids, so a waiting request looks its resp
   node.others_write("theirs");
   node.write(node.take());
   CHECK(node.take_lookups() == std::vector{id(1)});
+}
+
+TEST_CASE("a response counts with its key and an overhead until it expires, and a receipt does not") {
+  ResponseIds ids = known({{id(1), noon + 1h, 1000}, {id(2), noon + 1h, erased_response.size()}});
+  ids.add({id(3), noon + 2h, 500}, noon);
+  constexpr std::int64_t extra = 10 + limits::response_overhead_bytes;
+  CHECK(ids.use(10, noon).bytes == 1500 + 2 * extra);
+  CHECK(ids.use(10, noon).shrinks == noon + 1h);
+  CHECK(ids.use(10, noon + 1h).bytes == 500 + extra);
+  CHECK(ids.use(10, noon + 2h).bytes == 0);
+  ids.erase();
+  CHECK(ids.use(10, noon).bytes == 0);
+  CHECK(possible(ids) == "123");
+}
+
+TEST_CASE("no response stops counting early, or more than a fifteenth of its lifetime late") {
+  constexpr auto lifetime = 24h;
+  constexpr std::int64_t each = 100 + limits::response_overhead_bytes, living = lifetime / 1min;
+  ResponseSizes sizes;
+  for (int i = 1; i < 5 * living; ++i) {
+    const WallTime now = noon + i * 1min;
+    sizes.add({id(1), now + lifetime, 100}, now);
+    const std::int64_t counted = sizes.use(0, now).bytes / each;
+    REQUIRE(counted >= std::min<std::int64_t>(i, living));
+    REQUIRE(counted <= living + living / 15);
+  }
+  CHECK(sizes.bytes() < 1000);
+}
+
+TEST_CASE("with a limit, a new id waits for the listing and sees the sizes; a message does not wait") {
+  ListingNode node(std::nullopt, {.response_bytes = 1 << 20});
+  REQUIRE(node.begin(1, "k", {.takes_turn = false, .repeat = id(1)}) == Begun::waits);
+  REQUIRE(node.begin(2, "k", {.takes_turn = false, .repeat = id(2), .is_message = true}) == Begun::waits);
+  const std::size_t lookups = node.take_lookups().size();
+  const Listing listing = node.table.take_listing().value();
+  CHECK(listing.most > (1 << 20) / limits::response_overhead_bytes);
+  node.table.looked_up(std::vector<StoredResponsePtr>(lookups), node.now);
+  CHECK(node.events() == "2 runs");
+
+  const bool fails = GENERATE(false, true);
+  const List stored{{id(3), node.now.wall + 1h, 1000}};
+  node.table.listed(listing, fails ? std::nullopt : std::optional(generation(stored)), node.now);
+  CHECK(node.events() == "1 runs");
+  CHECK(node.seen.responses.bytes == (fails ? 0 : 1001 + std::int64_t{limits::response_overhead_bytes}));
 }
 
 }  // namespace ringside::response_ids_test

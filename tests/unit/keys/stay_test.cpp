@@ -20,12 +20,11 @@ constexpr Instant start{1h};
 struct Node {
   explicit Node(Settings settings = {}) : table(settings, status, 1) {}
 
-  void enter(std::string_view key, Instant now, StayUse use = StayUse::request,
-             Millis idle = limits::stay_idle) {
-    table.use_stay(key, now, [&](Stay& stay) { stay.enter(use, idle, now); });
+  void enter(std::string_view key, Instant now, StayUse use = StayUse::request) {
+    table.use_stay(key, now, [&](Stay& stay) { stay.enter(use, now); });
   }
-  void leave(std::string_view key, Instant now, StayUse use = StayUse::request) {
-    table.use_stay(key, now, [&](Stay& stay) { stay.leave(use, now); });
+  void leave(std::string_view key, Instant now, std::optional<Millis> idle = limits::stay_idle) {
+    table.use_stay(key, now, [&](Stay& stay) { stay.leave(idle, now); });
   }
   void serve(std::string_view key, Instant now) {
     enter(key, now);
@@ -101,9 +100,14 @@ TEST_CASE("a key is held while a request is open, and for a while after it") {
     CHECK(node.held_here(idle).empty());
     CHECK_FALSE(node.find("room", idle).here);
   }
-  SECTION("a lookup restarts the idle time") {
+  SECTION("a refused request neither ends the stay nor restarts the idle time") {
+    CHECK(node.find("room", idle - 2s).here);
+    if (GENERATE(false, true))
+      node.table.use_stay("room", idle - 2s, [&](Stay& stay) { stay.await(idle - 1s); });
+    node.enter("room", idle - 2s);
+    node.leave("room", idle - 2s, std::nullopt);
     CHECK(node.find("room", idle - 1ms).here);
-    CHECK(node.find("room", idle + 1s).here);
+    CHECK_FALSE(node.find("room", idle).here);
   }
   SECTION("the key can be released earlier") {
     node.table.use_stay("room", start + 3h, &Stay::give_up);
@@ -121,7 +125,7 @@ TEST_CASE("a slice is listed for as long as one of its keys has a stay") {
   };
   const auto lists = [&](const Slices& slices) { return node.table.stays().slices() == slices; };
   node.enter("room", start, StayUse::visit);
-  node.leave("room", start, StayUse::visit);
+  node.leave("room", start, std::nullopt);
   CHECK(lists({}));
   node.serve("room", start);
   node.serve(neighbour, start + 1s);
@@ -138,7 +142,7 @@ TEST_CASE("a visit neither begins a stay nor restarts its idle time") {
   Node node;
   node.enter("room", start, StayUse::visit);
   CHECK_FALSE(node.peek("room", start).here);
-  node.leave("room", start, StayUse::visit);
+  node.leave("room", start, std::nullopt);
   CHECK(node.size() == 0);
   node.serve("room", start);
   const Instant idle = start + limits::stay_idle;
@@ -146,7 +150,7 @@ TEST_CASE("a visit neither begins a stay nor restarts its idle time") {
   node.enter("room", idle - 1ms, StayUse::visit);
   node.fire_timers(idle);
   CHECK(node.peek("room", idle).here);
-  node.leave("room", idle, StayUse::visit);
+  node.leave("room", idle, std::nullopt);
   CHECK_FALSE(node.peek("room", idle).here);
   node.enter("room", idle, StayUse::visit);
   CHECK_FALSE(node.peek("room", idle).here);
@@ -217,7 +221,7 @@ TEST_CASE("the timer removes a stay that has ended, and is set again for one tha
   Node node;
   node.serve("room", start);
   CHECK(node.table.next_due(Lane::memory) == start + limits::stay_idle);
-  CHECK(node.find("room", start + 1s).here);
+  node.serve("room", start + 1s);
   node.fire_timers(start + limits::stay_idle);
   CHECK(node.peek("room", start + limits::stay_idle).here);
   CHECK(node.table.next_due(Lane::memory) == start + 1s + limits::stay_idle);
@@ -269,12 +273,12 @@ TEST_CASE("a row that was read before or during a stay at another member is read
 
 TEST_CASE("a stay lasts for the longest idle time of its requests") {
   Node node;
-  node.enter("room", start, StayUse::request, 0s);
+  node.enter("room", start);
   CHECK(node.peek("room", start + 1h).here);
-  node.leave("room", start);
+  node.leave("room", start, 0s);
   CHECK(node.size() == 0);
-  for (const Millis idle : {1s, 9s, 0s}) node.enter("room", start, StayUse::request, idle);
-  for (int i = 0; i < 3; ++i) node.leave("room", start);
+  for (int i = 0; i < 3; ++i) node.enter("room", start);
+  for (const Millis idle : {1s, 9s, 0s}) node.leave("room", start, idle);
   CHECK(node.peek("room", start + 9s - 1ms).here);
   CHECK_FALSE(node.peek("room", start + 9s).here);
 }
@@ -284,7 +288,7 @@ TEST_CASE("a request for a learned key prolongs its stay, and begins none") {
   node.serve("known", start);
   for (const char* key : {"known", "unknown"}) {
     node.enter(key, start + 1s, StayUse::learned);
-    node.leave(key, start + 1s, StayUse::learned);
+    node.leave(key, start + 1s);
   }
   CHECK(node.held_here(start + limits::stay_idle) == Names{"known"});
   CHECK(node.size() == 1);
@@ -292,7 +296,7 @@ TEST_CASE("a request for a learned key prolongs its stay, and begins none") {
 
 // Each letter is one event at the key's owner, 0.3 s after the one before. `b` is the other member.
 //   g  grant     s  a grant is sent     a, r, u  a grant is accepted, refused, or ends without an answer
-//   x  a grant cannot be sent
+//   x  a grant cannot be sent     p  the app refuses a grant's request     y  b answers the question with yes
 //   l  b announces the key     h  a response of c gives a hint     c  c claims the key in a round
 //   q  a question is sent, or a round begins     n  b answers the question with no     e  the round ends
 TEST_CASE("an entry of the directory ends only by an answer to a question that is newer than the entry") {
@@ -305,7 +309,9 @@ TEST_CASE("an entry of the directory ends only by an answer to a question that i
       {"gsusa", "b", false},  {"gsx", "", false},      {"gssxx", "", false},    {"gssxa", "b", false},
       {"gssax", "b", false},  {"gsusx", "b", true},    {"gssxu", "b", true},    {"lh", "b", false},
       {"hl", "b", false},     {"hqn", "c", false},     {"lqce", "c", false},    {"qlce", "b", false},
-      {"gsqce", "b", true},
+      {"gsqce", "b", true},   {"gsp", "b", true},      {"gspqn", "", false},    {"gsqpn", "b", true},
+      {"gspqy", "b", false},  {"gsqpy", "b", true},    {"gsuqy", "b", true},    {"gspsx", "b", true},
+      {"gssupqn", "", false}, {"gspsa", "b", false},
   }));
   CAPTURE(events);
   Node node;
@@ -317,6 +323,8 @@ TEST_CASE("an entry of the directory ends only by an answer to a question that i
         case 'g': return stay.grant("b", 1, now);
         case 's': REQUIRE(stay.begin_grant("b")); return;
         case 'a': return stay.end_grant("b", accepted, now);
+        case 'p': return stay.end_grant("b", provisional, now);
+        case 'y': return stay.confirm("b", asked);
         case 'r': return stay.end_grant("b", refused, now);
         case 'x': return stay.end_grant("b", not_sent, now);
         case 'u': return stay.end_grant("b", unknown, now);
@@ -368,6 +376,29 @@ TEST_CASE(
   node.forget(longer, "b", start);
   node.fire_timers(start + limits::stay_idle);
   CHECK(counts.held + counts.placed + counts.hints == 0);
+}
+
+TEST_CASE("a stay is provisional until a request is accepted, and otherwise ends with its requests") {
+  Node node;
+  node.enter("room", start);
+  node.enter("room", start);
+  node.leave("room", start, std::nullopt);
+  CHECK(node.peek("room", start + 1h).is_provisional);
+  const bool accepts = GENERATE(false, true);
+  if (accepts) node.table.use_stay("room", start, &Stay::accept);
+  CHECK(node.peek("room", start).is_provisional == !accepts);
+  node.leave("room", start, accepts ? std::optional<Millis>(1s) : std::nullopt);
+  CHECK(node.size() == (accepts ? 1 : 0));
+}
+
+TEST_CASE("a grant is checked soon and counts apart, until it is confirmed") {
+  Node node;
+  node.table.use_stay("room", start, [](Stay& stay) { stay.grant("b", 1, start); });
+  CHECK(node.table.counts() == Table::Counts{.placed = 1, .granted = 1});
+  CHECK(node.table.next_due(Lane::memory) == start + limits::grant_check_period);
+  node.table.use_stay("room", start, [](Stay& stay) { stay.confirm("b", start); });
+  CHECK(node.table.counts() == Table::Counts{.placed = 1});
+  CHECK(node.table.next_due(Lane::memory) == start + limits::holder_check_period);
 }
 
 }  // namespace ringside::stay_test

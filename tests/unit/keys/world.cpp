@@ -373,13 +373,13 @@ void World::start_listing(std::size_t node, ServerId server) {
   queue_.plan(now_ + trip.there, [this, node, server, back, listing = *listing, life = nodes_[node].life] {
     if (nodes_[node].life != life) return;
     const std::size_t key = key_called(listing.key);
-    const ResponseIds::Generation ids(*response_ids(key, limits::response_ids));
+    const ResponseIds::Stored ids(*response_ids(key, limits::response_ids), {});
     at(node, now_ + back, [this, node, server, key, listing, ids] {
       say(node, "has listed ", ids.ids.size(), " ids of ", listing.key, " since ", listing.since);
       Node& local = nodes_[node];
       local.servers[server].listing = false;
       local.keys[key].listed_at = std::min(local.keys[key].listed_at, now_);
-      local.table->listed(listing, ids);
+      local.table->listed(listing, ids, now());
     });
   });
 }

@@ -212,9 +212,10 @@ class Cluster {
     member.is_reading = true;
     if (const auto listing = member.table.take_listing())
       after(latency(), &member, [this, &member, listing] {
-        const keys::ResponseIds::Generation ids(
-            *store_.receipt_ids(number_in(listing->key), limits::response_ids));
-        after(latency(), &member, [&member, listing, ids] { member.table.listed(*listing, ids); });
+        const keys::ResponseIds::Stored ids(
+            *store_.receipt_ids(number_in(listing->key), limits::response_ids), {});
+        after(latency(), &member,
+              [this, &member, listing, ids] { member.table.listed(*listing, ids, now(member)); });
       });
     after(latency(), &member, [this, &member, wanted, asked = now(member).wall] {
       std::vector<keys::StoredResponsePtr> found;

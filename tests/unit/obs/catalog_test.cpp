@@ -84,6 +84,7 @@ const std::vector<Counter WorkerMetrics::*> worker_counters = {&WorkerMetrics::r
                                                                &WorkerMetrics::full_queue,
                                                                &WorkerMetrics::full_queue_wait,
                                                                &WorkerMetrics::full_route,
+                                                               &WorkerMetrics::full_answers,
                                                                &WorkerMetrics::full_log_streams,
                                                                &WorkerMetrics::full_event_streams,
                                                                &WorkerMetrics::full_long_polls,

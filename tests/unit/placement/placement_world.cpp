@@ -72,9 +72,10 @@ struct Key {
   std::string name;
   std::uint32_t hash = 0;
   KeyKind kind{};
-  Millis idle = limits::stay_idle;         // of its route
-  bool is_made = false, is_named = false;  // of a learned key: an app has made it; a client knows it
-  keys::Row row;                           // in the store
+  Millis idle = limits::stay_idle;               // of its route
+  bool is_made = false, is_named = false;        // of a learned key: an app has made it; a client knows it
+  std::array<bool, members_max> was_accepted{};  // by each member's app, at any time
+  keys::Row row;                                 // in the store
   std::array<Presence, members_max> stays{};
   // [a][b]: a has got a claim or a response of the holder b, and no refusal from it since
   std::array<std::array<bool, members_max>, members_max> heard{};
@@ -102,6 +103,7 @@ struct Request {
   std::size_t number = 0;
   std::uint64_t agreement = 0;  // World::agreement() when it began
   Instant deadline{};
+  bool is_refused = false;  // by the app, without a change
 
   [[nodiscard]] bool stays() const { return kind == Kind::stay || kind == Kind::stream; }
   [[nodiscard]] bool of_state() const { return kind == Kind::state_read || kind == Kind::state_write; }
@@ -181,6 +183,7 @@ struct Exchange {
   State state = State::awaits_owner;
   std::uint64_t step = 0;  // a timer of an earlier step is void
   std::optional<StayUse> stay{};
+  std::optional<Millis> idle{};  // for Stay::leave()
   keys::AccessId access{};
   Instant asked{};                     // when the last attempt was sent to a holder
   std::string_view granted{};          // the member to which the attempt in flight is a grant
@@ -307,6 +310,8 @@ class World {
     if (request.of_state()) request.length = {};
     if (request.kind == Kind::state_write || (request.kind == Kind::stay && rng_.chance(1, 5)))
       request.alarm = now().wall + (rng_.chance(1, 2) ? between(1, 4000) : between(4000, 80'000));
+    request.is_refused =
+        options_.has_offers && request.kind == Kind::stay && request.alarm == WallTime{} && rng_.chance(1, 3);
     if (request.kind != Kind::state_read && agreement() != 0 &&
         (!options_.has_offers || key.is(KeyKind::actor))) {
       request.looked_up = place_of(nodes_[index_of(true_owner(key))], key).member.name;
@@ -813,8 +818,13 @@ class World {
       }
       return retry(x, was_grant ? Outcome::not_sent : Outcome::ring_differs);
     }
-    end_attempt(x, reply.code == Reply::served ? accepted : unknown);
-    if (x.request.stays() && reply.by != x.routing.owner() && reply.by != x.node.name) {
+    const bool was_grant = !x.granted.empty();
+    end_attempt(x, reply.code != Reply::served ? unknown : x.request.is_refused ? provisional : accepted);
+    if (was_grant && x.request.is_refused && x.node.table.counts().granted == 0 &&
+        holder(x.node, *x.request.key, StayUse::visit).member == reply.by)
+      violate("a refusal has confirmed the grant of ", key);
+    if (x.request.stays() && !x.request.is_refused && reply.by != x.routing.owner() &&
+        reply.by != x.node.name) {
       note_at(x, "learns the holder ", reply.by);
       reach(Situation::holder_learned);
       x.request.key->heard[x.node.index][index_of(reply.by)] = true;
@@ -838,7 +848,7 @@ class World {
       const bool is_elsewhere = !known.member.empty() && serves(x.node.known[index_of(known.member)]);
       if (!known.here && (x.routing.to_holder() || is_elsewhere)) return;
       if (use == StayUse::request && !known.here && !stay.is_open() && grant(x, stay)) return;
-      stay.enter(*use, x.request.key->idle, now_);
+      stay.enter(*use, now_);
       x.stay = use;
     });
     return x.stay.has_value();
@@ -884,16 +894,22 @@ class World {
     if (offer.ring != x.node.ring->digest()) return reach(Situation::grant_of_other_ring);
     if (offer.has_bound && rng_.chance(1, 2)) return reach(Situation::grant_refused);
     reach(Situation::grant_accepted);
-    use_stay(x.node, x.request.key->name,
-             [&](keys::Stay& stay) { stay.enter(StayUse::request, x.request.key->idle, now_); });
+    use_stay(x.node, x.request.key->name, [&](keys::Stay& stay) { stay.enter(StayUse::request, now_); });
     x.stay = StayUse::request;
   }
 
   void release(Exchange& x) {
     const std::string& key = x.request.key->name;
     if (x.access.value != 0) table(x.node).end(key, std::exchange(x.access, {}), now());
-    if (const auto use = std::exchange(x.stay, std::nullopt))
-      use_stay(x.node, key, [&](keys::Stay& stay) { stay.leave(*use, now_); });
+    if (!std::exchange(x.stay, std::nullopt)) return;
+    use_stay(x.node, key, [&](keys::Stay& stay) {
+      stay.leave(std::exchange(x.idle, std::nullopt), now_);
+      const bool is_held = stay.holder(now_).here;
+      if (x.request.is_refused && !stay.is_open())
+        reach(is_held ? Situation::refusal_within_stay : Situation::refusal_ends_stay);
+      if (is_held && !stay.is_open() && !x.request.key->was_accepted[x.node.index])
+        violate(key, " remains at ", x.node.name, ", whose app has accepted no request");
+    });
   }
 
   void finish(Exchange& x, Reply reply) {
@@ -912,7 +928,11 @@ class World {
   void make_key(Node& node, Key& key) {
     if (truth_[node.index] != Status::alive || std::exchange(key.is_made, true)) return;
     note(node.name, " makes ", key.name);
-    use_stay(node, key.name, [&](keys::Stay& stay) { stay.enter(StayUse::request, key.idle, now_); });
+    use_stay(node, key.name, [&](keys::Stay& stay) {
+      stay.enter(StayUse::request, now_);
+      stay.accept();
+    });
+    key.was_accepted[node.index] = true;
     announce_key(node, key, now_ + limits::announce_time);
   }
 
@@ -945,7 +965,7 @@ class World {
         --stay.open;
         stay.until = now_ + key.idle;
       }
-      use_stay(node, key.name, [&](keys::Stay& stay) { stay.leave(StayUse::request, now_); });
+      use_stay(node, key.name, [&](keys::Stay& stay) { stay.leave(key.idle, now_); });
     });
   }
 
@@ -963,9 +983,16 @@ class World {
       reach(Situation::entry_checked);
       use_stay(node, key.name, [&](keys::Stay& stay) { stay.forget(asked.name, sent); });
     };
+    const auto confirm = [this, &node, &asked, &key, sent = now_] {
+      const std::size_t before = node.table.counts().granted;
+      use_stay(node, key.name, [&](keys::Stay& stay) { stay.confirm(asked.name, sent); });
+      if (node.table.counts().granted < before) reach(Situation::grant_confirmed);
+    };
     if (!serves(node.known[asked.index])) return forget();
-    after(latency(), asked, [this, &node, &asked, &key, forget] {
-      if (!holder(asked, key, StayUse::visit).here) after(latency(), node, forget);
+    after(latency(), asked, [this, &node, &asked, &key, forget, confirm] {
+      const keys::Holder held = holder(asked, key, StayUse::visit);
+      if (!held.here) after(latency(), node, forget);
+      if (held.here && !held.is_provisional) after(latency(), node, confirm);
     });
   }
 
@@ -1020,6 +1047,11 @@ class World {
     set_state(x, State::runs);
     at(now_ + request.length, x, [this, &x] {
       note_end_of_run(x);
+      if (x.request.stays() && !x.request.is_refused) {
+        x.idle = x.request.key->idle;
+        x.request.key->was_accepted[x.node.index] = true;
+        use_stay(x.node, x.request.key->name, &keys::Stay::accept);
+      }
       commit(x);
     });
   }
@@ -1188,7 +1220,7 @@ class World {
     if (!x.is_in_stay) return;
     Key::Presence& stay = x.request.key->stays[x.node.index];
     --stay.open;
-    if (x.request.stays()) stay.until = now_ + x.request.key->idle;
+    if (x.request.stays() && !x.request.is_refused) stay.until = now_ + x.request.key->idle;
   }
 
   void check_overlap(const Exchange& earlier, const Exchange& x) {

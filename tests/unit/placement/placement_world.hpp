@@ -7,12 +7,12 @@
 // lookups. The cluster has a store, which never fails here (tests/unit/keys/world.hpp), and no partitions.
 //
 // Options::has_offers adds grants, requests that arrive together, `stay: 0s`, a learned key, the check of the
-// directory's entries, and connections that break. Only actors are looked up then.
+// directory's entries, requests that the app refuses, and connections that break. Only actors are looked up then.
 //
 // Terms:
 // - A key *runs* at a member while its app has a request for the key, and when /v1/state changes it there.
 // - A key *stays* at a member from the start of a request with `stay` in its app, until its idle time after the
-//   end of the last one, and during visits that began in that time. A learned key stays from the moment at which
+//   end of the last accepted one, and during visits that began in that time. A learned key stays from the moment at which
 //   a client knows it. The stay also ends with the member's process,
 //   or when the member is told that its claim has lost. The simulator records this itself, without keys::Stay.
 // - The members *agree* while each one knows the true status of all (so they have the same ring), no round of
@@ -32,6 +32,8 @@
 //    the owner if the named holder's stay has ended.
 // 5. No alarm or reminder is early, or 30 seconds late within one agreement. In the end all are delivered, unless
 //    no member has the actor's type. Every request has ended, the members agree, and the directory is empty.
+// 6. No member holds a key whose app has only refused requests for it, once these have ended. The owner
+//    does not count such a grant as confirmed.
 #pragma once
 
 #include <array>
@@ -83,6 +85,9 @@ enum class Situation : std::uint8_t {
   grant_of_other_ring,
   grant_unanswered,
   entry_checked,
+  grant_confirmed,
+  refusal_ends_stay,
+  refusal_within_stay,
   learned_key_found,
   count_
 };
@@ -125,6 +130,9 @@ inline constexpr std::array<std::string_view, static_cast<std::size_t>(Situation
     "grant of other ring",
     "grant unanswered",
     "entry checked",
+    "grant confirmed",
+    "refusal ends stay",
+    "refusal within stay",
     "learned key found"};
 
 struct Options {

@@ -136,8 +136,7 @@ class Cluster {
 
   // The player remains in the room.
   void serve(Member& member, Room& room) {
-    use(member, room,
-        [this](keys::Stay& stay) { stay.enter(keys::StayUse::request, limits::stay_idle, now_); });
+    use(member, room, [this](keys::Stay& stay) { stay.enter(keys::StayUse::request, now_); });
     if (room.host == nullptr) room.host = &member;
     split += room.host != &member;
     --unserved_;

@@ -100,4 +100,54 @@ TEST_CASE("a member's refusal does not say 'not executed' if an earlier attempt 
   CHECK(caller["Ringside-Executed"] == "maybe");
 }
 
+TEST_CASE("only an accepted request keeps a new stay, or leaves a hint") {
+  const std::string end = GENERATE("ok", "ok: redirect", "ok: message", "ok: status", "401", "500", "gone",
+                                   "status in the head", "status in the trailers", "gone after the head");
+  const bool is_entry = GENERATE(false, true);
+  CAPTURE(end, is_entry);
+  Rig rig(with_stays);
+  if (is_entry) rig.set_ring("b");
+  const Fields plain = is_entry ? Fields{{"Ringside-Served-By", "c"}} : Fields();
+  Fields grpc = plain;
+  grpc.push_back({"Content-Type", "application/grpc"});
+  Caller& caller = rig.send({.path = "/stay"});
+  if (end == "ok" || end == "ok: redirect" || end == "401" || end == "500") {
+    rig.at(0).respond(end == "ok" ? 200 : end == "ok: redirect" ? 302 : std::stoi(end), plain);
+  } else if (end == "status in the head") {
+    grpc.push_back({"grpc-status", "16"});
+    rig.at(0).respond(200, grpc);
+  } else if (end != "gone") {
+    rig.at(0).begin(200, grpc);
+    if (end == "ok: message") rig.at(0).exchange()->reply_body(worker::empty_grpc_message);
+    if (end != "gone after the head") rig.at(0).end({{"grpc-status", end == "ok: status" ? "0" : "16"}});
+  }
+  if (end.starts_with("gone")) caller.exchange.leave();
+  const keys::Holder holder = rig.service.holder("k", keys::StayUse::visit, Clock::now());
+  CHECK((holder.here || holder.is_hint) == end.starts_with("ok"));
+}
+
+TEST_CASE("a refusal that changes the state keeps the stay") {
+  Rig rig([](Config& config) {
+    with_store(config);
+    with_stays(config);
+  });
+  const bool changes = GENERATE(false, true);
+  rig.send({.path = "/stay"});
+  rig.at(0).respond(403, changes ? Fields{{"Ringside-State", "1"}} : Fields());
+  rig.serve_writes();
+  CHECK(rig.service.holder("k", keys::StayUse::visit, Clock::now()).here == changes);
+}
+
+TEST_CASE("a refused request does not prolong a stay, and one without a response does") {
+  Rig rig(with_stays);
+  rig.send({.path = "/stay"});
+  rig.at(0).respond();
+  const Instant end = Clock::now() + limits::stay_idle;
+  const bool is_refused = GENERATE(false, true);
+  Caller& caller = rig.send({.path = "/stay"});
+  is_refused ? rig.at(1).respond(401) : caller.exchange.leave();
+  CHECK(rig.service.holder("k", keys::StayUse::visit, Clock::now()).here);
+  CHECK(rig.service.holder("k", keys::StayUse::visit, end).here == !is_refused);
+}
+
 }  // namespace affinity_test

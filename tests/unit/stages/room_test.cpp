@@ -199,6 +199,25 @@ TEST_CASE("at the limit of placed keys no key begins, and those that have begun 
   CHECK(rig.sent() == "app/room/1 app/room/1");
 }
 
+TEST_CASE("the next request is a grant too if the app has refused the first") {
+  Loaded rig(30, 10, 20);
+  rig.own_key();
+  rig.join();
+  rig.at(0).respond(401);
+  rig.join();
+  CHECK(rig.receivers() == "b b");
+  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
+}
+
+TEST_CASE("a key begins at its owner while too many grants are unconfirmed") {
+  Loaded rig(30, 10, 20);
+  const std::string longest(limits::granted_keys * limits::placed_key_bytes, 'k');
+  rig.service.use_stay(longest, [](keys::Stay& stay) { stay.grant("b", 1, Clock::now()); });
+  rig.own_key();
+  rig.join();
+  CHECK(rig.receivers() == "app");
+}
+
 // --- keys that stay, at the member that gets the grant
 
 TEST_CASE("a member takes a grant only below the bound, in the same ring, and below the limit of keys") {
@@ -241,7 +260,7 @@ TEST_CASE("the entry sends a stream again to the holder that has named itself, a
   CHECK(caller.status == 200);
 }
 
-TEST_CASE("the owner passes the name of the holder back, and counts its grant as accepted") {
+TEST_CASE("the owner passes the name of the holder back, and its grant remains unconfirmed") {
   Loaded rig(30, 10, 20);
   const std::string key = rig.own_key();
   const Caller& caller = rig.send(
@@ -250,14 +269,14 @@ TEST_CASE("the owner passes the name of the holder back, and counts its grant as
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Holder", "b"}});
   CHECK(caller["Ringside-Holder"] == "b");
   rig.join();
-  CHECK(rig.at(1)["Ringside-Offer"] == "none");
+  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
   CHECK(rig.receivers() == "b b");
 }
 
 TEST_CASE("a holder keeps its key for a request that it sends back, unless that is a visit") {
   Loaded rig(0, 0, 0);
   const std::string key = rig.key_of("b");
-  rig.service.use_stay(key, [](keys::Stay& stay) { stay.enter(keys::StayUse::request, 0s, Clock::now()); });
+  rig.service.use_stay(key, [](keys::Stay& stay) { stay.enter(keys::StayUse::request, Clock::now()); });
   const bool visits = GENERATE(false, true);
   Fields fields{{"Ringside-Stay", "held"}, {"Ringside-Direct", "wanted"}};
   if (visits) fields.push_back({"Ringside-Visit", "1"});
@@ -267,7 +286,7 @@ TEST_CASE("a holder keeps its key for a request that it sends back, unless that 
           {.key = key, .fields = fields, .from_peer = true, .passport = "2 1.1 c - id"})["Ringside-Holder"] ==
       "a");
   rig.service.use_stay(key, [&](keys::Stay& stay) {
-    stay.leave(keys::StayUse::visit, before);
+    stay.leave(std::nullopt, before);
     CHECK(stay.holder(before + limits::redirect_time - 1ms).here == !visits);
   });
 }

@@ -22,6 +22,14 @@ TEST_CASE("a session gets its host's mark, and counts there until it is deleted"
   CHECK(rig.all_metrics.sessions.count(Clock::now()) == 0);
 }
 
+TEST_CASE("a refused request does not count as a session") {
+  Rig rig(with_header);
+  rig.all_metrics.sessions.enable();
+  rig.send({.fields = {{"Session", "7~aaaaaaaa"}}});
+  rig.at(0).respond(404);
+  CHECK(rig.all_metrics.sessions.count(Clock::now()) == 0);
+}
+
 TEST_CASE("a session whose host has drained follows the ring, and gets the new member's mark") {
   Rig rig(with_header);
   rig.set_ring("c");

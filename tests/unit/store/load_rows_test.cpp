@@ -31,6 +31,7 @@ Ids ids_of(const keys::ResponseList& list) {
   for (const keys::ResponseId& each : *list) {
     const auto written = test::store_answer(each.id.low, "");
     CHECK((each.id == written->id && each.expires == written->expires));
+    CHECK(each.bytes == std::string_view("done").size());
     ids.push_back(each.id.low);
   }
   std::ranges::sort(ids);
