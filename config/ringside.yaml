@@ -371,6 +371,11 @@ state:
   # Maximum size of such an answer. The client gets a larger one once, and a repeat gets an error.
   # SIZE, 0B to 1MiB. Default 64KiB: each answer is stored for a day, and small ones are the rule.
   answer_max: 64KiB
+  # Maximum size of all stored answers of one key. At this size a request with a new Idempotency-Key
+  # gets 429 until answers have expired. 0: no limit.
+  # SIZE, 0B to 1GiB. Default 64MiB: about 100,000 small answers, and one client in a loop does not
+  # fill a disk.
+  answers_per_key: 64MiB
   # Maximum length of one stream. An append beyond it is refused.
   # SIZE, 1B to 1TiB. Default 1GiB: far more than a conversation has, and one writer in a loop does
   # not fill a disk.
