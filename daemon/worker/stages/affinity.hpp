@@ -3,7 +3,6 @@
 // refuses it.
 #pragma once
 
-#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/stages/stay.hpp"
 
 namespace ringside::worker {
@@ -24,15 +23,7 @@ class AffinityStage final : public Stage {
     return request_.stays() || forwarding_.routing().to_holder() || (was_passed_on_ && stay_.may_name_stay());
   }
 
-  // The app has accepted the request. CommitStage calls this for a change, which counts whatever the status is.
-  void note_accepted() {
-    if (!stay_.matters()) return;
-    stay_.note_acceptance();
-    if (hint_.empty()) return;
-    context_.key_service->use_stay(request_.key,
-                                   [this](keys::Stay& stay) { stay.hint(hint_, Clock::now()); });
-    hint_.clear();
-  }
+  void note_change() { stay_.note_acceptance(); }  // a response with a change counts, whatever its status is
 
   Next on_start() override {
     if (request_.from_member && request_.here_only) ignore_name_of_host();
@@ -81,30 +72,23 @@ class AffinityStage final : public Stage {
   }
 
   Next on_response(Response& response) override {
-    if (forwarding_.at_app()) return stay_.matters() ? judge(response) : Next::go;
+    if (forwarding_.at_app() && stay_.matters()) stay_.judge(response);
+    if (forwarding_.at_app()) return Next::go;
     const ReplyNotes& notes = response.notes;
     if (!notes.holder.empty() && request_.metadata.direct != Direct::no) return on_sent_back(notes);
     if (const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error))
       if (on_refusal(*refusal, notes.served_by) == Next::stop) return Next::stop;
-    if (stay_.is_granting()) {
-      using enum keys::Stay::GrantEnd;
-      stay_.end_attempt(!notes.error.empty()                        ? unknown
-                        : verdict_of(response) == Verdict::accepted ? accepted
-                                                                    : provisional);
-    }
     was_passed_on_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
     // Remembers the holder, so that the next request goes there directly.
     const bool is_news =
         was_passed_on_ || (!notes.served_by.empty() && notes.served_by == request_.metadata.holder);
-    if (request_.stays() && is_news && notes.served_by != context_.view->name) hint_ = notes.served_by;
-    return hint_.empty() ? Next::go : judge(response);
+    if (request_.stays() && is_news && notes.served_by != context_.view->name)
+      stay_.offer_hint(notes.served_by);
+    if (stay_.matters()) stay_.judge(response);
+    return Next::go;
   }
 
-  // A gRPC call is accepted with its first message, or with the status OK.
-  void on_endless(const http::Trailers* end) override {
-    if (!std::exchange(awaits_verdict_, false)) return;
-    end == nullptr || grpc_status_of({}, *end) == "0" ? note_accepted() : stay_.note_refusal();
-  }
+  void on_endless(const http::Trailers* end) override { stay_.judge_rest(end); }
 
   void on_error(int status, std::string_view) override {
     if (status / 100 == 4) stay_.note_refusal();
@@ -112,30 +96,10 @@ class AffinityStage final : public Stage {
 
   void on_end() override {
     if (stay_.matters()) stay_.end();
-    was_passed_on_ = awaits_verdict_ = false;
-    hint_.clear();
+    was_passed_on_ = false;
   }
 
  private:
-  enum class Verdict : std::uint8_t { accepted, refused, open };
-
-  [[nodiscard]] static Verdict verdict_of(const Response& response) {
-    if (response.head.status >= 400) return Verdict::refused;
-    if (!is_grpc_type(response.notes.content_type)) return Verdict::accepted;
-    if (!response.end) return Verdict::open;
-    return grpc_status_of(response.head, {}) == "0" ? Verdict::accepted : Verdict::refused;
-  }
-
-  // Only an accepted request keeps its stay, or leaves a hint (decisions/0097).
-  Next judge(const Response& response) {
-    switch (verdict_of(response)) {
-      case Verdict::accepted: note_accepted(); break;
-      case Verdict::refused: stay_.note_refusal(); break;
-      case Verdict::open: awaits_verdict_ = true; break;
-    }
-    return Next::go;
-  }
-
   // A WebSocket, stream or long poll would end with each member that it passes. So the holder does not serve one that
   // comes through the key's owner. It names itself, and the entry sends the request again.
   [[nodiscard]] Direct direct_way() const {
@@ -267,9 +231,7 @@ class AffinityStage final : public Stage {
   }
 
   RequestStay stay_;
-  std::string hint_;             // the member that becomes a hint if its app accepts the request; empty: none
-  bool awaits_verdict_ = false;  // the head of a gRPC response has passed, and nothing else
-  bool was_passed_on_ = false;   // the response is from another member than the one that was asked
+  bool was_passed_on_ = false;  // the response is from another member than the one that was asked
 };
 
 }  // namespace ringside::worker

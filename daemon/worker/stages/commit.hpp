@@ -6,7 +6,6 @@
 // or a stream, the gathering stops and the change is committed at once.
 #pragma once
 
-#include "daemon/worker/stages/affinity.hpp"
 #include "daemon/worker/stages/state.hpp"
 
 namespace ringside::worker {
@@ -16,10 +15,8 @@ class CommitStage final : public Stage {
   // Builds the response to store for an Idempotency-Key. It may change the Replayable argument from `yes`.
   using Record = std::function<keys::StoredResponsePtr(WholeResponse&, Replayable&)>;
 
-  CommitStage(HttpExchange& exchange, AffinityStage& affinity, GateStage& gate, StateStage& state,
-              Record record)
+  CommitStage(HttpExchange& exchange, GateStage& gate, StateStage& state, Record record)
       : Stage(exchange),
-        affinity_(affinity),
         gate_(gate),
         state_(state),
         record_(std::move(record)),
@@ -45,7 +42,6 @@ class CommitStage final : public Stage {
     http::Trailers none;
     const auto change = state_.take_change(head, none, is_failure(head, response.end ? &none : nullptr));
     if (!change) return answer(change.error());
-    if (*change) affinity_.note_accepted();
     const keys::Committed committed = commit(*change);
     if (committed == keys::Committed::waits) keep_pending({OwnedReply(head)}, response.end);
     return committed == keys::Committed::stored ? Next::go : Next::stop;
@@ -186,7 +182,6 @@ class CommitStage final : public Stage {
       rest.assign(trailers);
       pending_->trailers = std::move(rest);
     }
-    if (*change) affinity_.note_accepted();
     // A response that changes the state is always stored, because a second run would change the state again.
     if (gate_.turn.repeat && !failed &&
         (*change ||
@@ -244,7 +239,6 @@ class CommitStage final : public Stage {
     exchange_.failed(gate_.after_conflict(), "the key's state had changed");
   }
 
-  AffinityStage& affinity_;
   GateStage& gate_;
   StateStage& state_;
   Record record_;

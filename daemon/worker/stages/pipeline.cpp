@@ -22,8 +22,8 @@ struct TurnStages {
       : gate(exchange, waits, timing),
         small_body(exchange, gate, timing),
         body_turn(exchange, gate, timing),
-        state(exchange, gate),
-        commit(exchange, affinity, gate, state,
+        state(exchange, affinity, gate),
+        commit(exchange, gate, state,
                [this](auto& response, auto& replayable) { return replay.record(response, replayable); }),
         transaction(exchange, gate, commit),
         replay(exchange, gate, commit, timing) {}

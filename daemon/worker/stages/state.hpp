@@ -1,6 +1,7 @@
 // StateStage gives the key's value to the app in header fields, and reads the change from the app's response.
 #pragma once
 
+#include "daemon/worker/stages/affinity.hpp"
 #include "daemon/worker/stages/gate.hpp"
 #include "daemon/worker/stages/report.hpp"
 
@@ -18,7 +19,8 @@ class StateStage final : public Stage {
  public:
   using MaybeChange = Result<std::optional<keys::Change>, api::Problem>;
 
-  StateStage(HttpExchange& exchange, GateStage& gate) : Stage(exchange), gate_(gate) {}
+  StateStage(HttpExchange& exchange, AffinityStage& affinity, GateStage& gate)
+      : Stage(exchange), affinity_(affinity), gate_(gate) {}
 
   // For CommitStage: removes the state fields of a response, and returns the change of the turn: that of those fields,
   // of the app's calls, and the end of a message. A response that has `failed` changes nothing.
@@ -58,6 +60,7 @@ class StateStage final : public Stage {
       change->response = keys::receipt_of(gate_.turn.message, context_.key_service->now().wall);
     change->callers = request_.metadata.callers;
     change->span = request_.span;
+    affinity_.note_change();
     return std::optional(std::move(*change));
   }
 
@@ -151,6 +154,7 @@ class StateStage final : public Stage {
            " of them in Ringside-State, which may be more than the app's server takes";
   }
 
+  AffinityStage& affinity_;
   GateStage& gate_;
   std::string version_, length_;  // memory for the values of added fields
 };

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "daemon/key_service/lease.hpp"
+#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/stages/room.hpp"
 #include "daemon/worker/state/adapter.hpp"
 
@@ -70,10 +71,6 @@ class RequestStay {
     });
     return entered;
   }
-  // What has become of the attempt at this node's app (keys::StayLease).
-  void note_sent() { lease_.await_response(); }
-  void note_acceptance() { lease_.accept(request_.metadata.stay_time); }
-  void note_refusal() { lease_.refuse(); }
   void leave() {
     lease_.release();
     has_held_ = false;
@@ -103,10 +100,37 @@ class RequestStay {
     service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.forget(routing_.owner(), asked_); });
   }
 
+  // Only a request that the app accepts keeps its stay, confirms its grant, or leaves a hint (decisions/0097).
+  void note_sent() { lease_.await_response(); }
+  void note_refusal() { lease_.refuse(); }
+  void note_acceptance() {
+    lease_.accept(request_.metadata.stay_time);
+    if (hint_.empty()) return;
+    service_.use_stay(request_.key, [this](keys::Stay& stay) { stay.hint(hint_, Clock::now()); });
+    hint_.clear();
+  }
+  void offer_hint(std::string_view member) { hint_ = member; }  // call before judge()
+  // Call for the head of the response, from this node's app or from another member.
+  void judge(const Response& response) {
+    const bool is_ok = response.head.status < 400, is_call = is_grpc_type(response.notes.content_type);
+    const bool is_accepted = is_ok && (!is_call || grpc_status_of(response.head, {}) == "0");
+    awaits_verdict_ = is_ok && !is_accepted && !response.end;
+    using enum keys::Stay::GrantEnd;
+    end_attempt(!response.notes.error.empty() ? unknown : is_accepted ? accepted : provisional);
+    if (!awaits_verdict_) is_accepted ? note_acceptance() : note_refusal();
+  }
+  // A gRPC call is accepted with its first message, or with the status OK. `end` is null for a piece of the body.
+  void judge_rest(const http::Trailers* end) {
+    if (!std::exchange(awaits_verdict_, false)) return;
+    end == nullptr || grpc_status_of({}, *end) == "0" ? note_acceptance() : note_refusal();
+  }
+
   void end() {
     leave();
     end_attempt(keys::Stay::GrantEnd::unknown);
     refused_.clear();
+    hint_.clear();
+    awaits_verdict_ = false;
   }
 
  private:
@@ -158,8 +182,10 @@ class RequestStay {
   keys::KeyService& service_;
   keys::StayLease lease_;
   bool matters_ = false, may_name_stay_ = false, has_held_ = false;
-  Instant asked_{};                   // when the last attempt was sent to a holder
-  std::string granted_;               // the member to which the attempt in flight is a grant; empty: none
+  bool awaits_verdict_ = false;  // the head of a gRPC response has passed, and nothing else
+  std::string hint_;             // the member that becomes a hint if its app accepts the request; empty: none
+  Instant asked_{};              // when the last attempt was sent to a holder
+  std::string granted_;          // the member to which the attempt in flight is a grant; empty: none
   std::vector<std::string> refused_;  // addresses of the members that have refused a grant
 };
 

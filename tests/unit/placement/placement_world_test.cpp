@@ -48,7 +48,7 @@ TEST_CASE("a holder keeps its key after it has forwarded a request that came bac
 
 // The member refuses a visit before the grant arrives.
 TEST_CASE("a key begins at one host if the connection of its grant breaks", "[placement]") {
-  CHECK(play(1727, {.has_offers = true}).violation == "");
+  CHECK(play(13653, {.has_offers = true}).violation == "");
 }
 
 TEST_CASE("a seed gives the same placements each time", "[placement]") {
@@ -57,10 +57,10 @@ TEST_CASE("a seed gives the same placements each time", "[placement]") {
   CHECK(trace == play(7, {.has_offers = true, .is_traced = true}).trace);
 }
 
-// During a round a claimed stay ends, and another begins. 184793: the claiming member begins to drain, and the new
-// stay is the owner's. 106539: the claiming member ends its drain, and the new stay is at the former owner.
+// During a round a claimed stay ends, and another begins. 43623: the round brings the claims of both
+// members. 106539: the claiming member ends its drain, and the new stay is at the former owner.
 TEST_CASE("the members agree again after an outdated claim has displaced a holder", "[placement]") {
-  const Played played = GENERATE(true, false) ? play(184793, {.has_offers = true}) : play(106539);
+  const Played played = GENERATE(true, false) ? play(43623, {.has_offers = true}) : play(106539);
   CHECK(played.situations[static_cast<std::size_t>(Situation::outdated_claim_wins)] > 0);
   CHECK(played.violation == "");
 }
