@@ -23,6 +23,8 @@ class AffinityStage final : public Stage {
     return request_.stays() || forwarding_.routing().to_holder() || (was_passed_on_ && stay_.may_name_stay());
   }
 
+  void note_change() { stay_.note_acceptance(); }  // a response with a change counts, whatever its status is
+
   Next on_start() override {
     if (request_.from_member && request_.here_only) ignore_name_of_host();
     stay_.begin();
@@ -63,26 +65,33 @@ class AffinityStage final : public Stage {
 
   // Records the key as served, so that a drain can list it in its notice to the app (drain.app_path).
   void on_send(UpstreamHead&) override {
+    if (stay_.matters()) stay_.note_sent();
     if (context_.config.drain.app_path.empty() || !request_.has_key() || !request_.other_app.empty()) return;
     context_.key_service->with_key(request_.key,
                                    [this](keys::Table& table) { table.note_served(request_.key); });
   }
 
   Next on_response(Response& response) override {
+    if (forwarding_.at_app() && stay_.matters()) stay_.judge(response);
     if (forwarding_.at_app()) return Next::go;
     const ReplyNotes& notes = response.notes;
     if (!notes.holder.empty() && request_.metadata.direct != Direct::no) return on_sent_back(notes);
     if (const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error))
       if (on_refusal(*refusal, notes.served_by) == Next::stop) return Next::stop;
-    stay_.end_attempt(notes.error.empty() ? keys::Stay::GrantEnd::accepted : keys::Stay::GrantEnd::unknown);
     was_passed_on_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
     // Remembers the holder, so that the next request goes there directly.
     const bool is_news =
         was_passed_on_ || (!notes.served_by.empty() && notes.served_by == request_.metadata.holder);
     if (request_.stays() && is_news && notes.served_by != context_.view->name)
-      context_.key_service->use_stay(request_.key,
-                                     [&](keys::Stay& stay) { stay.hint(notes.served_by, Clock::now()); });
+      stay_.offer_hint(notes.served_by);
+    if (stay_.matters()) stay_.judge(response);
     return Next::go;
+  }
+
+  void on_endless(const http::Trailers* end) override { stay_.judge_rest(end); }
+
+  void on_error(int status, std::string_view) override {
+    if (status / 100 == 4) stay_.note_refusal();
   }
 
   void on_end() override {
@@ -121,7 +130,7 @@ class AffinityStage final : public Stage {
 
   // The entry follows only once. If the holder then refuses the request or cannot be reached, any way will do.
   Next on_sent_back(const ReplyNotes& notes) {
-    stay_.end_attempt(keys::Stay::GrantEnd::accepted);
+    stay_.end_attempt(keys::Stay::GrantEnd::provisional);
     context_.dispatcher->answered(exchange_);
     if (request_.from_member) return name_holder(notes.holder);
     request_.metadata.direct = Direct::no;

@@ -183,7 +183,9 @@ class CommitStage final : public Stage {
       pending_->trailers = std::move(rest);
     }
     // A response that changes the state is always stored, because a second run would change the state again.
-    if (gate_.turn.repeat && !failed && (*change || is_final(head.status))) {
+    if (gate_.turn.repeat && !failed &&
+        (*change ||
+         is_stored_unchanged(head.status, *gate_.turn.seen, context_.config.state.answers_per_key))) {
       if (!*change) change->emplace();
       (*change)->response = record_(*pending_, replayable);
       pending_->repeat = repeat_note(replayable);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "daemon/key_service/lease.hpp"
+#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/stages/room.hpp"
 #include "daemon/worker/state/adapter.hpp"
 
@@ -48,8 +49,7 @@ class RequestStay {
     request_.load = keys::to_text(load);
     const bool has_room = takes_offers(view) && load.keys < offer.bound && !service_.is_full();
     if (has_room && offer.ring == view.ring->digest())
-      has_held_ = lease_.acquire(request_.key, keys::StayUse::request, request_.metadata.stay_time,
-                                 [](keys::Stay&) { return true; });
+      has_held_ = lease_.acquire(request_.key, keys::StayUse::request, [](keys::Stay&) { return true; });
   }
 
   // Call before an attempt at this node's app. The key may have got or lost a holder since the request was placed.
@@ -57,7 +57,7 @@ class RequestStay {
   [[nodiscard]] Entered enter(keys::StayUse use) {
     if (use == keys::StayUse::visit && !counts_visit()) return Entered::yes;
     Entered entered = Entered::is_elsewhere;
-    lease_.acquire(request_.key, use, request_.metadata.stay_time, [&](keys::Stay& stay) {
+    lease_.acquire(request_.key, use, [&](keys::Stay& stay) {
       const keys::Holder holder = stay.holder(Clock::now());
       const bool is_new = use == keys::StayUse::request && !holder.here;
       if (!holder.here && (routing_.to_holder() || api::is_serving_holder(*context_.view, holder.member)))
@@ -100,10 +100,37 @@ class RequestStay {
     service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.forget(routing_.owner(), asked_); });
   }
 
+  // Only a request that the app accepts keeps its stay, confirms its grant, or leaves a hint (decisions/0097).
+  void note_sent() { lease_.await_response(); }
+  void note_refusal() { lease_.refuse(); }
+  void note_acceptance() {
+    lease_.accept(request_.metadata.stay_time);
+    if (hint_.empty()) return;
+    service_.use_stay(request_.key, [this](keys::Stay& stay) { stay.hint(hint_, Clock::now()); });
+    hint_.clear();
+  }
+  void offer_hint(std::string_view member) { hint_ = member; }  // call before judge()
+  // Call for the head of the response, from this node's app or from another member.
+  void judge(const Response& response) {
+    const bool is_ok = response.head.status < 400, is_call = is_grpc_type(response.notes.content_type);
+    const bool is_accepted = is_ok && (!is_call || grpc_status_of(response.head, {}) == "0");
+    awaits_verdict_ = is_ok && !is_accepted && !response.end;
+    using enum keys::Stay::GrantEnd;
+    end_attempt(!response.notes.error.empty() ? unknown : is_accepted ? accepted : provisional);
+    if (!awaits_verdict_) is_accepted ? note_acceptance() : note_refusal();
+  }
+  // A gRPC call is accepted with its first message, or with the status OK. `end` is null for a piece of the body.
+  void judge_rest(const http::Trailers* end) {
+    if (!std::exchange(awaits_verdict_, false)) return;
+    end == nullptr || grpc_status_of({}, *end) == "0" ? note_acceptance() : note_refusal();
+  }
+
   void end() {
     leave();
     end_attempt(keys::Stay::GrantEnd::unknown);
     refused_.clear();
+    hint_.clear();
+    awaits_verdict_ = false;
   }
 
  private:
@@ -140,7 +167,7 @@ class RequestStay {
   // Returns false if the key begins here.
   [[nodiscard]] bool grant(keys::Stay& stay) {
     const api::View& view = *context_.view;
-    if (!decides() || api::ringpop_member(view) != nullptr) return false;
+    if (!service_.may_grant() || !decides() || api::ringpop_member(view) != nullptr) return false;
     const auto choice = service_.loads.with([&](keys::Loads& all, keys::Load own) {
       return all.begin({*view.ring, view.address, own, refused_}, true, limits::room_margin, context_.rng);
     });
@@ -155,8 +182,10 @@ class RequestStay {
   keys::KeyService& service_;
   keys::StayLease lease_;
   bool matters_ = false, may_name_stay_ = false, has_held_ = false;
-  Instant asked_{};                   // when the last attempt was sent to a holder
-  std::string granted_;               // the member to which the attempt in flight is a grant; empty: none
+  bool awaits_verdict_ = false;  // the head of a gRPC response has passed, and nothing else
+  std::string hint_;             // the member that becomes a hint if its app accepts the request; empty: none
+  Instant asked_{};              // when the last attempt was sent to a holder
+  std::string granted_;          // the member to which the attempt in flight is a grant; empty: none
   std::vector<std::string> refused_;  // addresses of the members that have refused a grant
 };
 
