@@ -92,7 +92,7 @@ inline constexpr std::size_t link_buffer_bytes = 256 * 1024;   // buffer of a pe
 // Most stream objects kept for reuse by a connection to a member (link) and by a connection from a client.
 inline constexpr std::size_t link_streams_kept = 256;
 inline constexpr std::size_t client_streams_kept = 64;
-inline constexpr std::size_t client_connections = 16384;
+inline constexpr std::size_t client_connections = 16384;  // of each kind of listener, per worker
 // Each worker's io_uring has this many receive buffers. A paused connection can fill at most all of them.
 inline constexpr std::size_t uring_buffers = 256;  // a power of two
 inline constexpr std::size_t uring_buffer_bytes = 1024;
@@ -122,6 +122,20 @@ inline constexpr std::uint64_t client_resets_burst = 1000;      // most requests
 inline constexpr std::uint64_t client_resets_per_second = 100;  // sustained rate of cancellations
 // Most bytes of API responses that a client may leave unread on one HTTP/2 connection.
 inline constexpr std::size_t api_unread_bytes = 1024 * 1024;
+
+// Slow and idle clients (decisions/0098)
+// A request is stalled if its client has sent or read fewer than stall_bytes within stall_time.
+inline constexpr auto stall_time = 2s;
+inline constexpr std::uint64_t stall_bytes = 16 * 1024;
+// Interval at which a stalled request looks whether its slot is wanted, and an upload whether it may have one.
+inline constexpr auto slot_check_pause = 10ms;
+inline constexpr int slots_per_reserved = 4;  // one of this many slots at the app is not given to uploads
+inline constexpr std::size_t connections_compared = 64;  // in the search for one that can give way
+// Shares of RLIMIT_NOFILE: for the connections of two listeners, and the use at which no stream may begin.
+inline constexpr std::size_t descriptors_percent_ingress = 60, descriptors_percent_telemetry = 5;
+inline constexpr std::size_t descriptors_percent_lasting = 80;
+// Memory of complete responses that the HTTP/2 clients of a worker have not read.
+inline constexpr std::size_t unread_responses_bytes = 256 * 1024 * 1024;
 
 // /proxy/req, ringpop-node's HTTP over TChannel: one message each way, so bodies are buffered whole
 inline constexpr std::size_t proxy_body_bytes = 4 * 1024 * 1024;  // ringpop-node accepts 1 MB by default

@@ -361,8 +361,8 @@ const auto option_table = std::to_array<Option>({
      .range = {0, minute}},
     {.path = RINGSIDE_OPTION(forward.streams),
      .help = "Maximum number of responses per worker that last longer than a second after their head, such "
-             "as downloads and event streams, and of requests that wait long for their key. Further ones "
-             "count in forward.in_flight.",
+             "as downloads and event streams, and of requests that wait long for their key or their body. "
+             "Further ones count in forward.in_flight, of which long responses and uploads may have half.",
      .reason = "an event stream needs memory, not processor time. Ten thousand need some tens of MiB.",
      .range = {0, 1'000'000, "streams"}},
     {.path = RINGSIDE_OPTION(forward.body_max),

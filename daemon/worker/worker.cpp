@@ -97,31 +97,33 @@ struct Worker::State {
   }
 
   void accept(net::Socket socket, Client client) {
-    if (clients.size() + http2_clients.size() >= context.client_limits.connections)
-      return turn_away(context, std::move(socket), client);
+    const Listener listener = client.listener;
+    if (!room.make_room(listener)) return turn_away(context, std::move(socket), client, room.limit(listener));
     auto session = std::make_unique<ClientSession>(
         context, std::move(socket), std::move(client),
         [this](ClientSession& closed) { delete_later(clients, closed); },
-        [this](net::Stream&& stream, Client from) {
-          serve_http2(http2_clients, std::move(stream), std::move(from));
+        [this, listener](net::Stream&& stream, Client from) {
+          room.add(serve_http2(http2_clients, std::move(stream), std::move(from)), listener);
         });
+    room.add(*session, listener);
     clients.emplace(session.get(), std::move(session));
   }
 
   using Servers = std::unordered_map<Http2Server*, std::unique_ptr<Http2Server>>;
   template <class... Connection>
-  void serve_http2(Servers& servers, Connection&&... connection) {
+  Http2Server& serve_http2(Servers& servers, Connection&&... connection) {
     auto server = std::make_unique<Http2Server>(
         context, std::forward<Connection>(connection)...,
         [this, &servers](Http2Server& closed) { delete_later(servers, closed); });
     if (context.draining) server->drain();
-    servers.emplace(server.get(), std::move(server));
+    return *servers.emplace(server.get(), std::move(server)).first->second;
   }
 
   template <class Session>
   void delete_later(std::unordered_map<Session*, std::unique_ptr<Session>>& sessions, Session& closed) {
     const auto found = sessions.find(&closed);
     if (found == sessions.end()) return;
+    room.remove(closed);
     context.batch.delete_later(std::move(found->second), &closed);
     sessions.erase(found);
     finish_draining();
@@ -256,6 +258,7 @@ struct Worker::State {
   std::vector<std::unique_ptr<net::Acceptor>> acceptors;
   std::unordered_map<ClientSession*, std::unique_ptr<ClientSession>> clients;
   Servers http2_clients, peers;
+  ConnectionRoom room{context};  // refers to `clients` and `http2_clients`, so it is destroyed before them
   RingpopServer proxied;
   DetachedRequests detached;
   std::function<void()> on_drained;

@@ -84,17 +84,17 @@ void ClientRequest::refuse_unread(const Client& client, const api::Problem& prob
 
 void ClientRequest::begin_search(const http::RequestHead& head, const Client& client) {
   kind_ = Kind::search;
-  search_ = std::make_unique<BodySearch>(context_, head, client);
+  search_ = std::make_unique<BodySearch>(context_, *this, head, client);
   std::size_t bytes = sizeof(BodySearch) + head.target.size();
   for (const auto& field : head.fields) bytes += sizeof(field) + field.name.size() + field.value.size();
-  if (!search_->reserve(bytes)) return refuse_search();
+  if (!reserve_for_search(bytes)) return refuse_search();
   await_body();
   connection_.send_continue();
 }
 
 // Decides again whenever the body has doubled, so that a body in tiny pieces is not searched for each of them.
 void ClientRequest::search(std::string_view data) {
-  if (!search_->reserve(data.size())) return refuse_search();
+  if (!reserve_for_search(data.size())) return refuse_search();
   std::string& text = search_->text;
   const std::size_t before = text.size();
   text += data;
@@ -125,10 +125,21 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
   if (!body_ended_) connection_.more_body();
 }
 
+// If the memory is used up, the bodies that have been incomplete for longest give way.
+bool ClientRequest::reserve_for_search(std::size_t bytes) {
+  while (!search_->reserve(bytes)) {
+    auto& oldest = static_cast<BodySearch&>(context_.open_searches.front());
+    if (&oldest == search_.get() || Clock::now() - oldest.began < limits::stall_time) return false;
+    oldest.request.refuse_search();
+  }
+  return true;
+}
+
 void ClientRequest::refuse_search() {
-  refuse({.code = api::Code::overloaded,
-          .detail = "the bodies that this worker has read for their keys have reached " +
-                    print_size(limits::key_bodies_bytes)});
+  search_.reset();
+  fail({.code = api::Code::overloaded,
+        .detail = "the bodies that this worker has read for their keys have reached " +
+                  print_size(limits::key_bodies_bytes)});
 }
 
 // --- the body
@@ -161,7 +172,11 @@ std::size_t ClientRequest::body_room() const {
 }
 
 void ClientRequest::body(std::string_view data) {
-  if (kind_ == Kind::exchange) return exchange_->body(data);
+  if (kind_ == Kind::exchange) {
+    exchange_->body(data);
+    if (search_ && !exchange_->request_body().replayable()) search_.reset();
+    return;
+  }
   if (kind_ == Kind::search) return search(data);
   if (kind_ == Kind::adapter) return adapter_->body(data);
   if (kind_ == Kind::api && !api_->add(data)) refuse(api_body_too_large());
@@ -170,6 +185,7 @@ void ClientRequest::body(std::string_view data) {
 void ClientRequest::body_end(const http::Trailers& trailers) {
   timer_.cancel();
   body_ended_ = true;
+  if (search_) search_->unlink();
   if (kind_ == Kind::exchange) return exchange_->body_end(trailers);
   if (kind_ == Kind::search) return end_search(trailers);
   if (kind_ == Kind::adapter) return adapter_->body_end(trailers);
@@ -201,6 +217,14 @@ void ClientRequest::check_body() {
     return fail(too_slow("the request's body came at less than " +
                          std::to_string(limits::body_bytes_a_second) + " bytes a second"));
   timer_.after(body_check_time);
+}
+
+// Bytes that came early earn no credit for a later pause.
+Instant ClientRequest::stalled_since() const {
+  if (!timer_.pending() || body_ended_ || kind_ == Kind::api || body_room() == 0) return never;
+  const auto earned = limits::stall_time * static_cast<std::int64_t>(body_bytes_ / limits::stall_bytes);
+  const auto kept_pace_for = std::min<Millis>(earned, std::chrono::ceil<Millis>(body_moved_ - body_since_));
+  return body_since_ + kept_pace_for + limits::stall_time;
 }
 
 // The error response tells the client whether the app may already have acted on the incomplete request.
@@ -280,6 +304,9 @@ void ClientRequest::answer(const api::Response& response) {
 void ClientRequest::response_began(const http::ResponseHead& head) {
   response_began_ = true;
   tunnel_ = head.status == 101;
+  // No attempt follows, and a slow reader must not keep the memory for keys in bodies.
+  if (search_ && kind_ == Kind::exchange) exchange_->request_body().drop();
+  search_.reset();
   if (record_) record_->reply(head);
 }
 

@@ -44,11 +44,14 @@ class PendingCommand {
   std::shared_ptr<OnReply> waiting_;
 };
 
+class ClientRequest;
+
 // A request whose key is in its body, and the part of that body that has been read (routes/decide.hpp).
-class BodySearch {
+class BodySearch : public SearchHook {
  public:
-  BodySearch(Context& context, const http::RequestHead& of, const Client& from)
-      : client(from), table(context.routes.back()), used_(context.key_body_bytes) {
+  BodySearch(Context& context, ClientRequest& owner, const http::RequestHead& of, const Client& from)
+      : request(owner), client(from), table(context.routes.back()), used_(context.key_body_bytes) {
+    context.open_searches.push_back(*this);
     head.assign(of);
     head.get().expect_continue = false;  // this node asks for the body itself
   }
@@ -64,6 +67,8 @@ class BodySearch {
     return true;
   }
 
+  ClientRequest& request;
+  const Instant began = Clock::now();
   const Client& client;        // belongs to the connection
   const routes::Table& table;  // a reload does not change the routes of a request that has begun
   OwnedHead head;
@@ -129,6 +134,9 @@ class ClientRequest {
   [[nodiscard]] bool refused() const { return refused_; }  // if true, the request body may be partly unread
   [[nodiscard]] bool to_head() const { return to_head_; }
   [[nodiscard]] bool has_response() const { return response_began_; }
+  // Returns the time from which the request's body counts as stalled (limits::stall_time). `never`: the request
+  // does not wait for its body, or is a gRPC call.
+  [[nodiscard]] Instant stalled_since() const;
 
  private:
   enum class Kind : unsigned char {
@@ -146,6 +154,7 @@ class ClientRequest {
   void begin_search(const http::RequestHead&, const Client&);
   void search(std::string_view data);
   void end_search(const http::Trailers&);
+  [[nodiscard]] bool reserve_for_search(std::size_t bytes);
   void refuse_search();
   void begin_api(const http::RequestHead&, const Client&, bool end);
   void begin_adapter(const http::RequestHead&, const Client&, bool end);
@@ -171,7 +180,7 @@ class ClientRequest {
   Instant body_since_{};                // when the body began to be awaited
   Instant body_moved_{};                // when body bytes last arrived, or the client last waited for the app
   std::unique_ptr<ApiRequest> api_;     // only for a request for the API; usually null
-  std::unique_ptr<BodySearch> search_;  // usually null; remains until the response ends, as the body is kept
+  std::unique_ptr<BodySearch> search_;  // usually null; remains as long as the exchange keeps the body
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins
   std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins

@@ -42,7 +42,7 @@ void tell(Context& context, std::string_view event, std::string_view from, std::
 }
 
 constexpr std::string_view client_remedy =
-    "let clients reuse their connections, or raise `workers`: each worker takes so many";
+    "let clients reuse their connections, or raise `workers` and the limit of open files (ulimit -n)";
 
 }  // namespace
 
@@ -335,6 +335,7 @@ void ClientSession::more_body() {
 void ClientSession::response_finished() {
   timer_.cancel();
   request_.response_ended();
+  idle_since_ = Clock::now();
   if (!keep_alive_ || body_left_) return linger();
   state_ = State::answered;
   context_.batch.flush(*this);
@@ -401,6 +402,11 @@ void ClientSession::end() {
 // just ended. A close would fail that request, so such a connection stays open for linger_time.
 void ClientSession::drain() {
   if (idle()) timer_.at(std::min(answered_at_, Clock::now()) + limits::linger_time);
+}
+
+Instant ClientSession::spare_since() const {
+  if (state_ == State::request) return request_.stalled_since();
+  return stream_.backlog() > 0 ? idle_since_ + limits::stall_time : idle_since_;
 }
 
 void ClientSession::cut(Cut what) {
@@ -484,9 +490,9 @@ void ClientSession::close() {
 
 // Refuses a connection above the worker's limit, without blocking. The client's input is read first, because
 // closing with unread bytes causes a reset, which can overtake the error response.
-void turn_away(Context& context, net::Socket socket, const Client& client) {
+void turn_away(Context& context, net::Socket socket, const Client& client, std::size_t limit) {
   context.metrics.clients_refused.add();
-  tell(context, "client_refused", client.address, context.client_limits.connections, client_remedy);
+  tell(context, "client_refused", client.address, limit, client_remedy);
   if (client.secured) return;
   static const std::string answer = make_answer();
   std::array<char, 4096> unread;

@@ -8,7 +8,7 @@
 #include "daemon/net/listener.hpp"
 #include "daemon/net/stream.hpp"
 #include "daemon/worker/downstream/client_request.hpp"
-#include "daemon/worker/exchange/context.hpp"
+#include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/request/client.hpp"
 #include "proto/http1/parser.hpp"
 #include "proto/http1/writer.hpp"
@@ -16,6 +16,7 @@
 namespace ringside::worker {
 
 class ClientSession final : public Downstream,
+                            public ClientConnection,
                             public net::StreamEvents,
                             public net::Flushable,
                             public net::Deletable {
@@ -30,6 +31,9 @@ class ClientSession final : public Downstream,
   [[nodiscard]] bool idle() const {
     return state_ == State::greeting || (state_ == State::head && !parser_.mid_head());
   }
+
+  [[nodiscard]] Instant spare_since() const override;
+  void give_way() override { close(); }
 
   void send_continue() override;
   // Interim responses are dropped, as RFC 8297 3 allows. Some HTTP/1.1 clients, such as Python's `requests`,
@@ -93,9 +97,10 @@ class ClientSession final : public Downstream,
   http1::RequestParser parser_;
   http1::BodyReader body_;
   State state_ = State::greeting;
-  bool head_timed_ = false;      // the timeout for reading the request head is running
-  bool secured_ = false;         // the TLS handshake has succeeded
-  Instant answered_at_ = never;  // when the last response ended
+  bool head_timed_ = false;            // the timeout for reading the request head is running
+  bool secured_ = false;               // the TLS handshake has succeeded
+  Instant answered_at_ = never;        // when the last response ended
+  Instant idle_since_ = Clock::now();  // when the connection began or its last response was complete
 
   // --- state of the current request
   bool body_left_ = false;  // some of the request body is still buffered or not yet received
@@ -114,7 +119,7 @@ class ClientSession final : public Downstream,
 // and at most one a second is logged.
 
 // Sends an HTTP client a 503 with Retry-After. A client of a TLS listener gets no response.
-void turn_away(Context&, net::Socket, const Client&);
+void turn_away(Context&, net::Socket, const Client&, std::size_t limit);
 
 // Counts and logs a refused TChannel connection of a client or of another member.
 enum class Caller : std::uint8_t { client, member };

@@ -108,6 +108,7 @@ void ServedStream::send_reply(const http::ResponseHead& head, bool end) {
     request_.response_began(head);
   }
   if (end) request_.response_ended();
+  if (end) link_.response_ended(id_);
   link_.wants_flush();
 }
 
@@ -135,6 +136,7 @@ void ServedStream::send_reply_end(const http::Trailers& trailers) {
   if (gone_) return;
   link_.session_.send_end(id_, trailers);
   if (!request_.is_exchange()) request_.response_ended();  // a tunnel continues in the other direction
+  link_.response_ended(id_);
   link_.wants_flush();
 }
 
@@ -292,9 +294,45 @@ void Http2Server::rest() {
   timer_.after(context_.client_limits.idle_time);
 }
 
+// A PING does not count as use.
+Instant Http2Server::spare_since() const {
+  Instant since = streams_.empty() && stream_.backlog() == 0 ? used_at_ : used_at_ + limits::stall_time;
+  for (const auto& [id, stream] : streams_)
+    if (stream->active()) since = std::max(since, stream->stalled_since());
+  return since;
+}
+
+void Http2Server::give_way() {
+  session_.goaway();
+  flush();
+  close();
+}
+
+void Http2Server::response_ended(http2::StreamId id) {
+  if (sender_ == Sender::peer) return;
+  used_at_ = Clock::now();
+  if (!unread_timer_.pending() && session_.queued(id) > 0) unread_timer_.after(limits::upload_check_pause);
+}
+
+// A complete response no longer counts as a request, but each stream may still hold a window of it. Above the
+// worker's limit, a connection may hold only as much as one of HTTP/1.
+void Http2Server::count_unread() {
+  std::size_t unread = 0;
+  for (const auto& [id, stream] : streams_)
+    if (!stream->active()) unread += session_.queued(id);
+  context_.unread_bytes += unread - std::exchange(unread_, unread);
+  if (context_.unread_bytes > limits::unread_responses_bytes && unread > limits::stream_window_bytes) {
+    context_.metrics.clients_refused.add();
+    return give_up();
+  }
+  if (unread > 0) unread_timer_.after(limits::upload_check_pause);
+}
+
 void Http2Server::close() {
   if (std::exchange(closed_, true)) return;
   timer_.cancel();
+  unread_timer_.cancel();
+  context_.unread_bytes -= std::exchange(unread_, 0);
   watch_.end();
   for (auto& [id, stream] : streams_) stream->gone();
   on_closed_(*this);

@@ -12,6 +12,7 @@
 
 #include "daemon/net/stream.hpp"
 #include "daemon/worker/downstream/client_request.hpp"
+#include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/upstream/peer_watch.hpp"
 #include "daemon/worker/upstream/stream_window.hpp"
 #include "proto/http2/session.hpp"
@@ -40,6 +41,7 @@ class ServedStream final : public Downstream {
   }
   void cut(Cut what) { request_.cut(what); }
   [[nodiscard]] bool active() const { return request_.active(); }
+  [[nodiscard]] Instant stalled_since() const { return request_.stalled_since(); }
 
   void send_continue() override;
   void send_interim(const http::ResponseHead&) override;
@@ -75,6 +77,7 @@ class ServedStream final : public Downstream {
 enum class Sender : std::uint8_t { peer, client };
 
 class Http2Server final : public net::StreamEvents,
+                          public ClientConnection,
                           public http2::Events,
                           public net::Flushable,
                           public net::Deletable,
@@ -107,6 +110,9 @@ class Http2Server final : public net::StreamEvents,
   // if it stays silent. Otherwise a half-sent request would hold its key's turn until TCP gives up.
   void on_view();
 
+  [[nodiscard]] Instant spare_since() const override;
+  void give_way() override;
+
   void on_bytes() override;
   void on_eof() override;
   void on_drained() override;
@@ -130,6 +136,8 @@ class Http2Server final : public net::StreamEvents,
   ServedStream* find(http2::StreamId id);
   ServedStream& open(http2::StreamId id);
   void rest();
+  void response_ended(http2::StreamId);
+  void count_unread();
   [[nodiscard]] bool crowded() const;
   void count_out(std::size_t bytes);
   [[nodiscard]] bool awaits_answer() const override { return false; }
@@ -151,6 +159,9 @@ class Http2Server final : public net::StreamEvents,
   net::Timer timer_;                                           // closes a client's idle connection
   bool moved_ = false;  // bytes were received or sent since the timer was set
   bool closed_ = false;
+  Instant used_at_ = Clock::now();  // when a client's connection began, or its last response was complete
+  std::size_t unread_ = 0;          // this connection's part of Context::unread_bytes
+  net::Timer unread_timer_{context_.timers, [this] { count_unread(); }};
 
   std::string_view origin_ = context_.self_address;  // this node's address when it accepted the connection
   std::string remote_host_ = sender_ == Sender::peer ? stream_.remote_host() : std::string();

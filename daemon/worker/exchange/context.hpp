@@ -3,6 +3,7 @@
 
 #include <array>
 #include <boost/asio/io_context.hpp>
+#include <boost/intrusive/list.hpp>
 #include <list>
 #include <memory>
 #include <set>
@@ -155,6 +156,9 @@ struct Waiting {
   forward::PastRings past_rings;  // recent rings, to tell whether this node owned a key
 };
 
+struct SearchHook
+    : boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {};
+
 struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   Context(boost::asio::io_context& io_context, const config::Config& configuration, const obs::Metrics& all,
           obs::WorkerMetrics& own, std::uint64_t seed)
@@ -236,8 +240,12 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   api::ViewPtr view;                    // latest membership and ring; replaced only between handlers
   std::string_view self_address;        // this node's address in the ring, as of `view`
   std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
-  int held_pages = 0;                   // requests that wait for a page of a stream
-  std::size_t key_body_bytes = 0;       // memory of the request bodies that were read for their key
+  int lasting_in_flight = 0;  // long requests that count as in flight, for lack of room among the streams
+  int held_pages = 0;         // requests that wait for a page of a stream
+  std::size_t key_body_bytes = 0;  // memory of the request bodies that were read for their key
+  // The searches that hold such memory and whose body is incomplete, the oldest first.
+  boost::intrusive::list<SearchHook, boost::intrusive::constant_time_size<false>> open_searches;
+  std::size_t unread_bytes = 0;  // of complete responses on the HTTP/2 connections of clients
   // Where the new sessions of some HTTP/2 connections begin, by the hash of their generated key.
   struct SessionHost {
     std::uint32_t hash = 0;

@@ -60,6 +60,7 @@ void HttpExchange::start_from_node(const OwnRequest& request) {
 
 void HttpExchange::start(bool end, std::size_t body_read) {
   started_ = Clock::now();
+  reply_bytes_ = 0;
   body_.begin(end, std::max(context_.replay_bytes(), body_read));
   upstream_head_ = context_.upstream_heads->take();
   upstream_head_->begin(context_, request_);
@@ -260,12 +261,14 @@ std::size_t HttpExchange::reply_window() const {
 void HttpExchange::reply_body(std::string_view data) {
   if (diverted_to_ != nullptr && diverted_to_->on_response_body(data) == Next::stop) return;
   if (forwarding_.piece_passed(Clock::now(), data.size())) set_timer();
+  reply_bytes_ += data.size();
   downstream_->send_reply_body(data);
 }
 
 void HttpExchange::reply_body_of(net::Pipe& pipe) {
   if (diverted_to_ != nullptr) return reply_body(content_of(pipe));
   if (forwarding_.piece_passed(Clock::now(), pipe.size())) set_timer();
+  reply_bytes_ += pipe.size();
   downstream_->send_reply_body_of(pipe);
 }
 
@@ -316,9 +319,18 @@ void HttpExchange::answer(api::Problem problem) {
 }
 
 void HttpExchange::fail_client(forward::Failure why) {
+  fail_client(problem_of({why, true}));
+}
+
+void HttpExchange::fail_client(api::Problem problem) {
   Downstream& client = *downstream_;
-  api::Problem problem = problem_of({why, true});
-  stages_->on_error(api::row(problem.code).status, api::row(problem.code).name);
+  if (forwarding_.has_response()) {
+    stages_->on_error(0, "aborted");
+    handle_->leave();
+    return client.abort_reply();
+  }
+  const api::CodeRow& row = api::row(problem.code);
+  stages_->on_error(problem.status.value_or(row.status), row.name);
   handle_->leave();
   send_problem(client, std::move(problem), context_, request_, forwarding_.routing());
 }

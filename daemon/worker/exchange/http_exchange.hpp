@@ -86,6 +86,7 @@ class HttpExchange final : public net::Deletable {
   void refuse(api::Code, obs::Counter& limit, std::string why);  // increments `limit`, then calls answer()
   void answer(api::Problem);  // ends the request with this error, after adding the key and routing details
   void fail_client(forward::Failure);  // sends an error; the attempt may continue without the client
+  void fail_client(api::Problem);      // likewise; a response that has begun is broken off instead
   void finish();                       // ends the request without a response
   // Routes the rest of the response through `stage` first. Null ends the diversion.
   void divert(Stage* stage) { diverted_to_ = stage; }
@@ -100,6 +101,7 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] Downstream& downstream() const { return *downstream_; }
   [[nodiscard]] bool has_client() const { return handle_ != nullptr; }
   [[nodiscard]] Instant started() const { return started_; }
+  [[nodiscard]] std::uint64_t reply_bytes() const { return reply_bytes_; }  // given to the Downstream so far
 
  private:
   void start(bool end, std::size_t body_read = 0);  // the buffer for retries holds at least `body_read` bytes
@@ -125,6 +127,7 @@ class HttpExchange final : public net::Deletable {
   std::unique_ptr<UpstreamHead> upstream_head_;  // borrowed from the pool; null between requests
   std::string last_failure_;                     // why the last attempt failed
   Instant started_{};
+  std::uint64_t reply_bytes_ = 0;
   net::Timer timer_;
   Stage* diverted_to_ = nullptr;
   std::unique_ptr<Pipeline> stages_;  // null before the first request

@@ -44,6 +44,11 @@ class RequestBody {
     ended_ = false;
     drop();
   }
+  // Frees the buffer. The request cannot be resent afterwards.
+  void drop() {
+    replayable_ = false;
+    std::string().swap(kept_);  // an assignment would keep the memory
+  }
   // Frees a large buffer, because the next request may be small.
   void free_memory() {
     if (kept_.capacity() > limits::replay_bytes / 4) std::string().swap(kept_);
@@ -63,11 +68,6 @@ class RequestBody {
   [[nodiscard]] const http::Trailers& trailers() const { return trailers_.get(); }
 
  private:
-  void drop() {
-    replayable_ = false;
-    std::string().swap(kept_);  // an assignment would keep the memory
-  }
-
   std::string kept_;
   http::OwnedTrailers trailers_;
   std::size_t most_ = 0;

@@ -2,11 +2,13 @@
 //
 //   in flight  from the request head to the end of the response, or to one second after the response head
 //   stream     a response that lasts beyond that second, a held request, or a request that waits long for its
-//              key's turn; if there are too many streams, the request still counts as in flight
+//              key's turn or for its body. If there are too many streams, the request still counts as in flight;
+//              but those whose end depends on the client may take only half of these places
 //   waiting    for an owner or for the app. It is neither of the above; Context::waiting_limit bounds it
 #pragma once
 
 #include "daemon/routes/decide.hpp"
+#include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/stages/app_slot.hpp"
 
 namespace ringside::worker {
@@ -15,12 +17,40 @@ class AdmissionStage final : public Stage, RingWaiter {
  public:
   AdmissionStage(HttpExchange& exchange, AppSlotStage& slot) : Stage(exchange), slot_(slot) {}
 
+  // Counts the request as a stream if possible. Returns false if the worker has no room for another long request.
+  [[nodiscard]] bool may_last() {
+    if (become_stream() || lasts_in_flight_) return true;
+    lasts_in_flight_ = has_room_in_flight();
+    context_.lasting_in_flight += lasts_in_flight_;
+    return lasts_in_flight_;
+  }
+  [[nodiscard]] std::string why_none_may_last() const {
+    if (descriptors_are_scarce(context_)) return "this member is short of file descriptors (ulimit -n)";
+    return std::to_string(context_.config.forward.streams) +
+           " streams are open on this worker (forward.streams)";
+  }
+  // Whether the request is a long one, and the worker has no room for another.
+  [[nodiscard]] bool fills_last_place() const {
+    return (count_ == Count::stream || lasts_in_flight_) && !has_room_for_stream() && !has_room_in_flight();
+  }
+
+  // Whether the request's route has reached its concurrency. Each worker has its own counter, and the values read
+  // here may be slightly stale. So the limit can be exceeded by one request per worker.
+  [[nodiscard]] bool route_is_full() const {
+    std::int64_t in_flight = 0;
+    for (const auto& worker : context_.all_metrics.workers)
+      in_flight += worker->route_requests[request_.route->number - 1].value();
+    return in_flight >= *request_.route->rule.concurrency;
+  }
+
   Next on_start() override {
     const api::View& view = *context_.view;
     if (!admit())
       return refuse(context_.metrics.full_in_flight,
-                    std::to_string(context_.config.forward.in_flight) +
-                        " requests are in flight on this worker (forward.in_flight)");
+                    request_.metadata.held
+                        ? why_none_may_last()
+                        : std::to_string(context_.config.forward.in_flight) +
+                              " requests are in flight on this worker (forward.in_flight)");
     if (!take_route_slot())
       return refuse(context_.metrics.full_route, routes::name_of(*request_.route) + " has " +
                                                      std::to_string(*request_.route->rule.concurrency) +
@@ -65,6 +95,7 @@ class AdmissionStage final : public Stage, RingWaiter {
 
   void count_as(Count count) {
     const Count before = std::exchange(count_, count);
+    if (count != Count::in_flight) context_.lasting_in_flight -= std::exchange(lasts_in_flight_, false);
     context_.metrics.in_flight.add((count == Count::in_flight) - (before == Count::in_flight));
     context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
     context_.held_pages += (count == Count::held_page) - (before == Count::held_page);
@@ -77,16 +108,25 @@ class AdmissionStage final : public Stage, RingWaiter {
     const bool is_page = is_held && request_.asks_for_page();
     if (is_page) is_held = context_.held_pages < context_.config.forward.streams;
     if (is_page && is_held) count_as(Count::held_page);
-    if (is_held && (is_page || become_stream())) return true;
+    if (is_held && !is_page && !may_last()) return false;
+    if (count_ != Count::nothing) return true;
     if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
     count_as(Count::in_flight);
     return true;
   }
 
-  // Returns false if forward.streams is reached.
+  [[nodiscard]] bool has_room_for_stream() const {
+    return context_.metrics.streams.value() < context_.config.forward.streams &&
+           !descriptors_are_scarce(context_);
+  }
+
+  [[nodiscard]] bool has_room_in_flight() const {
+    return 2 * context_.lasting_in_flight < context_.config.forward.in_flight &&
+           !descriptors_are_scarce(context_);
+  }
+
   [[nodiscard]] bool become_stream() {
-    if (count_ != Count::stream && context_.metrics.streams.value() >= context_.config.forward.streams)
-      return false;
+    if (count_ != Count::stream && !has_room_for_stream()) return false;
     count_as(Count::stream);
     return true;
   }
@@ -95,25 +135,26 @@ class AdmissionStage final : public Stage, RingWaiter {
   Next lasts_long() {
     const Instant now = Clock::now();
     if (request_.is_own() && now >= forwarding_.deadline()) return act(forward::Abort{});
-    const bool is_stream = !request_.is_own() && become_stream();
-    if (is_stream) slot_.release();
-    forwarding_.became_stream(now, is_stream, exchange_.downstream().reply_backlog());
+    if (!request_.is_own()) {
+      if (!may_last()) {
+        context_.metrics.full_in_flight.add();
+        return act(forward::Abort{});
+      }
+      slot_.release();
+    }
+    forwarding_.became_stream(now, !request_.is_own() && count_ == Count::stream,
+                              exchange_.downstream().reply_backlog());
     exchange_.set_timer();
     count_for_drain();
     return Next::go;
   }
 
-  // Returns false if the route has reached its concurrency limit. Each worker has its own counter, and the
-  // values read here may be slightly stale. So the limit can be exceeded by one request per worker.
+  // Returns false if the route has reached its concurrency limit.
   [[nodiscard]] bool take_route_slot() {
     const routes::Entry* route = request_.route;
     if (route == nullptr || !route->rule.concurrency) return true;
-    const std::size_t index = route->number - 1;
-    std::int64_t in_flight = 0;
-    for (const auto& worker : context_.all_metrics.workers)
-      in_flight += worker->route_requests[index].value();
-    if (in_flight >= *route->rule.concurrency) return false;
-    context_.metrics.route_requests[index].add(1);
+    if (route_is_full()) return false;
+    context_.metrics.route_requests[route->number - 1].add(1);
     has_route_slot_ = true;
     return true;
   }
@@ -146,6 +187,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   AppSlotStage& slot_;
   Count count_ = Count::nothing;
   bool has_route_slot_ = false;
+  bool lasts_in_flight_ = false;  // counts in Context::lasting_in_flight
   bool is_at_app_ = false, streams_at_app_ = false;
 };
 

@@ -97,12 +97,23 @@ class AppStage final : public Stage, AppWaiter {
 
 class AppSlotStage final : public Stage, AppQueue::Request {
  public:
-  AppSlotStage(HttpExchange& exchange, TimingStage& timing) : Stage(exchange), timing_(timing) {}
+  AppSlotStage(HttpExchange& exchange, TimingStage& timing)
+      : Stage(exchange), timing_(timing), retry_(context_.timers, [this] { retry_upload(); }) {}
 
-  void release() { context_.app_queue->leave(*this); }
+  void release() {
+    retry_.cancel();
+    context_.app_queue->leave(*this);
+  }
+  void leave_key() { context_.app_queue->leave_key(*this); }
+  using AppQueue::Request::has_slot;
+  [[nodiscard]] bool is_wanted(Instant since) const { return context_.app_queue->is_wanted(*this, since); }
 
   Next on_app() override {
     if (request_.metadata.held) return Next::go;
+    if (!may_ask()) {
+      retry_.after(limits::slot_check_pause);
+      return wait();
+    }
     const auto& config = context_.config;
     // The turn queue limits a key's requests, except calls from the app, which may run in their caller's turn.
     const bool has_queued =
@@ -111,11 +122,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
         request_.key.empty() || has_queued ? std::nullopt : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {
       case AppQueue::Entry::go: return Next::go;
-      case AppQueue::Entry::wait:
-        forwarding_.slots_taken(Clock::now() + config.forward.queue_wait);
-        exchange_.set_timer();
-        timing_.enter(obs::Step::queue);
-        break;
+      case AppQueue::Entry::wait: return wait();
       case AppQueue::Entry::key_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
                                 std::to_string(config.forward.queue_per_key) +
@@ -127,6 +134,12 @@ class AppSlotStage final : public Stage, AppQueue::Request {
         break;
     }
     return Next::stop;
+  }
+
+  Next on_body_end() override {
+    context_.app_queue->leave_upload(*this);
+    if (retry_.pending()) retry_.after({});
+    return Next::go;
   }
 
   // A retry that needs the key's turn releases its slot, because the request that has the turn may need it.
@@ -141,17 +154,38 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   Next on_response(Response&) override {
-    context_.app_queue->leave_key(*this);
+    leave_key();
     return Next::go;
   }
 
-  void on_half_close() override { context_.app_queue->leave_key(*this); }
+  void on_half_close() override { leave_key(); }
   void on_end() override { release(); }
 
  private:
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
 
+  // Whether the request may ask for a slot. This node's own requests have their body in memory.
+  [[nodiscard]] bool may_ask() {
+    return exchange_.body_finished() || request_.is_own() || context_.app_queue->enter_upload(*this);
+  }
+
+  Next wait() {
+    forwarding_.slots_taken(Clock::now() + context_.config.forward.queue_wait);
+    exchange_.set_timer();
+    timing_.enter(obs::Step::queue);
+    return Next::stop;
+  }
+
+  // An upload polls for its place in the share. In the queue it would block the requests behind it.
+  void retry_upload() {
+    if (!may_ask()) return retry_.after(limits::slot_check_pause);
+    forward::Action next = forwarding_.slot_free(exchange_.facts());
+    if (auto* proceed = std::get_if<forward::Proceed>(&next)) proceed->from = forward::Proceed::From::limits;
+    act(next);
+  }
+
   TimingStage& timing_;
+  net::Timer retry_;  // pending while the request is an upload beyond the share of uploads
 };
 
 }  // namespace ringside::worker

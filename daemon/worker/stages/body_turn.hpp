@@ -18,6 +18,10 @@ class BodyTurnStage final : public Stage, keys::Lease::Listener {
         resume_(context_.timers, [this] { exchange_.attempt().more_reply(); }),
         lease_(*context_.leases, *this) {}
 
+  [[nodiscard]] bool blocks_others() const {
+    return lease_.is_active() && forwarding_.has_response() && lease_.has_waiting();
+  }
+
   Next on_app() override {
     if (!lease_.is_active()) lease_.inherit(gate_.lease());
     return Next::go;

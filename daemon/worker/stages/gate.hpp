@@ -68,6 +68,8 @@ class GateStage final : public Stage, keys::Lease::Listener {
     return has_shared ? forward::Outcome::outdated : forward::Outcome::maybe_executed;
   }
 
+  [[nodiscard]] bool blocks_others() const { return is_running() && lease_.has_waiting(); }
+
   // Whether the request is gRPC. Any client can send gRPC's content type, so the app must also speak HTTP/2.
   [[nodiscard]] bool is_grpc_call() const {
     return context_.view->app_settings.protocol == config::AppProtocol::h2c &&

@@ -8,6 +8,7 @@
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/sessions.hpp"
+#include "daemon/worker/stages/slow_client.hpp"
 #include "daemon/worker/stages/small_body.hpp"
 #include "daemon/worker/stages/state_api.hpp"
 #include "daemon/worker/stages/trace.hpp"
@@ -53,12 +54,18 @@ class Stages {
     const Metadata& metadata = request.metadata;
     const bool has_offers =
         request.begins || request.spills || metadata.stays || metadata.offer || metadata.learns;
+    // A body of unknown length may be a dialogue with the app, so only a turn waits for it.
+    const http::Framing& framing = request.http().framing;
+    const bool slot_awaits_body = is_for_app && context.config.app.max_concurrency > 0 &&
+                                  framing.kind == http::BodyKind::length && framing.length > 0 &&
+                                  framing.length <= context.replay_bytes();
     return std::tuple{
         // These stages act at every member that the request passes.
         &stream_,
         context.spans != nullptr && !(request.is_stream_call() && request.is_read()) ? &trace() : nullptr,
         &timing_,
         &admission_,
+        &slow_client_,
         &open_ended_,
         &affinity_,
         !request.http().upgrade.empty() ? &tunnel_ : nullptr,
@@ -72,7 +79,7 @@ class Stages {
         request.metadata.of_state ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
-        has_turn ? &turn_stages().small_body : nullptr,
+        has_turn || slot_awaits_body ? &turn_stages().small_body : nullptr,
         has_turn ? &turn_stages().gate : nullptr,
         has_turn && request.metadata.turn == routes::Turn::body ? &turn_stages().body_turn : nullptr,
         has_turn ? &turn_stages().commit : nullptr,
@@ -88,6 +95,11 @@ class Stages {
   TurnStages& turn_stages() {
     if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, waits_, timing_);
     return *turn_;
+  }
+
+  [[nodiscard]] std::optional<Millis> wanted_turn() const {
+    if (!turn_ || !(turn_->gate.blocks_others() || turn_->body_turn.blocks_others())) return std::nullopt;
+    return turn_->gate.length_of_turn();
   }
 
   AdapterStages& adapter_stages() {
@@ -122,6 +134,7 @@ class Stages {
   TimingStage timing_{exchange_};
   AppSlotStage app_slot_{exchange_, timing_};
   AdmissionStage admission_{exchange_, app_slot_};
+  SlowClientStage slow_client_{exchange_, admission_, app_slot_, [this] { return wanted_turn(); }};
   AffinityStage affinity_{exchange_};
   TunnelStage tunnel_{exchange_};
   OpenEndedStage open_ended_{exchange_, affinity_, tunnel_};

@@ -1,5 +1,5 @@
-// Waits for a request's body before the request asks for its key's turn, so that a stalled upload does not hold
-// the key. Only what fits in forward.retry.buffer is awaited (decisions/0078).
+// Waits for a request's body before the request asks for its key's turn or for a slot at the app, so that a stalled
+// upload holds neither. Only what fits in forward.retry.buffer is awaited (decisions/0078).
 #pragma once
 
 #include "daemon/worker/stages/gate.hpp"

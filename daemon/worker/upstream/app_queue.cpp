@@ -27,6 +27,7 @@ AppQueue::Entry AppQueue::enter(Request& request, std::optional<std::uint32_t> k
     give_slot(request);
     return Entry::go;
   }
+  slots_->missed(Clock::now());
   if (std::ssize(queue_) >= context_.config.app.queue) return Entry::queue_full;
   queue_.push_back(request);
   context_.metrics.app_queue.set(std::ssize(queue_));
@@ -34,8 +35,16 @@ AppQueue::Entry AppQueue::enter(Request& request, std::optional<std::uint32_t> k
   return Entry::wait;
 }
 
+bool AppQueue::enter_upload(Request& request) {
+  if (!slots_ || request.is_upload_) return true;
+  request.is_upload_ = slots_->add_upload();
+  if (!request.is_upload_) slots_->missed(Clock::now());
+  return request.is_upload_;
+}
+
 void AppQueue::leave(Request& request) {
   leave_key(request);
+  leave_upload(request);
   if (request.is_linked()) {
     unlink(request);
     if (queue_.empty()) slots_->wait_no_more(worker_);

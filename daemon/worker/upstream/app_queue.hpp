@@ -3,6 +3,9 @@
 //   forward.queue_per_key  limits the requests of one key that still await their response head
 //   app.max_concurrency    limits all requests; each has a slot until its response ends or becomes a stream
 //
+// An upload is a request whose body is incomplete. Uploads cannot take all slots, because their clients decide how
+// long they keep them (decisions/0098).
+//
 // The queue is an intrusive list and the per-key counters are a fixed array, indexed by key hash, so that a
 // request needs no lock or allocation here. Two keys may therefore share a counter. With the default limits,
 // that matters only if both keys get many requests.
@@ -14,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <vector>
 
@@ -29,7 +33,12 @@ namespace ringside::worker {
 // worker in turn, so that none starves. If none is registered, the slot is free.
 class AppSlots {
  public:
-  AppSlots(int slots, std::size_t workers) : free_(slots), workers_(workers) {}
+  // A single slot cannot be reserved, so it sets no limit for uploads.
+  AppSlots(int slots, std::size_t workers)
+      : free_(slots),
+        uploads_max_(slots == 1 ? std::numeric_limits<int>::max()
+                                : slots - std::max(1, slots / limits::slots_per_reserved)),
+        workers_(workers) {}
 
   // Registers `hand_over`, which gives a slot to `worker` and may be called on any worker's thread. Call
   // connect() before the threads start.
@@ -67,6 +76,20 @@ class AppSlots {
     return false;
   }
 
+  // Counts an upload that has a slot or waits for one. Returns false if uploads have their share of the slots.
+  [[nodiscard]] bool add_upload() noexcept {
+    int count = uploads_.load();
+    while (count < uploads_max_)
+      if (uploads_.compare_exchange_weak(count, count + 1)) return true;
+    return false;
+  }
+  void remove_upload() noexcept { uploads_.fetch_sub(1); }
+
+  void missed(Instant now) noexcept { missed_at_.store(now); }  // a request has not got a slot at once
+  [[nodiscard]] bool are_wanted(Instant since) const noexcept {
+    return somebody_waits() || missed_at_.load() >= since;
+  }
+
  private:
   struct Worker {
     std::atomic<bool> waits = false;
@@ -79,7 +102,9 @@ class AppSlots {
     return false;
   }
 
-  std::atomic<int> free_;
+  std::atomic<int> free_, uploads_ = 0;
+  const int uploads_max_;
+  std::atomic<Instant> missed_at_{};
   std::vector<Worker> workers_;
 };
 
@@ -88,6 +113,7 @@ class AppQueue final : public net::Flushable {
   class Request : public boost::intrusive::list_base_hook<> {
    public:
     virtual void on_slot() = 0;  // called when a request that enter() has queued gets its slot
+    [[nodiscard]] bool has_slot() const { return has_slot_; }
 
    protected:
     virtual ~Request() = default;
@@ -95,7 +121,7 @@ class AppQueue final : public net::Flushable {
    private:
     friend class AppQueue;
     std::uint16_t key_ = 0;  // 1 + the index of the request's counter in AppQueue::keys_; 0: not counted
-    bool has_slot_ = false;
+    bool has_slot_ = false, is_upload_ = false;
   };
 
   enum class Entry : std::uint8_t {
@@ -114,7 +140,16 @@ class AppQueue final : public net::Flushable {
   void leave_key(Request& request) {
     if (request.key_ != 0) --keys_[std::exchange(request.key_, std::uint16_t{0}) - 1U];
   }
+  // Call before enter() for an upload. Returns false if it must wait because uploads have their share.
+  [[nodiscard]] bool enter_upload(Request&);
+  void leave_upload(Request& request) {
+    if (std::exchange(request.is_upload_, false)) slots_->remove_upload();
+  }
   void leave(Request&);
+  // Whether the request has a slot, and another request waits for one or has missed one since that time.
+  [[nodiscard]] bool is_wanted(const Request& request, Instant since) const {
+    return request.has_slot_ && slots_->are_wanted(since);
+  }
 
   void flush() override;  // gives the spare slots to the requests that have waited longest
 

@@ -96,10 +96,10 @@ TEST_CASE("a request whose client disconnects leaves the queue at any position, 
   for (int i = 1; i <= 4; ++i) {
     if (i == 3) {
       stay.push_back(asking(one.host, "/3"));
-    } else {  // its body never arrives
+    } else {  // its body never arrives, and is too large to be awaited
       go.push_back(std::make_unique<Peer>(Peer::connect(one.host.port())));
       go.back()->send("PUT /v1/route/k/" + std::to_string(i) +
-                      " HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\n");
+                      " HTTP/1.1\r\nHost: a\r\nContent-Length: 500000\r\n\r\n");
     }
     wait_for(counters.app_queue, i);
   }

@@ -1,0 +1,71 @@
+#include "daemon/worker/exchange/connection_room.hpp"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <limits>
+
+namespace ringside::worker {
+namespace {
+
+// The limit is read each time, because an operator can change it while the process runs (prlimit(1)).
+std::size_t percent_of_descriptors(std::size_t percent) {
+  rlimit files{RLIM_INFINITY, RLIM_INFINITY};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  return std::min<rlim_t>(files.rlim_cur, std::numeric_limits<int>::max()) * percent / 100;
+}
+
+bool is_public(Listener listener) {
+  return listener == Listener::ingress || listener == Listener::telemetry;
+}
+
+}  // namespace
+
+bool descriptors_are_scarce(const Context& context) {
+  std::int64_t open = 0;
+  for (const auto& worker : context.all_metrics.workers)
+    open += worker->connections_open.value() + worker->app_connections.value();
+  return std::cmp_greater_equal(open, percent_of_descriptors(limits::descriptors_percent_lasting));
+}
+
+std::size_t ConnectionRoom::limit(Listener listener) const {
+  if (!is_public(listener)) return context_.client_limits.connections;
+  const std::size_t of_all =
+      percent_of_descriptors(listener == Listener::ingress ? limits::descriptors_percent_ingress
+                                                           : limits::descriptors_percent_telemetry);
+  return std::min(context_.client_limits.connections, of_all / context_.all_metrics.workers.size() + 1);
+}
+
+// A search of all connections would make a flood of new ones expensive. So each call compares a few, and the next
+// call goes on with others.
+bool ConnectionRoom::make_room(Listener listener) {
+  List& open = list_of(listener);
+  if (open.size() < limit(listener)) return true;
+  if (!is_public(listener)) return false;
+  ClientConnection* oldest = nullptr;
+  Instant since = Clock::now();
+  for (auto left = std::min(open.size(), limits::connections_compared); left > 0; --left) {
+    ClientConnection& each = open.front();
+    open.splice(open.end(), open, open.begin());
+    if (const Instant spare = each.spare_since(); spare <= since) {
+      since = spare;
+      oldest = &each;
+    }
+  }
+  if (oldest == nullptr) return false;
+  context_.metrics.clients_refused.add();
+  oldest->give_way();
+  return true;
+}
+
+void ConnectionRoom::add(ClientConnection& connection, Listener listener) {
+  connection.listener_ = listener;
+  list_of(listener).push_back(connection);
+}
+
+void ConnectionRoom::remove(ClientConnection& connection) {
+  List& open = list_of(connection.listener_);
+  if (connection.is_linked()) open.erase(open.iterator_to(connection));
+}
+
+}  // namespace ringside::worker

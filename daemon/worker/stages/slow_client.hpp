@@ -1,0 +1,150 @@
+// Keeps a client that sends or reads slowly from harming others (decisions/0098). It runs at the entry and at the
+// owner; the owner sees the client's pace through the flow control of the link.
+//
+// A request that waits for its body counts as a stream. A request is *stalled* if it has waited limits::stall_time
+// for its client, and fewer than limits::stall_bytes have moved in that time. A stalled request is ended as soon as
+// another request needs something that it holds.
+#pragma once
+
+#include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/stages/admission.hpp"
+
+namespace ringside::worker {
+
+class SlowClientStage final : public Stage {
+ public:
+  // Returns the length of a turn if the request has its key's turn and others wait for it. Otherwise nullopt.
+  using WantedTurn = std::function<std::optional<Millis>()>;
+
+  SlowClientStage(HttpExchange& exchange, AdmissionStage& admission, AppSlotStage& slot, WantedTurn turn)
+      : Stage(exchange),
+        admission_(admission),
+        slot_(slot),
+        wanted_turn_(std::move(turn)),
+        timer_(context_.timers, [this] { check(); }) {}
+
+  Next on_start() override {
+    if (!exchange_.body_finished()) watch(exchange_.started(), limits::queued_grace);
+    return Next::go;
+  }
+
+  Next on_body_end() override {
+    if (!forwarding_.has_response()) timer_.cancel();
+    return Next::go;
+  }
+
+  // Most long responses become streams, which hold nothing that others wait for. These are not watched.
+  Next on_response(Response& response) override {
+    timer_.cancel();
+    if (!response.end && (has_route_limit() || request_.metadata.turn == routes::Turn::body))
+      watch(Clock::now(), limits::upload_check_pause);
+    return Next::go;
+  }
+
+  void on_end() override { timer_.cancel(); }
+
+ private:
+  void watch(Instant now, Duration first_check) {
+    if (request_.is_own()) return;
+    moved_at_ = checked_at_ = now;
+    moved_bytes_ = 0;
+    waited_ = {};
+    route_refusals_ = route_refusals();
+    timer_.at(now + first_check);
+  }
+
+  void check() {
+    if (!exchange_.has_client()) return;
+    const Instant now = Clock::now(), before = std::exchange(checked_at_, now);
+    const bool is_uploading = awaits_body();
+    if (is_uploading && !forwarding_.has_response()) {
+      slot_.leave_key();
+      act(forward::CountAsQueued{});
+      if (!admission_.may_last())
+        return end({.code = api::Code::overloaded,
+                    .detail = "the request's body is slow, and " + admission_.why_none_may_last()});
+      if (is_grpc_call() && forwarding_.accepted()) return;
+    }
+
+    const bool waits = (is_uploading && !is_grpc_call()) ||
+                       (forwarding_.has_response() && exchange_.downstream().reply_room() == 0);
+    const std::uint64_t bytes = exchange_.request_body().received() + exchange_.reply_bytes();
+    if (waits) waited_ += now - before;
+    if (!waits || bytes - moved_bytes_ >= limits::stall_bytes) {
+      moved_bytes_ = bytes;
+      moved_at_ = now;
+    }
+    const bool is_stalled = now - moved_at_ >= limits::stall_time;
+    const bool route_has_refused = std::exchange(route_refusals_, route_refusals()) != route_refusals_;
+
+    if (const auto turn = waits ? wanted_turn_() : std::nullopt; turn && (is_stalled || waited_ >= *turn))
+      return end({.code = api::Code::timeout,
+                  .detail = "the request's body is too slow, and other requests wait for the key",
+                  .remedy = "Send the body faster, and without long pauses."});
+    if (is_stalled) {
+      if (slot_.is_wanted(before))
+        return end(stalled("other requests wait for the app (app.max_concurrency)"));
+      if (route_has_refused && admission_.route_is_full())
+        return end(stalled("its route has reached its concurrency"));
+      if (is_uploading && admission_.fills_last_place()) return end(stalled(admission_.why_none_may_last()));
+    }
+    timer_.after(is_stalled && slot_.has_slot() ? limits::slot_check_pause : limits::upload_check_pause);
+  }
+
+  // Whether only the client holds the body up.
+  [[nodiscard]] bool awaits_body() const {
+    const bool takes_body = forwarding_.is<forward::AwaitingBody>() ||
+                            forwarding_.is<forward::Attempting>() || forwarding_.is<forward::Replying>();
+    return takes_body && !forwarding_.awaits_continue() && exchange_.body_room() > 0 &&
+           exchange_.attempt().body_backlog() == 0;
+  }
+
+  // The client of a gRPC stream may be silent for long. Any client can claim gRPC, so the app must speak
+  // HTTP/2. An entry without an app cannot know that, and leaves it to the owner.
+  [[nodiscard]] bool is_grpc_call() const {
+    const auto& app = context_.view->app_settings;
+    return is_grpc(request_.http().fields) &&
+           (app.address.empty() || app.protocol == config::AppProtocol::h2c);
+  }
+
+  [[nodiscard]] bool has_route_limit() const {
+    return request_.route != nullptr && request_.route->rule.concurrency;
+  }
+
+  [[nodiscard]] std::uint64_t route_refusals() const {
+    std::uint64_t sum = 0;
+    if (has_route_limit())
+      for (const auto& worker : context_.all_metrics.workers) sum += worker->full_route.value();
+    return sum;
+  }
+
+  [[nodiscard]] static api::Problem stalled(const std::string& why) {
+    return {.code = api::Code::bad_request,
+            .detail = "the request's body has stalled, and " + why,
+            .status = 408,
+            .remedy = "Send the body faster, and without long pauses."};
+  }
+
+  // The request ends as if its client had left, so a turn lasts until the app has noticed.
+  void end(api::Problem problem) {
+    problem.has_reached_app = exchange_.attempt().sent();
+    if (problem.has_reached_app)
+      problem.remedy =
+          "Send the body faster. The app may have acted on a part of it, so repeat the request only if it "
+          "may "
+          "run twice.";
+    exchange_.fail_client(std::move(problem));
+  }
+
+  AdmissionStage& admission_;
+  AppSlotStage& slot_;
+  WantedTurn wanted_turn_;
+  net::Timer timer_;
+  Instant checked_at_{};
+  Instant moved_at_{};                // when the client last kept the pace, or nothing waited for it
+  std::uint64_t moved_bytes_ = 0;     // of both bodies, at moved_at_
+  Duration waited_{};                 // for the client, in total
+  std::uint64_t route_refusals_ = 0;  // at checked_at_
+};
+
+}  // namespace ringside::worker

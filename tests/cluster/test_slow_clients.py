@@ -1,0 +1,294 @@
+"""A client of listen.ingress that is idle or slow does not close a host, an app or a key for others (decisions/0098)."""
+import contextlib
+import http.server
+import itertools
+import resource
+import select
+import socket
+import struct
+import threading
+import unittest
+
+import pytest
+
+from support import ClusterTest, fetch, free_port, metric, sanitized, serve, wait_until
+
+pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
+WAIT_SECONDS = 10  # a bound, not an expectation; below the 20 s after which any slow body gets 408
+KIB, MIB = 1024, 1024 * 1024
+ROUTES = """[{match: "/limited/{key}/**", key: "{key}", concurrency: 2}, {match: "/whole/{key}/**", key: "{key}", turn: body},
+             {match: "/json", key: "{json:/id}"}, {match: "/any/**", missing: random}, {match: "/k/{key}/**", key: "{key}"}]"""
+SMALL = "Content-Length: 100\r\n\r\nx"
+LARGE = "Content-Length: 1000000\r\n\r\n" + "x" * 70_000
+CHUNKED = "Transfer-Encoding: chunked\r\n\r\nfffff\r\n" + "x" * 70_000
+ANNOUNCED = "Content-Length: 1000000\r\nExpect: 100-continue\r\n\r\n"
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+HEADERS, SETTINGS, END_STREAM, END_HEADERS, INITIAL_WINDOW_SIZE = 1, 4, 1, 4, 4  # RFC 9113
+
+
+def frame(kind, flags=0, stream=0, payload=b""):
+    return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
+
+
+def http2_head(stream, method, path, end, fields=()):
+    fields = ((":method", method), (":scheme", "http"), (":authority", "a"), (":path", path), *fields)
+    block = b"".join(b"\0%c%s%c%s" % (len(name), name.encode(), len(value), value.encode()) for name, value in fields)
+    return frame(HEADERS, END_HEADERS | (END_STREAM if end else 0), stream, block)
+
+
+def status_of(client):
+    """The status of the final response, of which nothing more is read."""
+    with client.makefile("rb", buffering=0) as reader:
+        while not (line := reader.readline()).startswith(b"HTTP/1.1 ") or b" 100 " in line:
+            assert line, "the connection has ended without a response"
+    return int(line.split()[1])
+
+
+def with_input(clients):
+    poll = select.poll()
+    for client in clients:
+        poll.register(client, select.POLLIN)
+    return len(poll.poll(0))
+
+
+class SlowClients(ClusterTest):
+    def start(self, *flags, names="a", routes=ROUTES):
+        """The app reads the whole body. It answers /bytes/N with N bytes, and /events with a head and then nothing."""
+        self.heads = heads = []
+        over = threading.Event()
+        self.addCleanup(over.set)
+
+        class App(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+
+            def do_GET(self):
+                if self.path != "/":
+                    heads.append(self.path)
+                length = MIB if "Transfer-Encoding" in self.headers else int(self.headers.get("Content-Length", 0))
+                if len(self.rfile.read(length)) < length:
+                    self.close_connection = True
+                elif self.path.endswith("/events"):
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n")
+                    over.wait()
+                else:
+                    size = int(self.path.partition("/bytes/")[2] or 0)
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size)
+                    for sent in range(0, size, MIB):
+                        self.wfile.write(bytes(min(MIB, size - sent)))
+
+            do_POST = do_GET
+
+            def log_message(self, *_):
+                pass
+
+        address = serve(self, App)
+        for name in names:
+            port = free_port()
+            host = self.cluster.add(name, app_address=address, flags=["--workers", "1", "--routes", routes,
+                                                                      "--listen-ingress", f"127.0.0.1:{port}", *flags])
+            host.ingress_port = port
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        self.entry, self.owner = self.cluster.hosts[0], self.cluster.hosts[-1]
+        self.keys = (key for key in map(str, itertools.count()) if self.entry.owner(key) == self.owner.name)
+
+    def start_with_turns(self, *flags, **options):
+        self.start("--app-key-concurrency", "1", *flags, **options)
+
+    def start_without_turns(self, *flags, **options):
+        self.start(*flags, routes=ROUTES.replace(", turn: body", ""), **options)
+
+    def connect(self, data=b""):
+        client = self.enterContext(socket.create_connection(("127.0.0.1", self.entry.ingress_port), WAIT_SECONDS))
+        with contextlib.suppress(ConnectionError):  # it has been refused
+            client.sendall(data)
+        return client
+
+    def send(self, path, rest="\r\n", method="POST"):
+        return self.connect(f"{method} {path} HTTP/1.1\r\nHost: a\r\n{rest}".encode())
+
+    def new_path(self, route="k"):
+        return f"/{route}/{next(self.keys)}/x"
+
+    def wait(self, condition, what):
+        wait_until(condition, WAIT_SECONDS, what, [host.daemon for host in self.cluster.hosts])
+
+    def wait_for_heads(self, count):
+        self.wait(lambda: len(self.heads) >= count, f"the app has {count} requests")
+
+    def status(self, path, method="GET", body=None):
+        return fetch(self.entry.ingress_port, path, method, body=body, timeout=WAIT_SECONDS).status
+
+    @contextlib.contextmanager
+    def moving(self, clients):
+        """The clients send 40 KB a second, which is slow but no stall. At the end they send the rest of LARGE."""
+        done, left = threading.Event(), [930_000]
+
+        def send():
+            while not done.wait(0.1):
+                left[0] -= 4000
+                for client in clients:
+                    client.sendall(bytes(4000))
+
+        thread = threading.Thread(target=send)
+        thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            thread.join()
+        for client in clients:
+            client.sendall(bytes(left[0]))
+
+
+@unittest.skipIf(sanitized(), "a sanitizer needs descriptors of its own")
+class Connections(SlowClients):
+    FILES = 256
+
+    def setUp(self):
+        super().setUp()
+        self.start_without_turns()
+        resource.prlimit(self.entry.daemon.pid, resource.RLIMIT_NOFILE, (self.FILES, self.FILES))
+
+    def test_idle_connections_give_way_to_new_ones_and_a_stream_does_not(self):
+        events = self.send("/any/events", method="GET")
+        self.assertIn(b" 200 ", events.recv(4096))
+        for name, data in {"silent": b"", "in a head": b"GET / HT", "HTTP/2": PREFACE + frame(SETTINGS)}.items():
+            with self.subTest(name):
+                for _ in range(self.FILES + 50):
+                    self.connect(data)
+                self.assertEqual(fetch(self.entry.ingress_port, "/any/x", timeout=WAIT_SECONDS / 2).status, 200)
+                self.assertEqual(self.entry.answers("/v1/readyz"), 204)
+        self.assertEqual(with_input([events]), 0)
+        self.assertNotIn("accept_paused", self.entry.daemon.log())
+
+    def test_stalled_uploads_leave_descriptors_for_the_api_and_give_way(self):
+        for _ in range(self.FILES):
+            self.send("/any/x", SMALL)
+        self.wait(lambda: self.entry.answers("/v1/readyz") == 204, "the API answers")
+        self.wait(lambda: self.status("/any/x") == 200, "another client is served")
+
+
+class Places(SlowClients):
+    def test_slow_uploads_count_as_streams_at_the_entry_and_the_owner_and_go_on(self):
+        self.start_without_turns("--forward-in-flight", "4", "--forward-in-flight-per-owner", "4", "--forward-queue-per-key", "4",
+                                 names="ab")
+        path, uploads = self.new_path(), {}
+        for rest in SMALL, LARGE, CHUNKED, ANNOUNCED:
+            uploads[rest] = [self.send(path, rest) for _ in range(4)]
+            self.wait(lambda: all(metric(host, "ringside_request_streams") == 4 * len(uploads) for host in self.cluster.hosts),
+                      "the uploads count as streams")
+            self.assertEqual(self.status(path), 200)
+        for client in uploads[LARGE]:
+            client.sendall(bytes(930_000))
+            self.assertEqual(status_of(client), 200)
+
+    def test_idle_event_streams_beyond_forward_streams_leave_room_for_short_requests(self):
+        self.start_without_turns("--forward-in-flight", "4", "--forward-streams", "2", "--app-max-concurrency", "2")
+        asked = "Accept: text/event-stream\r\n\r\n"
+        self.assertEqual([status_of(self.send("/any/events", asked, "GET")) for _ in range(6)], [200] * 4 + [503] * 2)
+        self.assertEqual(self.status("/any/x"), 200)
+        # A stream that is not announced is admitted, and ends when it finds no room.
+        for client in [self.send("/any/events", method="GET") for _ in range(2)]:
+            with self.assertRaises(ConnectionResetError):
+                client.makefile("rb").read()
+        self.assertEqual(self.status("/any/x"), 200)
+
+    def test_silent_http2_streams_that_claim_to_be_grpc_leave_room_for_other_requests(self):
+        self.start_without_turns("--forward-in-flight", "8", "--forward-streams", "2")
+        grpc = [("content-type", "application/grpc")]
+        self.connect(PREFACE + frame(SETTINGS) + b"".join(http2_head(2 * i + 1, "POST", "/any/x", False, grpc) for i in range(8)))
+        self.wait_for_heads(1)
+        self.wait(lambda: self.status("/any/x") == 200, "another client is served")
+
+    def test_stalled_clients_give_their_places_of_a_route_to_others(self):
+        self.start_without_turns()
+        upload = self.send(self.new_path("limited"), LARGE)
+        self.send(f"/limited/k/bytes/{64 * MIB}", method="GET")
+        self.wait_for_heads(2)
+        for _ in range(2):
+            self.wait(lambda: status_of(self.send("/limited/k/events", method="GET")) == 200, "another client is served")
+        self.assertEqual(status_of(upload), 408)
+
+
+class Slots(SlowClients):
+    def test_a_small_body_takes_its_slot_when_it_is_complete(self):
+        self.start_without_turns("--app-max-concurrency", "1")
+        upload = self.send("/any/x", SMALL)
+        self.wait(lambda: metric(self.entry, "ringside_app_requests_open") == 1, "the upload has arrived")
+        self.assertEqual(self.status("/any/x"), 200)
+        upload.sendall(bytes(99))
+        self.assertEqual(status_of(upload), 200)
+
+    def test_uploads_leave_a_slot_to_other_requests_and_those_that_move_go_on(self):
+        self.start_without_turns("--app-max-concurrency", "4", "--forward-queue-wait", "3s")
+        uploads = [self.send("/any/x", LARGE) for _ in range(3)]
+        self.wait_for_heads(3)
+        with self.moving(uploads):
+            refused = self.send("/any/x", LARGE)
+            self.assertEqual([self.status("/any/x"), self.status("/any/x", "POST", b"small")], [200, 200])
+            self.assertEqual(status_of(refused), 503)
+            waiting = self.send("/any/x", LARGE)
+        waiting.sendall(bytes(930_000))
+        self.assertEqual([status_of(client) for client in (*uploads, waiting)], [200] * 4)
+
+    def test_a_stalled_upload_gives_its_slot_to_a_request_that_waits(self):
+        self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "8s", names="ab")
+        upload = self.send(self.new_path(), CHUNKED)
+        self.wait_for_heads(1)
+        self.assertEqual(self.status(self.new_path()), 200)
+        response = upload.makefile("rb").read().lower()
+        self.assertTrue(response.startswith(b"http/1.1 408 ") and b"ringside-executed: maybe" in response, response)
+
+
+class Turns(SlowClients):
+    def test_a_stalled_upload_of_any_size_gives_its_turn_to_a_request_that_waits(self):
+        self.start_with_turns(names="ab")
+        paths = {self.new_path(): rest for rest in (LARGE, CHUNKED, ANNOUNCED)}
+        uploads = [self.send(path, rest) for path, rest in paths.items()]
+        alone = self.send(self.new_path(), LARGE)
+        self.wait_for_heads(4)
+        self.assertEqual([self.status(path) for path in paths], [200] * 3)
+        self.assertEqual([status_of(client) for client in uploads], [504] * 3)
+        alone.sendall(bytes(930_000))
+        self.assertEqual(status_of(alone), 200)
+
+    def test_a_stalled_reader_gives_the_turn_of_its_response_to_a_request_that_waits(self):
+        self.start_with_turns(names="ab")
+        path = self.new_path("whole")
+        readers = [self.send(f"{each}/bytes/{32 * MIB}", "Connection: close\r\n\r\n", "GET") for each in (path, self.new_path("whole"))]
+        self.wait_for_heads(2)
+        self.assertEqual(self.status(path), 200)
+        with self.assertRaises(ConnectionResetError):
+            readers[0].makefile("rb").read()
+        self.assertGreater(len(readers[1].makefile("rb").read()), 32 * MIB)
+
+
+class Memory(SlowClients):
+    def test_stalled_bodies_give_the_memory_for_keys_in_json_to_new_ones(self):
+        self.start_without_turns()
+        stalled = []
+        for size, count in (1000 * KIB, 70), (30 * KIB, 40):
+            stalled += [self.send("/json", f'Content-Type: application/json\r\nContent-Length: {MIB}\r\n\r\n{{"x": "' + "x" * size)
+                        for _ in range(count)]
+        self.wait(lambda: with_input(stalled) > 5, "the memory is used up")
+        body = '{"x": "' + "x" * (1010 * KIB) + '", "id": "k"}'
+        self.wait(lambda: status_of(self.send("/json", f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}")) == 200,
+                  "another body is served")
+
+    @pytest.mark.release_only
+    def test_http2_clients_that_read_no_response_are_closed_at_256_mib(self):
+        self.start_without_turns()
+        no_window = PREFACE + frame(SETTINGS, payload=struct.pack(">HI", INITIAL_WINDOW_SIZE, 0))
+        requests = b"".join(http2_head(2 * i + 1, "GET", f"/any/bytes/{230 * KIB}", True) for i in range(128))
+        for count in range(1, 11):  # each holds 29 MiB
+            if count == 9:
+                self.assertEqual(metric(self.entry, "ringside_client_connections_refused_total"), 0)
+            self.connect(no_window + requests)
+            self.wait(lambda: len(self.heads) == 128 * count, "the app has the requests")
+        self.wait(lambda: metric(self.entry, "ringside_client_connections_refused_total") > 0, "a connection is closed")
+        self.assertEqual(self.status("/any/x"), 200)
+
+
+if __name__ == "__main__":
+    unittest.main()
