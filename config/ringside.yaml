@@ -329,8 +329,8 @@ forward:
   # clients that retry.
   queue_wait: 50ms
   # Maximum number of responses per worker that last longer than a second after their head, such as
-  # downloads and event streams, and of requests that wait long for their key. Further ones count in
-  # forward.in_flight.
+  # downloads and event streams, and of requests that wait long for their key or their body. Further
+  # ones count in forward.in_flight, of which long responses and uploads may have half.
   # NUMBER, 0 to 1000000 streams. Default 10000: an event stream needs memory, not processor time.
   # Ten thousand need some tens of MiB.
   streams: 10000
