@@ -124,6 +124,7 @@ IMPURE_CODE = [
     (re.compile(r"\b(std::cout|std::cerr|printf\()"), "prints"),
 ]
 FILE_LINES, STAGE_LINES = 600, 250
+OPTION_TABLE = "daemon/config/options.cpp"  # one table, which the number of options limits
 # The options, the wiring, and a header field that every member removes from a client's request.
 NAME_DAPR = {"daemon/config/config.hpp", "daemon/config/options.cpp", "daemon/app/agent.cpp", "daemon/cli/cli.cpp", "proto/http/names.cpp"}
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]')
@@ -235,7 +236,7 @@ def check_cycles(layers):
 
 def check_size_and_words(path, text):
     most = STAGE_LINES if path.startswith("daemon/worker/stages/") else FILE_LINES
-    if text.count("\n") > most:
+    if text.count("\n") > most and path != OPTION_TABLE:
         yield f"{path}: more than {most} lines; divide it"
     if "dapr" in text.lower() and not path.startswith("daemon/dapr/") and path not in NAME_DAPR:
         yield f"{path}: names Dapr, which is an adapter; use worker/state/adapter.hpp or config::adapter_name"

@@ -34,7 +34,8 @@ const auto option_table = std::to_array<Option>({
      .alias = {"name"},
      .per_member = true},
     {.path = RINGSIDE_OPTION(node.labels),
-     .help = "Labels that other members see: at most 5, with keys up to 32 bytes and values up to 128 bytes.",
+     .help = "Labels that other members see: at most 5, with keys of up to 32 bytes and values of up to 128 "
+             "bytes.",
      .reason = "ringpop-node drops labels.",
      .syntax = {.check = check_label},
      .per_member = true},
@@ -133,7 +134,8 @@ const auto option_table = std::to_array<Option>({
      .reason = "Ringpop's value. Five pings a second find a dead member quickly.",
      .range = {10, minute}},
     {.path = RINGSIDE_OPTION(gossip.ping_timeout),
-     .help = "Maximum time to wait for the answer to a ping. With fast answers the wait shrinks to 300ms.",
+     .help = "Maximum time to wait for the answer to a ping. Where answers are fast, the wait shrinks to "
+             "300ms.",
      .reason = "Ringpop's value.",
      .range = {10, minute}},
     {.path = RINGSIDE_OPTION(gossip.ping_req_timeout),
@@ -210,7 +212,8 @@ const auto option_table = std::to_array<Option>({
      .reason = "only the app knows the number of its threads or processes.",
      .range = {0, 1'000'000, "requests"}},
     {.path = RINGSIDE_OPTION(app.queue),
-     .help = "Maximum number of requests per worker that wait for app.max_concurrency. Further ones get 503.",
+     .help = "Maximum number of requests per worker that wait for app.max_concurrency. Further requests get "
+             "503.",
      .reason = "forward.queue_wait limits the waiting time. This limits bursts.",
      .range = {0, 100'000, "requests"}},
     {.path = RINGSIDE_OPTION(app.key_concurrency),
@@ -343,7 +346,8 @@ const auto option_table = std::to_array<Option>({
      .reason = "about 0.1 s of work for one core at 85 us a request. More would only wait.",
      .range = {1, 1'000'000, "requests"}},
     {.path = RINGSIDE_OPTION(forward.in_flight_per_owner),
-     .help = "Maximum number of unanswered requests from one worker to one other member. Others get 503.",
+     .help = "Maximum number of unanswered requests from one worker to one other member. Further requests "
+             "get 503.",
      .reason = "a quarter of forward.in_flight, so that one slow member leaves room for the others.",
      .range = {1, 1'000'000, "requests"}},
     {.path = RINGSIDE_OPTION(forward.queue_per_key),
