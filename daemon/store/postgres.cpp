@@ -54,13 +54,17 @@ class Postgres final : public SqlStore {
   Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
     const KeyArrays wanted(keys);
-    const bool reads_ids = session_.has_key_index() && !keys.empty();
+    bool reads_ids = session_.has_key_index() && !keys.empty();
     const std::size_t most_of_key = limits::response_ids_read + 1;
     const std::size_t most = std::min<std::size_t>(keys.size(), 100) * most_of_key;
-    const auto results = session_.run([&](PgConnection&) {
+    const auto send = [&](PgConnection&) {
       send_read(wanted);
       if (reads_ids) send_ids(wanted, most);
-    });
+    };
+    auto results = session_.run(send);
+    // A column of the responses may be missing (undefined_column). Most requests need only the row.
+    if (!results && connection().sqlstate() == "42703" && std::exchange(reads_ids, false))
+      results = session_.run(send);
     if (!results) return failure();
     std::unordered_map<std::string, keys::ResponseList> lists;
     if (reads_ids) take_ids((*results)[1], wanted, most, lists);
