@@ -13,7 +13,8 @@ node:
   # host name.
   # NAME. Default "": host names are unique where each host runs one daemon.
   name: ""
-  # Labels that other members see: at most 5, with keys up to 32 bytes and values up to 128 bytes.
+  # Labels that other members see: at most 5, with keys of up to 32 bytes and values of up to 128
+  # bytes.
   # {KEY: VALUE, ...}. Default {}: ringpop-node drops labels.
   labels: {}
   # Folder for data that survives a restart: the addresses of the other members, which are tried in
@@ -96,7 +97,8 @@ gossip:
   # DURATION, 10ms to 1m. Default 200ms: Ringpop's value. Five pings a second find a dead member
   # quickly.
   period: 200ms
-  # Maximum time to wait for the answer to a ping. With fast answers the wait shrinks to 300ms.
+  # Maximum time to wait for the answer to a ping. Where answers are fast, the wait shrinks to
+  # 300ms.
   # DURATION, 10ms to 1m. Default 1.5s: Ringpop's value.
   ping_timeout: 1.5s
   # Timeout of an indirect ping. It includes the helper's own ping, so it must not be shorter than
@@ -179,7 +181,8 @@ app:
   # NUMBER, 0 to 1000000 requests. Default 0: only the app knows the number of its threads or
   # processes.
   max_concurrency: 0
-  # Maximum number of requests per worker that wait for app.max_concurrency. Further ones get 503.
+  # Maximum number of requests per worker that wait for app.max_concurrency. Further requests get
+  # 503.
   # NUMBER, 0 to 100000 requests. Default 128: forward.queue_wait limits the waiting time. This
   # limits bursts.
   queue: 128
@@ -311,7 +314,8 @@ forward:
   # NUMBER, 1 to 1000000 requests. Default 1024: about 0.1 s of work for one core at 85 us a
   # request. More would only wait.
   in_flight: 1024
-  # Maximum number of unanswered requests from one worker to one other member. Others get 503.
+  # Maximum number of unanswered requests from one worker to one other member. Further requests get
+  # 503.
   # NUMBER, 1 to 1000000 requests. Default 256: a quarter of forward.in_flight, so that one slow
   # member leaves room for the others.
   in_flight_per_owner: 256
