@@ -21,10 +21,6 @@ void ResponseSizes::add(const ResponseId& response, WallTime now) {
   insert({response.expires, 1, response.bytes});
 }
 
-void ResponseSizes::add(const ResponseSizes& other) {
-  for (const Group& group : other.groups_) insert(group);
-}
-
 void ResponseSizes::insert(Group group) {
   group.ends += (width_ - group.ends.time_since_epoch() % width_) % width_;
   auto at = std::ranges::lower_bound(groups_, group.ends, {}, &Group::ends);
@@ -83,7 +79,7 @@ void ResponseIds::add_stored(Version since, const Stored& stored) {
   std::ranges::merge(older_.ids, stored.ids, ids.begin());
   older_.ids = std::move(ids);
   older_.expires = std::max(older_.expires, stored.expires);
-  sizes_.add(stored.sizes);
+  sizes_ = stored.sizes;  // the list includes what add() was given before it was read
 }
 
 void ResponseIds::listing_failed(Version since) {

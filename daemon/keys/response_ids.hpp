@@ -18,7 +18,6 @@ namespace ringside::keys {
 class ResponseSizes {
  public:
   void add(const ResponseId&, WallTime now);
-  void add(const ResponseSizes&);
   [[nodiscard]] ResponseUse use(std::size_t key_bytes, WallTime now) const;
   [[nodiscard]] std::size_t bytes() const { return sizeof(Group) * groups_.capacity(); }  // of memory
 

@@ -7,6 +7,7 @@ import select
 import socket
 import struct
 import threading
+import time
 import unittest
 
 import pytest
@@ -22,6 +23,7 @@ SMALL = "Content-Length: 100\r\n\r\nx"
 LARGE = "Content-Length: 1000000\r\n\r\n" + "x" * 70_000
 CHUNKED = "Transfer-Encoding: chunked\r\n\r\nfffff\r\n" + "x" * 70_000
 ANNOUNCED = "Content-Length: 1000000\r\nExpect: 100-continue\r\n\r\n"
+GRPC = [("content-type", "application/grpc")]
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 HEADERS, SETTINGS, END_STREAM, END_HEADERS, INITIAL_WINDOW_SIZE = 1, 4, 1, 4, 4  # RFC 9113
 
@@ -53,7 +55,7 @@ def with_input(clients):
 
 class SlowClients(ClusterTest):
     def start(self, *flags, names="a", routes=ROUTES):
-        """The app reads the whole body. It answers /bytes/N with N bytes, and /events with a head and then nothing."""
+        """The app reads the whole body. It answers /bytes/N with N bytes, /events with a head and then nothing, and /hold never."""
         self.heads = heads = []
         over = threading.Event()
         self.addCleanup(over.set)
@@ -67,6 +69,8 @@ class SlowClients(ClusterTest):
                 length = MIB if "Transfer-Encoding" in self.headers else int(self.headers.get("Content-Length", 0))
                 if len(self.rfile.read(length)) < length:
                     self.close_connection = True
+                elif self.path.endswith("/hold"):
+                    over.wait()
                 elif self.path.endswith("/events"):
                     self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n")
                     over.wait()
@@ -183,6 +187,33 @@ class Places(SlowClients):
             client.sendall(bytes(930_000))
             self.assertEqual(status_of(client), 200)
 
+    def test_an_upload_that_has_paused_is_in_flight_again_when_it_is_complete(self):
+        self.start_without_turns()
+        upload = self.send("/any/hold", SMALL)
+        self.wait(lambda: metric(self.entry, "ringside_request_streams") == 1, "the upload counts as a stream")
+        upload.sendall(bytes(99))
+        self.wait(lambda: (metric(self.entry, "ringside_request_streams"), metric(self.entry, "ringside_requests_in_flight")) == (0, 1),
+                  "it is in flight")
+
+    def test_unread_responses_give_their_places_to_new_streams(self):
+        self.start_without_turns("--forward-in-flight", "4", "--forward-streams", "2")
+        asked = "Accept: text/event-stream\r\n\r\n"
+        for _ in range(3):
+            self.send(f"/any/bytes/{64 * MIB}", method="GET")
+        self.wait(lambda: metric(self.entry, "ringside_request_streams") == 2, "the responses count as streams")
+        for _ in range(3):
+            self.wait(lambda: status_of(self.send("/any/events", asked, "GET")) == 200, "another stream begins")
+
+    def test_a_reader_that_moves_keeps_its_place_of_a_route(self):
+        self.start_without_turns()
+        readers = [self.send(f"/limited/k/bytes/{64 * MIB}", method="GET").makefile("rb") for _ in range(2)]
+        self.wait_for_heads(2)
+        for _ in range(20):
+            time.sleep(0.2)  # 320 KB a second, at which the socket takes nothing for longer than a stall
+            for reader in readers:
+                reader.read(64 * KIB)
+            self.assertEqual(self.status("/limited/k/x"), 503)
+
     def test_idle_event_streams_beyond_forward_streams_leave_room_for_short_requests(self):
         self.start_without_turns("--forward-in-flight", "4", "--forward-streams", "2", "--app-max-concurrency", "2")
         asked = "Accept: text/event-stream\r\n\r\n"
@@ -196,8 +227,7 @@ class Places(SlowClients):
 
     def test_silent_http2_streams_that_claim_to_be_grpc_leave_room_for_other_requests(self):
         self.start_without_turns("--forward-in-flight", "8", "--forward-streams", "2")
-        grpc = [("content-type", "application/grpc")]
-        self.connect(PREFACE + frame(SETTINGS) + b"".join(http2_head(2 * i + 1, "POST", "/any/x", False, grpc) for i in range(8)))
+        self.connect(PREFACE + frame(SETTINGS) + b"".join(http2_head(2 * i + 1, "POST", "/any/x", False, GRPC) for i in range(8)))
         self.wait_for_heads(1)
         self.wait(lambda: self.status("/any/x") == 200, "another client is served")
 
@@ -262,6 +292,15 @@ class Turns(SlowClients):
         with self.assertRaises(ConnectionResetError):
             readers[0].makefile("rb").read()
         self.assertGreater(len(readers[1].makefile("rb").read()), 32 * MIB)
+
+    @unittest.skipIf(sanitized(), "a sanitizer needs descriptors of its own")
+    def test_silent_calls_that_claim_to_be_grpc_give_their_connections_to_others(self):
+        """They wait for their body before the turn, so they cost no connection to the app."""
+        self.start_with_turns()
+        resource.prlimit(self.entry.daemon.pid, resource.RLIMIT_NOFILE, (Connections.FILES, Connections.FILES))
+        for _ in range(Connections.FILES):
+            self.connect(PREFACE + frame(SETTINGS) + http2_head(1, "POST", "/k/a/x", False, GRPC))
+        self.wait(lambda: self.status("/any/x") == 200, "another client is served")
 
 
 class Memory(SlowClients):

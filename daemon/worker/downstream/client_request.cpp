@@ -4,6 +4,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/request/grpc.hpp"
 
 namespace ringside::worker {
@@ -147,14 +148,16 @@ void ClientRequest::refuse_search() {
 // Starts the timeout for the request's body. gRPC calls are exempt, since a stream may be idle for long. That
 // does not apply while the body is read for its key.
 void ClientRequest::await_body() {
+  paced_at_ = Clock::now();
   if (grpc_ && kind_ != Kind::search) return;
-  body_since_ = body_moved_ = Clock::now();
+  body_since_ = body_moved_ = paced_at_;
   timer_.after(std::min<Duration>(context_.client_limits.body_grace, context_.config.forward.idle_timeout));
 }
 
 bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
-  body_bytes_ += bytes;
   if (bytes > 0) body_moved_ = Clock::now();
+  if (body_bytes_ % limits::stall_bytes + bytes >= limits::stall_bytes) paced_at_ = body_moved_;
+  body_bytes_ += bytes;
   if (record_) record_->request_body(bytes);
   const auto most = static_cast<std::uint64_t>(context_.config.forward.body_max);
   const bool limited = is_exchange() || kind_ == Kind::adapter || kind_ == Kind::search;
@@ -219,12 +222,14 @@ void ClientRequest::check_body() {
   timer_.after(body_check_time);
 }
 
-// Bytes that came early earn no credit for a later pause.
+// Bytes that came early earn no credit for a later pause. A gRPC call that has begun may be silent.
 Instant ClientRequest::stalled_since() const {
-  if (!timer_.pending() || body_ended_ || kind_ == Kind::api || body_room() == 0) return never;
-  const auto earned = limits::stall_time * static_cast<std::int64_t>(body_bytes_ / limits::stall_bytes);
-  const auto kept_pace_for = std::min<Millis>(earned, std::chrono::ceil<Millis>(body_moved_ - body_since_));
-  return body_since_ + kept_pace_for + limits::stall_time;
+  const bool is_timed = grpc_ && kind_ == Kind::exchange
+                            ? !response_began_ && (body_bytes_ == 0 || !app_may_speak_grpc(context_))
+                            : timer_.pending();
+  if (!is_timed || body_ended_ || kind_ == Kind::api || body_room() == 0) return never;
+  if (is_exchange() && exchange_->forwarding().awaits_continue()) return never;
+  return paced_at_ + limits::stall_time;
 }
 
 // The error response tells the client whether the app may already have acted on the incomplete request.

@@ -135,7 +135,7 @@ class ClientRequest {
   [[nodiscard]] bool to_head() const { return to_head_; }
   [[nodiscard]] bool has_response() const { return response_began_; }
   // Returns the time from which the request's body counts as stalled (limits::stall_time). `never`: the request
-  // does not wait for its body, or is a gRPC call.
+  // does not wait for its body, or is a gRPC call that has begun.
   [[nodiscard]] Instant stalled_since() const;
 
  private:
@@ -177,8 +177,10 @@ class ClientRequest {
   bool body_ended_ = false, refused_ = false, response_began_ = false;
   bool tunnel_ = false;  // the connection has been upgraded
   std::uint64_t body_bytes_ = 0;
-  Instant body_since_{};                // when the body began to be awaited
-  Instant body_moved_{};                // when body bytes last arrived, or the client last waited for the app
+  Instant body_since_{};  // when the body began to be awaited
+  Instant body_moved_{};  // when body bytes last arrived, or the client last waited for the app
+  Instant
+      paced_at_{};  // when the body began to be awaited, or last reached a multiple of limits::stall_bytes
   std::unique_ptr<ApiRequest> api_;     // only for a request for the API; usually null
   std::unique_ptr<BodySearch> search_;  // usually null; remains as long as the exchange keeps the body
   PendingCommand command_;

@@ -1,5 +1,6 @@
 #include "daemon/worker/downstream/client_session.hpp"
 
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -325,6 +326,12 @@ void ClientSession::abort_reply() {
 
 std::size_t ClientSession::reply_backlog() const {
   return stream_.backlog();
+}
+
+std::size_t ClientSession::reply_in_transit() const {
+  int unacknowledged = 0;
+  ::ioctl(stream_.descriptor(), TIOCOUTQ, &unacknowledged);  // tcp(7); a failure leaves it at 0
+  return stream_.backlog() + static_cast<std::size_t>(unacknowledged);
 }
 
 void ClientSession::more_body() {

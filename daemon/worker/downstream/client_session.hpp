@@ -46,6 +46,7 @@ class ClientSession final : public Downstream,
   void abort_reply() override;
   void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
   [[nodiscard]] std::size_t reply_backlog() const override;
+  [[nodiscard]] std::size_t reply_in_transit() const override;
   void more_body() override;
 
   void on_bytes() override;

@@ -19,13 +19,17 @@ bool is_public(Listener listener) {
   return listener == Listener::ingress || listener == Listener::telemetry;
 }
 
-}  // namespace
-
-bool descriptors_are_scarce(const Context& context) {
+bool descriptors_have_reached(const Context& context, std::size_t percent) {
   std::int64_t open = 0;
   for (const auto& worker : context.all_metrics.workers)
     open += worker->connections_open.value() + worker->app_connections.value();
-  return std::cmp_greater_equal(open, percent_of_descriptors(limits::descriptors_percent_lasting));
+  return std::cmp_greater_equal(open, percent_of_descriptors(percent));
+}
+
+}  // namespace
+
+bool descriptors_are_scarce(const Context& context) {
+  return descriptors_have_reached(context, limits::descriptors_percent_lasting);
 }
 
 std::size_t ConnectionRoom::limit(Listener listener) const {
@@ -36,14 +40,21 @@ std::size_t ConnectionRoom::limit(Listener listener) const {
   return std::min(context_.client_limits.connections, of_all / context_.all_metrics.workers.size() + 1);
 }
 
+// Idle connections must not be what keeps streams from beginning. Two go for each new one, so that their number falls.
+bool ConnectionRoom::make_room(Listener listener) {
+  constexpr std::size_t margin_percent = 5;
+  List& open = list_of(listener);
+  if (!is_public(listener)) return open.size() < limit(listener);
+  for (int i = 0;
+       i < 2 && descriptors_have_reached(context_, limits::descriptors_percent_lasting - margin_percent); ++i)
+    close_spare(open, Clock::now() - limits::stall_time);
+  return open.size() < limit(listener) || close_spare(open, Clock::now());
+}
+
 // A search of all connections would make a flood of new ones expensive. So each call compares a few, and the next
 // call goes on with others.
-bool ConnectionRoom::make_room(Listener listener) {
-  List& open = list_of(listener);
-  if (open.size() < limit(listener)) return true;
-  if (!is_public(listener)) return false;
+bool ConnectionRoom::close_spare(List& open, Instant since) {
   ClientConnection* oldest = nullptr;
-  Instant since = Clock::now();
   for (auto left = std::min(open.size(), limits::connections_compared); left > 0; --left) {
     ClientConnection& each = open.front();
     open.splice(open.end(), open, open.begin());

@@ -13,6 +13,12 @@ namespace ringside::worker {
 // limits::descriptors_percent_lasting of RLIMIT_NOFILE.
 [[nodiscard]] bool descriptors_are_scarce(const Context&);
 
+// Any client can claim gRPC, so the app must speak HTTP/2. An entry without an app leaves that to the owner.
+[[nodiscard]] inline bool app_may_speak_grpc(const Context& context) {
+  const auto& app = context.view->app_settings;
+  return app.address.empty() || app.protocol == config::AppProtocol::h2c;
+}
+
 class ClientConnection : public boost::intrusive::list_base_hook<> {
  public:
   // Returns the time from which the connection may be closed for a new one, because it is idle or its requests
@@ -35,13 +41,14 @@ class ConnectionRoom {
 
   [[nodiscard]] std::size_t limit(Listener) const;  // most connections of this worker
   // Returns false if a new connection must be refused. At the limit of a listener that needs no credentials, this
-  // function closes a spare connection instead, if it finds one.
+  // function closes a spare connection instead, if it finds one. It also does so before descriptors become scarce.
   [[nodiscard]] bool make_room(Listener);
   void add(ClientConnection&, Listener);
   void remove(ClientConnection&);  // does nothing for a connection that was not added
 
  private:
   using List = boost::intrusive::list<ClientConnection>;
+  bool close_spare(List&, Instant since);  // false: none that it has compared was spare at `since`
   List& list_of(Listener listener) { return lists_[static_cast<std::size_t>(listener)]; }
 
   Context& context_;

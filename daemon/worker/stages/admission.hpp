@@ -24,6 +24,12 @@ class AdmissionStage final : public Stage, RingWaiter {
     context_.lasting_in_flight += lasts_in_flight_;
     return lasts_in_flight_;
   }
+  // Undoes may_last(). The request has been admitted, so it is not refused now.
+  void count_in_flight() {
+    if (request_.metadata.held || count_ == Count::waiting) return;
+    count_as(Count::nothing);
+    count_as(Count::in_flight);
+  }
   [[nodiscard]] std::string why_none_may_last() const {
     if (descriptors_are_scarce(context_)) return "this member is short of file descriptors (ulimit -n)";
     return std::to_string(context_.config.forward.streams) +

@@ -29,19 +29,32 @@ class SlowClientStage final : public Stage {
   }
 
   Next on_body_end() override {
-    if (!forwarding_.has_response()) timer_.cancel();
+    if (forwarding_.has_response()) return Next::go;
+    timer_.cancel();
+    // Otherwise a short pause would take any request out of forward.in_flight.
+    if (std::exchange(is_slow_upload_, false) && !forwarding_.is<forward::AwaitingKey>())
+      admission_.count_in_flight();
     return Next::go;
   }
 
-  // Most long responses become streams, which hold nothing that others wait for. These are not watched.
+  // Until it becomes a stream, a response holds nothing else that others wait for.
   Next on_response(Response& response) override {
     timer_.cancel();
-    if (!response.end && (has_route_limit() || request_.metadata.turn == routes::Turn::body))
+    if (!response.end && holds_place_of_response()) watch(Clock::now(), limits::upload_check_pause);
+    return Next::go;
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (std::holds_alternative<forward::BecomeStream>(action) && forwarding_.is<forward::Replying>() &&
+        !timer_.pending())
       watch(Clock::now(), limits::upload_check_pause);
     return Next::go;
   }
 
-  void on_end() override { timer_.cancel(); }
+  void on_end() override {
+    timer_.cancel();
+    is_slow_upload_ = false;
+  }
 
  private:
   void watch(Instant now, Duration first_check) {
@@ -60,22 +73,29 @@ class SlowClientStage final : public Stage {
     if (is_uploading && !forwarding_.has_response()) {
       slot_.leave_key();
       act(forward::CountAsQueued{});
-      if (!admission_.may_last())
+      is_slow_upload_ = true;
+      if (!admission_.may_last()) {
+        context_.metrics.full_in_flight.add();
         return end({.code = api::Code::overloaded,
                     .detail = "the request's body is slow, and " + admission_.why_none_may_last()});
-      if (is_grpc_call() && forwarding_.accepted()) return;
+      }
+      if (may_be_silent() && forwarding_.accepted()) return;
     }
 
-    const bool waits = (is_uploading && !is_grpc_call()) ||
-                       (forwarding_.has_response() && exchange_.downstream().reply_room() == 0);
-    const std::uint64_t bytes = exchange_.request_body().received() + exchange_.reply_bytes();
+    const bool is_unread = forwarding_.has_response() && exchange_.downstream().reply_room() == 0;
+    const bool waits = (is_uploading && !may_be_silent()) || is_unread;
+    // A socket takes more only after a third of its buffer has drained, so its own count shows the pace.
+    const auto bytes =
+        static_cast<std::int64_t>(exchange_.request_body().received() + exchange_.reply_bytes()) -
+        static_cast<std::int64_t>(is_unread ? exchange_.downstream().reply_in_transit() : 0);
     if (waits) waited_ += now - before;
-    if (!waits || bytes - moved_bytes_ >= limits::stall_bytes) {
+    if (!waits || bytes < moved_bytes_ || std::cmp_greater_equal(bytes - moved_bytes_, limits::stall_bytes)) {
       moved_bytes_ = bytes;
       moved_at_ = now;
     }
     const bool is_stalled = now - moved_at_ >= limits::stall_time;
-    const bool route_has_refused = std::exchange(route_refusals_, route_refusals()) != route_refusals_;
+    const std::uint64_t refusals = route_refusals();
+    const bool route_has_refused = std::exchange(route_refusals_, refusals) != refusals;
 
     if (const auto turn = waits ? wanted_turn_() : std::nullopt; turn && (is_stalled || waited_ >= *turn))
       return end({.code = api::Code::timeout,
@@ -86,8 +106,10 @@ class SlowClientStage final : public Stage {
         return end(stalled("other requests wait for the app (app.max_concurrency)"));
       if (route_has_refused && admission_.route_is_full())
         return end(stalled("its route has reached its concurrency"));
-      if (is_uploading && admission_.fills_last_place()) return end(stalled(admission_.why_none_may_last()));
+      if (admission_.fills_last_place()) return end(stalled(admission_.why_none_may_last()));
     }
+    if (!waits && forwarding_.is_stream() && !holds_place_of_response())
+      return timer_.after(limits::stall_time);
     timer_.after(is_stalled && slot_.has_slot() ? limits::slot_check_pause : limits::upload_check_pause);
   }
 
@@ -99,12 +121,15 @@ class SlowClientStage final : public Stage {
            exchange_.attempt().body_backlog() == 0;
   }
 
-  // The client of a gRPC stream may be silent for long. Any client can claim gRPC, so the app must speak
-  // HTTP/2. An entry without an app cannot know that, and leaves it to the owner.
-  [[nodiscard]] bool is_grpc_call() const {
-    const auto& app = context_.view->app_settings;
-    return is_grpc(request_.http().fields) &&
-           (app.address.empty() || app.protocol == config::AppProtocol::h2c);
+  // The client of a gRPC stream may be silent for long, once the app has had a message to judge it by.
+  [[nodiscard]] bool may_be_silent() const {
+    const RequestBody& body = exchange_.request_body();
+    return is_grpc(request_.http().fields) && app_may_speak_grpc(context_) &&
+           (forwarding_.has_response() || !body.replayable() || has_grpc_message(body.kept()));
+  }
+
+  [[nodiscard]] bool holds_place_of_response() const {
+    return has_route_limit() || request_.metadata.turn == routes::Turn::body;
   }
 
   [[nodiscard]] bool has_route_limit() const {
@@ -142,9 +167,10 @@ class SlowClientStage final : public Stage {
   net::Timer timer_;
   Instant checked_at_{};
   Instant moved_at_{};                // when the client last kept the pace, or nothing waited for it
-  std::uint64_t moved_bytes_ = 0;     // of both bodies, at moved_at_
+  std::int64_t moved_bytes_ = 0;      // of both bodies, at moved_at_
   Duration waited_{};                 // for the client, in total
   std::uint64_t route_refusals_ = 0;  // at checked_at_
+  bool is_slow_upload_ = false;       // the request counts as a long one because of its body
 };
 
 }  // namespace ringside::worker
