@@ -24,7 +24,7 @@ void expect_source(const std::string& where) {
   check_store_name(where);
   std::error_code unknown;  // the store reports a file that cannot be examined
   if (const auto file = file_of(where); file && !std::filesystem::exists(*file, unknown) && !unknown)
-    throw Stop(not_found, "the source " + std::string(*file) + " does not exist");
+    throw Stop(not_found, "the file " + std::string(*file) + " does not exist");
 }
 
 bool is_json(const keys::Stream& stream) {
@@ -140,7 +140,8 @@ class KeyRestorer {
       length += std::ssize(bytes);
       // Only a single message can be too long for the brackets.
       const bool fits = bytes.size() < limits::stream_append_bytes;
-      change("POST", {},
+      change("POST",
+             length == stream.length && !stream.seq.empty() ? Fields{{"Stream-Seq", stream.seq}} : Fields(),
              !is_json(stream) ? std::string(bytes)
              : fits           ? "[" + json_messages(bytes) + "]"
                               : json_messages(bytes));

@@ -59,7 +59,7 @@ class Value {
   mutable std::atomic<std::uint32_t> owners_ = 0;
   const std::uint32_t bytes_, type_;
 };
-// Value::type() of the daemon's own rows. Key listings omit these rows.
+// Value::type() of the daemon's own rows. Key listings and copies omit these rows.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";
 
 class Outbox;  // outbox.hpp

@@ -13,11 +13,14 @@ bool has_method(const Entry& entry, std::string_view method) {
   return entry.rule.methods.empty() || std::ranges::any_of(entry.rule.methods, is_it);
 }
 
-// Returns the methods by which frameworks may replace that of the request. Some take one element of a list.
+// Returns up to two methods by which frameworks may replace that of the request. Some take one element of a list.
 std::vector<std::string> overriding_methods(const http::RequestHead& head) {
   std::vector<std::string> methods;
   const auto add = [&methods](std::string_view list) {
-    while (!list.empty()) methods.emplace_back(http::next_element(list));
+    while (!list.empty() && methods.size() < 2)
+      if (const auto method = http::next_element(list);
+          methods.empty() || !http::equals_ignore_case(method, methods.front()))
+        methods.emplace_back(method);
   };
   for (const auto& field : head.fields)
     if (resembles(field.name, "x-http-method-override") || resembles(field.name, "x-http-method") ||
@@ -30,8 +33,6 @@ std::vector<std::string> overriding_methods(const http::RequestHead& head) {
     if (name.find('%') == name.npos ? resembles(name, "_method") : resembles(decoded_path(name), "_method"))
       add(decoded_path(value));
   }
-  std::ranges::sort(methods);
-  methods.erase(std::ranges::unique(methods).begin(), methods.end());
   return methods;
 }
 

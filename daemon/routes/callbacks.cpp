@@ -1,6 +1,7 @@
 #include "daemon/routes/callbacks.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "daemon/routes/spellings.hpp"
 #include "proto/http/syntax.hpp"
@@ -78,9 +79,12 @@ const Callback* find_callback(const Callbacks& callbacks, std::string_view metho
 
 const Callback* find_callback(const Callbacks& callbacks, const http::RequestHead& head) {
   if (callbacks.empty()) return nullptr;
+  bool has_prefix = false;
   for (const auto& field : head.fields) {
-    const auto rest = behind_script_name(field, head.target);
-    if (const Callback* found = rest ? find_callback(callbacks, head.method, *rest) : nullptr) return found;
+    const auto rest = field.value.empty() ? std::nullopt : behind_script_name(field, head.target);
+    if (!rest) continue;
+    if (std::exchange(has_prefix, true)) return &callbacks.front();  // each would cost a reading of the path
+    if (const Callback* found = find_callback(callbacks, head.method, *rest)) return found;
   }
   return find_callback(callbacks, head.method, head.target);
 }

@@ -147,7 +147,28 @@ bool is_disguised(std::string_view value) {
       return true;
   if (value.size() < 2 || !value.starts_with('"') || !value.ends_with('"'))
     return value.find_first_of(", \t") != value.npos;
-  return http::all_of(value.substr(1, value.size() - 2), http::token_byte);
+  return value.find('\\') != value.npos || http::all_of(value.substr(1, value.size() - 2), http::token_byte);
+}
+
+// Whether the request's Content-Type lets a server find something else than JSON in UTF-8 has under `name`. Clients such
+// as curl call any body a form, so that type alone is no reason.
+bool has_other_reading(const Message& message, std::string_view name) {
+  for (const auto& field : message.fields) {
+    if (field.known != http::Name::content_type) continue;
+    const std::string type = decoded_path(field.value);  // in lower case
+    if (type.find("multipart/") != type.npos) return true;
+    for (auto at = type.find("charset"); at != type.npos; at = type.find("charset", at + 1)) {
+      auto charset =
+          std::string_view(type).substr(std::min(type.find_first_not_of("=\" \t", at + 7), type.size()));
+      charset = charset.substr(0, charset.find_first_of("\"; \t"));
+      if (charset != "utf-8" && charset != "utf8" && charset != "us-ascii" && charset != "iso-8859-1")
+        return true;
+    }
+    for (auto rest = type.find("urlencoded") == type.npos ? std::string_view() : message.body.text;
+         !rest.empty();)
+      if (has_similar_name(take_until(rest, '&'), name)) return true;
+  }
+  return false;
 }
 
 // Finds ;name=value in any segment of the path (RFC 3986 3.3).
@@ -398,6 +419,9 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
       if (found.is_twice) return bad(", or an object around it, is there twice");
       if (found.has_look_alike && head != nullptr)
         return bad(", or an object around it, is there in another spelling");
+      if (found.is_valid && head != nullptr && !part.pointer.empty() &&
+          has_other_reading(message, part.pointer.front()))
+        return bad(" could be read differently because of the Content-Type; send application/json in UTF-8");
       // A response may be a sequence of documents. A request that the app cannot parse is for no key.
       if (!found.is_valid && head != nullptr && message.body.is_whole)
         return missing(" (the body is no JSON object or array)");
@@ -413,6 +437,12 @@ bool Key::reads_same_path(const Message& one, const Message& other) const {
     std::string first, second;
     const Found found = add(part, one, first);
     return found == add(part, other, second) && first == second;
+  });
+}
+
+bool Key::reads_header(std::string_view name) const {
+  return std::ranges::any_of(parts_, [name](const Part& part) {
+    return part.source == Source::header && http::equals_ignore_case(part.text, name);
   });
 }
 

@@ -80,6 +80,7 @@ class Key {
   // Whether the parts that read the path give the same for two requests that match the route.
   [[nodiscard]] bool reads_same_path(const Message&, const Message&) const;
 
+  [[nodiscard]] bool reads_header(std::string_view name) const;
   [[nodiscard]] bool reads(Source source) const {
     return (sources_ >> static_cast<unsigned>(source) & 1U) != 0;
   }

@@ -162,7 +162,12 @@ bool resembles(std::string_view name, std::string_view wanted) noexcept {
     return std::ranges::equal(text.substr(0, wanted.size()), wanted, {}, folded, folded) &&
            (text.size() == wanted.size() || text[wanted.size()] == '[' || text[wanted.size()] == ']');
   };
+  // Servers that read Latin-1 or UTF-8 also trim the blanks of those.
+  const auto is_blank = [](char c) { return c == ' ' || c == '\t' || (c & 0x80) != 0; };
   name = http::trim(name.substr(0, name.find('\0')));
+  if (begins(name)) return true;
+  while (!name.empty() && is_blank(name.front())) name.remove_prefix(1);
+  while (!name.empty() && is_blank(name.back())) name.remove_suffix(1);
   return begins(name) || begins(name.substr(std::min(name.find_first_not_of("[]"), name.size())));
 }
 

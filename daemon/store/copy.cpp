@@ -11,6 +11,9 @@ namespace {
 
 constexpr std::size_t copied_rows_at_once = 2000, copied_bytes_at_once = 1 << 20;
 
+// The daemon's own rows describe the apps that run now, so they are neither copied nor replaced.
+const std::string keys_of_apps = "ringside_state WHERE type <> '" + std::string(keys::own_type) + "'";
+
 // The columns of a table by their types, without `key` and `slice`, which all tables have.
 struct TableColumns {
   std::string table;
@@ -113,6 +116,7 @@ class LiveRows {
   // Returns whether the batch's last row is needed. The rows must come in the order of copied_tables().
   bool keeps(std::string_view table, RowBatch& row) {
     if (table == "ringside_state") {
+      if (row.text("type") == keys::own_type) return false;
       if (has_expired(row)) row.bytes("value") = {};
       return row.bytes("value").data() != nullptr || row.number("alarm") > 0 ||
              row.number("next_message") > 0 || row.number("streams_until") > now_;
@@ -169,12 +173,10 @@ Answer<void> prepare_target(const Tables& from, Tables& to, Identity own, bool r
                    quote(app) + ", or a new one"};
   if (auto done = run_each(to, to.missing); !done) return done;
   bool has_keys = false;
-  auto done =
-      to.run("SELECT 1 FROM ringside_state WHERE type <> '" + std::string(keys::own_type) + "' LIMIT 1",
-             [&](const ResultRow&) {
-               has_keys = true;
-               return Answer<void>();
-             });
+  auto done = to.run("SELECT 1 FROM " + keys_of_apps + " LIMIT 1", [&](const ResultRow&) {
+    has_keys = true;
+    return Answer<void>();
+  });
   if (done && has_keys && !replaces)
     return Failure{to.where +
                    " has state already, and nothing was copied; --replace makes it the same as the source"};
@@ -193,7 +195,7 @@ Answer<Copied> copy_rows(Tables& from, Tables& to, const std::function<void(cons
       batch.add(row);
       if (!live.keeps(each.table, batch))
         batch.drop();
-      else if (each.table == "ringside_state" && batch.text("type") != keys::own_type)
+      else if (each.table == "ringside_state")
         ++sum.keys;
       if (!batch.is_full()) return Answer<void>();
       auto flushed = batch.flush(to, sum);
@@ -230,7 +232,9 @@ Answer<Copied> copy(const Options& from, const Options& to, bool replaces,
     return std::move(ready).error();
 
   for (const TableColumns& each : copied_tables())
-    if (auto emptied = (*target)->run("DELETE FROM " + each.table); !emptied)
+    if (auto emptied =
+            (*target)->run("DELETE FROM " + (each.table == "ringside_state" ? keys_of_apps : each.table));
+        !emptied)
       return std::move(emptied).error();
   const auto copied = copy_rows(**source, **target, on_progress);
   if (!copied) return copied;

@@ -60,7 +60,9 @@ Answer<PgSettings> parse_url(const std::string& url, bool writes) {
                    {"keepalives_idle", "10"},
                    {"keepalives_interval", "1"},
                    {"keepalives_count", "3"},
-                   {"target_session_attrs", writes ? "read-write" : "primary"},
+                   {"target_session_attrs", writes                                  ? "read-write"
+                                            : items_of(settings, "host").size() > 1 ? "primary"
+                                                                                    : "any"},
                    {"fallback_application_name", "ringside"}});
   return settings;
 }

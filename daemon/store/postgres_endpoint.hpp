@@ -15,7 +15,7 @@ namespace ringside::store {
 using PgSettings = std::map<std::string, std::string>;  // libpq's connection parameters, by keyword
 
 // Parses a URL. Fails if libpq is not installed or might misread the URL. No error shows the password.
-// Unless `writes`, a session that may only read is accepted too.
+// Unless `writes`, a session that may only read is accepted too, and so is a standby if it is the only host.
 [[nodiscard]] Answer<PgSettings> parse_url(const std::string& url, bool writes = true);
 
 // All functions are thread-safe.

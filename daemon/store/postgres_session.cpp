@@ -308,7 +308,11 @@ Answer<Status> PgSession::status() {
 std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgConnection&)>& send) {
   PgConnection& to = connection();
   const bool is_block = shards() != nullptr;
+  const bool only_reads = database_->options.prepares == Options::Prepares::nothing;
+  const bool shows_all_rows =
+      only_reads && !to.is_cockroach();  // a policy must not hide a backup's rows silently
   if (is_block) to.send("BEGIN");
+  if (shows_all_rows) to.send("SELECT set_config('row_security', 'off', true)");
   to.send_prepared(
       to.is_cockroach()
           ? "SELECT NULL"
@@ -318,8 +322,8 @@ std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgCon
   if (is_block) to.send("COMMIT");
   auto results = to.results();
   if (!results) return results;
-  const auto first = results->begin() + (is_block ? 1 : 0);
-  if (!first->is_null(0, 0)) {
+  const auto first = results->begin() + is_block + shows_all_rows;
+  if (!first->is_null(0, 0) && !only_reads) {
     to.refuse_standby();
     return std::nullopt;
   }

@@ -1,4 +1,5 @@
 // Tables for PostgreSQL. The connection is never opened again, because its transaction would be lost.
+#include <algorithm>
 #include <thread>
 
 #include "daemon/base/limits.hpp"
@@ -28,6 +29,8 @@ class PgTables final : public Tables {
     const auto distributed = contents->has_citus ? is_distributed(connection_) : Answer<bool>(false);
     if (!distributed) return distributed.error();
     is_distributed_ = *distributed;
+    if (auto whole = contents->has_citus ? check_workers(contents->missing) : Answer<void>(); !whole)
+      return whole;
     connection_.set_timeout(longest_statement);
     if (auto begun = begin_transaction(use_watch); !begun) return begun;
 
@@ -73,6 +76,20 @@ class PgTables final : public Tables {
   Answer<void> commit() override { return run("COMMIT"); }
 
  private:
+  // A table that is created now would exist only at the coordinator.
+  Answer<void> check_workers(const std::vector<std::string>& statements) {
+    const auto creates_table = [](const std::string& sql) { return sql.starts_with("CREATE TABLE "); };
+    if (use_ == Use::read || std::ranges::none_of(statements, creates_table)) return {};
+    const PgRows others =
+        connection_.ask(R"(SELECT FROM pg_dist_partition JOIN pg_class ON pg_class.oid = logicalrelid
+                                             WHERE relname LIKE 'ringside\_%' AND pg_table_is_visible(pg_class.oid))");
+    if (!others) return connection_.failure();
+    if (others.size() == 0) return {};
+    return Failure{where +
+                   " lacks some of its tables, and the others are at the workers of Citus; drop all tables "
+                   "of ringside, and restore a backup"};
+  }
+
   // Citus has no snapshot across its workers, so nobody may write while it is read.
   Answer<void> begin_transaction(Millis watch) {
     const bool is_snapshot = use_ == Use::read && !is_distributed_;

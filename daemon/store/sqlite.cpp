@@ -57,7 +57,8 @@ class File final : public SqlStore, SqliteConnection {
     using enum Finding::Level;
     const auto usable = check_access();
     if (inode_of(path_) == 0) return {usable ? describe_tables({}, {}) : Finding{error, usable.error().text}};
-    const auto contents = read_sound_contents();
+    const auto opened = open_for_reading();
+    const auto contents = opened ? read_contents({}) : opened.error();
     if (!contents) return {{error, contents.error().text}};
     const auto& [has, missing] = *contents;
     if (usable) return {describe_tables(has, missing)};
@@ -260,17 +261,6 @@ class File final : public SqlStore, SqliteConnection {
     if (!contents) return contents.error();
     identity_ = contents->first.identity.value_or(Identity());
     return check_readable(contents->first, contents->second, path_);
-  }
-
-  Answer<ContentsAndMissing> read_sound_contents() {
-    if (auto opened = open_for_reading(); !opened) return std::move(opened).error();
-    auto contents = read_contents({});
-    if (!contents) return contents;
-    std::string damage;
-    if (!execute(compile("PRAGMA quick_check(1)"), {}, [&](const ResultRow& row) { damage = row.text(0); }))
-      return failure();
-    if (damage != "ok") return damaged();
-    return contents;
   }
 
   [[nodiscard]] Answer<void> check_place() const {

@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <tuple>
 
 #include "daemon/base/text.hpp"
 #include "proto/http/message.hpp"
@@ -33,8 +34,12 @@ Answer<void> SqliteConnection::make_folder() const {
 }
 
 Answer<void> SqliteConnection::open_lock(std::optional<LockFile>& into) const {
+  const bool is_new = inode_of(path_ + "-lock") == 0;
   const int fd = ::open((path_ + "-lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0660);
   if (fd < 0) return Failure{path_ + "-lock cannot be opened: " + std::strerror(errno), true};
+  // As SQLite does with its log, so that a command under sudo does not lock the members out.
+  if (struct stat file{}; is_new && ::geteuid() == 0 && ::stat(path_.c_str(), &file) == 0)
+    std::ignore = ::fchown(fd, file.st_uid, file.st_gid);
   into.emplace(fd);
   return {};
 }
@@ -92,7 +97,14 @@ Answer<void> SqliteConnection::open_for_reading() {
   if (!execute(compile("PRAGMA page_size"), {},
                [&](const ResultRow& row) { is_cut = state.size % row.number(0) != 0; }))
     return failure();
-  return is_cut && unlocked_ ? damaged() : Answer<void>();
+  if (is_cut && unlocked_) return damaged();
+  // A read of a damaged page may report no error, and yield a row of nulls.
+  std::string verdict;
+  if (!execute(compile("PRAGMA quick_check(1)"), {}, [&](const ResultRow& row) { verdict = row.text(0); }))
+    return failure();
+  if (verdict == "ok") return {};
+  const auto unchanged = check_snapshot();
+  return unchanged ? damaged() : unchanged;
 }
 
 Answer<void> SqliteConnection::check_snapshot() const {

@@ -26,7 +26,7 @@ class SqliteConnection {
   [[nodiscard]] Answer<void> open_lock(std::optional<LockFile>& into) const;
   // Opens `file`, and creates it if needed. It is path_, or will be renamed to that.
   [[nodiscard]] Answer<void> open_for_writing(const std::string& file);
-  // Opens the file and begins a read transaction. Nothing is written or created, so the folder may be read-only.
+  // Opens the file, begins a read transaction, and checks all its pages. Nothing is written or created, so the folder may be read-only.
   [[nodiscard]] Answer<void> open_for_reading();
   // Call after the last read. Fails if the reads may have seen more than one state of the file.
   [[nodiscard]] Answer<void> check_snapshot() const;
@@ -40,12 +40,12 @@ class SqliteConnection {
   [[nodiscard]] Answer<ContentsAndMissing> read_contents(const Expected&) const;
 
   [[nodiscard]] Failure failure() const;  // of the last call
-  [[nodiscard]] Failure damaged() const;
   [[nodiscard]] Failure locked_out() const;
 
   const std::string path_;
 
  private:
+  [[nodiscard]] Failure damaged() const;
   bool open(const std::string& name, int flags);
   bool begin_reading(const std::string& parameters, const char* setting);
 

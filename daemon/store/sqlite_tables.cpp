@@ -121,7 +121,12 @@ class FileTables final : public Tables, SqliteConnection {
 }  // namespace
 
 Answer<std::unique_ptr<Tables>> file_tables(const std::string& path, Tables::Use use) {
-  auto tables = std::make_unique<FileTables>(path, use);
+  // A link whose file was moved away still says where the file belongs.
+  std::error_code no_link;
+  const auto target = std::filesystem::read_symlink(path, no_link);
+  const bool follows = !no_link && inode_of(path) == 0;
+  auto tables = std::make_unique<FileTables>(
+      follows ? (std::filesystem::path(path).parent_path() / target).string() : path, use);
   if (auto begun = tables->begin(); !begun) return std::move(begun).error();
   return std::unique_ptr<Tables>(std::move(tables));
 }

@@ -16,7 +16,7 @@ from keyed import WAIT_SECONDS, state
 from senders import OwnMembers, call, outcome, send
 from store_case import logged, needs_pgbouncer
 from support import BINARY
-from postgres import PgBouncer
+from postgres import PgBouncer, Postgres
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 DAY_MS = 86_400_000
@@ -75,6 +75,18 @@ class WholeStores(Members):
         self.assertEqual(self.rows(self.store), before)
         self.restart(self.a)
         check_effects()
+
+    def test_the_rows_about_running_apps_are_neither_copied_nor_replaced(self):
+        def write_own(key):
+            self.query(self.store, f"""INSERT INTO ringside_state (key, version, was, value, type, expires, changed)
+                                       VALUES ('{key}', 1, 0, 'process', 'application/vnd.ringside.own', 0, 0)""")
+
+        self.command("state", "check", "--write", self.store)
+        write_own("before")
+        backup = self.back_up()
+        write_own("later")
+        self.copy(backup, self.store)
+        self.assertEqual([self.query(each, "SELECT count(*) FROM ringside_state") for each in (backup, self.store)], ["0", "2"])
 
     def test_a_copy_names_every_column(self):
         """A column that the copy does not know would get its default."""
@@ -218,6 +230,7 @@ class SingleKeys(Members):
         self.post("k", Idempotency_Key="earlier")
         first = self.sent(send(self.a, "k", Ringside_Delay="1h"))
         self.create("k", data := noise(300_000), Stream_TTL="600")
+        self.append("k", b"5", Stream_Seq="5")
         same = self.create("k", b"same", name="same")
         self.create("k", b'[1,[2]]', name="ü/json", Content_Type=JSON)
         self.close("k", b'"three"', name="ü/json", Content_Type=JSON)
@@ -237,7 +250,8 @@ class SingleKeys(Members):
         self.assertEqual(self.query(self.store, "SELECT expires FROM ringside_state WHERE key = 'k'"), "0")
         self.assertEqual((closed.json(), closed["Stream-Closed"], stream(self.a, "k")["Stream-TTL"]), ([1, [2], "three"], "true", "600"))
         self.assertTrue([self.content("k"), self.content("k", lost), self.content("k", name="later"), self.content("k", same, name="same")]
-                        == [data, GONE, MISSING, b""])
+                        == [data + b"5", GONE, MISSING, b""])
+        self.assertEqual(stream(self.a, "k", "POST", b"5", Stream_Seq="5").status, 409)
         self.assertEqual((self.listed("k", "id"), self.post("k", b"+", Idempotency_Key="later")["Ringside-Repeat"]), ([second], "replayed"))
 
     def test_a_prefix_is_restored_through_any_member_and_newer_keys_go_only_with_replace(self):
@@ -351,6 +365,17 @@ class File(WholeStores, SingleKeys, Files, OwnMembers):
                 self.command("state", "check", backup, code=1)
         self.assertEqual(self.rows(self.store), before)
 
+    def test_a_damaged_page_is_not_taken_for_a_row_that_has_expired(self):
+        self.begin()
+        for number in range(20):
+            self.put(f"k{number}", b"x" * 100)
+        backup = self.back_up()
+        with path_of(backup).open("r+b") as file:
+            file.seek(int(self.query(backup, "SELECT rootpage FROM sqlite_master WHERE name = 'ringside_state'")) * 4096 - 130)
+            file.write(bytes(130))
+        for words in ["copy", backup, self.new_file()], ["get", "k7", "--from", backup]:
+            self.assertIn("move it away", self.command("state", *words, code=1))
+
     def test_the_log_of_a_file_that_was_moved_away_does_not_reach_the_restored_one(self):
         self.begin()
         self.put("k", b"1")
@@ -392,6 +417,14 @@ class Server(WholeStores, SingleKeys, Databases, OwnMembers):
         self.copy(self.store.replace("//ringside@", "//reader@"), other, "--password-file", password)
         self.assertEqual(self.command("state", "get", "k", "--from", other), "1")
 
+    def test_a_standby_is_a_source(self):
+        self.begin()
+        self.put("k", b"1")
+        standby = self.enterContext(Postgres(fsync=False, standby_of=self.server))
+        source = self.store.replace(f":{self.server.port}/", f":{standby.port}/")
+        self.copy(source, backup := self.new_file())
+        self.assertEqual([self.command("state", "get", "k", "--from", each) for each in (source, backup)], ["1", "1"])
+
     def test_a_dump_is_restored_and_renewed(self):
         self.begin()
         kept = self.create("k", b"one;")
@@ -399,7 +432,7 @@ class Server(WholeStores, SingleKeys, Databases, OwnMembers):
         self.server.run("pg_dump", "--format=custom", "--table=ringside_*", "--file", dump, url)
         lost = self.append("k", b"two;")
         self.a.kill()
-        self.server.run("pg_restore", "--clean", "--single-transaction", "--dbname", url, dump)
+        self.server.run("pg_restore", "--clean", "--if-exists", "--single-transaction", "--dbname", url, dump)
         self.command("state", "renew", self.store)
         self.restart(self.a)
         self.assertEqual(stream(self.a, "k", "POST", b"new;last", **producer(0)).status, 200)

@@ -158,6 +158,15 @@ class Distribution(OnCitus):
             code, _, said = run("state", "copy", *stores, "--replace", timeout=WAIT_SECONDS)
             self.assertEqual((code, "is in use" in said, remedy in said), (1, True, True), said)
 
+    def test_a_restore_creates_no_table_beside_distributed_ones(self):
+        backup = f"file:{self.folder}/backup.db"
+        self.start(self.database.store(), "a")
+        self.stop()
+        self.assertEqual(run("state", "copy", self.database.store(), backup, timeout=WAIT_SECONDS)[0], 0)
+        self.database.sql("DROP TABLE ringside_chunks")
+        code, _, said = run("state", "copy", backup, self.database.store(), "--replace", timeout=WAIT_SECONDS)
+        self.assertEqual((code, "drop all tables" in said), (1, True), said)
+
     def test_workers_refuse_the_changes_of_an_earlier_generation(self):
         """Without the coordinator a member cannot learn of the generation before it writes."""
         self.start(self.database.store(), "a")

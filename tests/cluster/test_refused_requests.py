@@ -39,7 +39,7 @@ class Stays(ClusterTest):
         self.cluster.start()
         self.assertEqual(ask(host, "/rooms/game").status, 200)
         self.assertEqual(ask(host, "/rooms/" + "x" * 4000)["Ringside-Error"], "bad_key")
-        for status in (401, 404, 500):
+        for status in (307, 401, 404, 500):
             for room in ("game", status):
                 self.assertEqual(ask(host, f"/rooms/{room}", reply(status=status)).status, status)
         self.assertEqual(ask(host, "/rooms/socket", WEBSOCKET | reply(status=403)).status, 403)
@@ -104,6 +104,7 @@ class StoredResponses(TwoHosts):
     def test_a_refusal_is_stored_only_for_a_key_with_a_row_or_with_a_change(self):
         host = self.start_alone(self.answer)
         self.assertEqual([self.send(host, 1, 404) for _ in range(2)], [(404, None)] * 2)
+        self.assertEqual([self.send(host, 1, 307) for _ in range(2)], [(307, None)] * 2)
         self.assertEqual([sql(self.folder, f"SELECT * FROM {table} WHERE key = 'k'") for table in ("ringside_state", "ringside_answers")],
                          ["", ""])
         self.assertEqual([self.send(host, 2, 402, **{"X-Change": "1"}) for _ in range(2)], [(402, None), (402, "replayed")])
@@ -113,6 +114,7 @@ class StoredResponses(TwoHosts):
         host = self.start_alone(self.answer, "--state-answers-per-key", "32KiB")
         self.assertEqual(self.send(host, "first"), (200, None))
         self.assertEqual({self.send(host, f"stranger-{name}", 404, 500) for name in range(100)}, {(404, None)})
+        self.assertEqual({self.send(host, f"redirected-{name}", 302, 500) for name in range(100)}, {(302, None)})
         self.assertEqual(self.send(host, "second"), (200, None))
         self.assertLess(int(sql(self.folder, "SELECT count(*) FROM ringside_answers")), 6)
 

@@ -2,6 +2,7 @@
 import contextlib
 import http.server
 import itertools
+import pathlib
 import resource
 import select
 import socket
@@ -57,7 +58,7 @@ class SlowClients(ClusterTest):
     def start(self, *flags, names="a", routes=ROUTES):
         """The app reads the whole body. It answers /bytes/N with N bytes, /events with a head and then nothing, and /hold never."""
         self.heads = heads = []
-        over = threading.Event()
+        self.over = over = threading.Event()
         self.addCleanup(over.set)
 
         class App(http.server.BaseHTTPRequestHandler):
@@ -71,6 +72,7 @@ class SlowClients(ClusterTest):
                     self.close_connection = True
                 elif self.path.endswith("/hold"):
                     over.wait()
+                    self.close_connection = True
                 elif self.path.endswith("/events"):
                     self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n")
                     over.wait()
@@ -241,6 +243,13 @@ class Places(SlowClients):
         self.assertEqual(status_of(upload), 408)
 
 
+class Fields(SlowClients):
+    def test_a_key_is_not_taken_from_a_field_that_ringside_replaces(self):
+        self.start(routes='[{match: "/**", key: "{header:X-Forwarded-Host}"}]')
+        answer = fetch(self.entry.ingress_port, "/", headers={"X-Forwarded-Host": "other"})
+        self.assertEqual((answer.status, answer["Ringside-Error"]), (400, "bad_key"))
+
+
 class Slots(SlowClients):
     def test_a_small_body_takes_its_slot_when_it_is_complete(self):
         self.start_without_turns("--app-max-concurrency", "1")
@@ -261,6 +270,27 @@ class Slots(SlowClients):
             waiting = self.send("/any/x", LARGE)
         waiting.sendall(bytes(930_000))
         self.assertEqual([status_of(client) for client in (*uploads, waiting)], [200] * 4)
+
+    def test_neither_asking_for_events_nor_leaving_gets_a_request_past_the_slots(self):
+        self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "100ms")
+        asked = "Accept: text/event-stream\r\n"
+        self.send("/any/x", asked + SMALL, "GET")
+        self.assertEqual([self.status("/any/x"), status_of(self.send("/any/events", asked + "\r\n", "GET")), self.status("/any/x")], [200] * 3)
+        leaving = self.send("/any/hold", method="GET")
+        self.wait_for_heads(4)
+        leaving.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        leaving.close()
+        self.assertEqual([status_of(self.send("/any/x", fields + "\r\n", "GET")) for fields in ("", asked)], [503, 503])
+        self.assertEqual(len(self.heads), 4)
+        self.over.set()
+        self.wait(lambda: self.status("/any/x") == 200, "the slot is free when the app has ended")
+
+    def test_unread_responses_leave_a_thread_of_the_app_to_others(self):
+        self.start_without_turns("--app-max-concurrency", "4")
+        for _ in range(4):
+            self.send(f"/any/bytes/{64 * MIB}", method="GET")
+        self.wait(lambda: metric(self.entry, "ringside_request_streams") == 4, "the responses count as streams")
+        self.wait(lambda: metric(self.entry, "ringside_request_streams") == 3, "one is broken off")
 
     def test_a_stalled_upload_gives_its_slot_to_a_request_that_waits(self):
         self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "8s", names="ab")
@@ -314,6 +344,21 @@ class Memory(SlowClients):
         body = '{"x": "' + "x" * (1010 * KIB) + '", "id": "k"}'
         self.wait(lambda: status_of(self.send("/json", f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}")) == 200,
                   "another body is served")
+
+    @pytest.mark.release_only
+    def test_idle_http2_connections_keep_no_memory_of_their_large_heads(self):
+        def resident_mib():
+            return int(pathlib.Path(f"/proc/{self.entry.daemon.pid}/statm").read_text(encoding="ascii").split()[1]) * resource.getpagesize() / MIB
+
+        self.start_without_turns()
+        fields = [(f"x-{number}", "x" * 120) for number in range(90)]
+        requests = PREFACE + frame(SETTINGS) + b"".join(http2_head(2 * i + 1, "GET", "/any/x", True, fields) for i in range(60))
+        for count in range(1, 31):
+            if count == 6:
+                before = resident_mib()
+            self.connect(requests)
+            self.wait(lambda: len(self.heads) == 60 * count and metric(self.entry, "ringside_requests_in_flight") == 0, "the requests are over")
+        self.assertLess(resident_mib() - before, 12)  # the heads alone have 16 MiB
 
     @pytest.mark.release_only
     def test_http2_clients_that_read_no_response_are_closed_at_256_mib(self):

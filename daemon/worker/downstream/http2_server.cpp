@@ -29,6 +29,10 @@ void ServedStream::begin_for_peer(const http::RequestHead& head, bool end) {
 void ServedStream::begin_for_client(const http::RequestHead& head, const Client& client, bool end) {
   body_ended_ = end;
   wants_continue_ = head.expect_continue;
+  constexpr std::size_t usual_head_bytes = 8 * 1024;
+  std::size_t bytes = head.target.size();
+  for (const auto& field : head.fields) bytes += sizeof(field) + field.name.size() + field.value.size();
+  is_large_ = bytes > usual_head_bytes;
   request_.begin(head, client, end);
 }
 
@@ -243,11 +247,19 @@ void Http2Server::give_up() {
   close();
 }
 
+// A burst of requests must not leave memory behind for as long as its connection stays open.
+void Http2Server::free_spent_when_idle() {
+  if (Clock::now() - used_at_ < limits::stall_time) return spent_timer_.at(used_at_ + limits::stall_time);
+  spent_.resize(std::min<std::size_t>(spent_.size(), 1));
+}
+
 void Http2Server::flush() {
   const std::size_t most = sender_ == Sender::peer ? limits::link_streams_kept : limits::client_streams_kept;
   for (auto& stream : closed_streams_)
-    if (spent_.size() < most) spent_.push_back(std::move(stream));
+    if (spent_.size() < most && !stream->is_large()) spent_.push_back(std::move(stream));
   closed_streams_.clear();
+  if (!closed_ && sender_ == Sender::client && spent_.size() > 1 && !spent_timer_.pending())
+    free_spent_when_idle();
   if (!closed_ && stream_.backlog() > 0) stream_.flush();  // first sends the bytes left from an earlier write
   while (!closed_ && session_.wants_write() && stream_.backlog() == 0) {
     session_.take_output(stream_.out(), limits::link_buffer_bytes);
@@ -332,6 +344,7 @@ void Http2Server::close() {
   if (std::exchange(closed_, true)) return;
   timer_.cancel();
   unread_timer_.cancel();
+  spent_timer_.cancel();
   context_.unread_bytes -= std::exchange(unread_, 0);
   watch_.end();
   for (auto& [id, stream] : streams_) stream->gone();

@@ -41,6 +41,7 @@ class ServedStream final : public Downstream {
   }
   void cut(Cut what) { request_.cut(what); }
   [[nodiscard]] bool active() const { return request_.active(); }
+  [[nodiscard]] bool is_large() const { return is_large_; }  // it would keep much memory if it were reused
   [[nodiscard]] Instant stalled_since() const { return request_.stalled_since(); }
 
   void send_continue() override;
@@ -72,6 +73,7 @@ class ServedStream final : public Downstream {
   bool wants_continue_ = true;  // 100 Continue is still to be sent; it tells a peer "request accepted"
 
   ClientRequest request_;
+  bool is_large_ = false;
 };
 
 enum class Sender : std::uint8_t { peer, client };
@@ -138,6 +140,7 @@ class Http2Server final : public net::StreamEvents,
   void rest();
   void response_ended(http2::StreamId);
   void count_unread();
+  void free_spent_when_idle();
   [[nodiscard]] bool crowded() const;
   void count_out(std::size_t bytes);
   [[nodiscard]] bool awaits_answer() const override { return false; }
@@ -162,6 +165,7 @@ class Http2Server final : public net::StreamEvents,
   Instant used_at_ = Clock::now();  // when a client's connection began, or its last response was complete
   std::size_t unread_ = 0;          // this connection's part of Context::unread_bytes
   net::Timer unread_timer_{context_.timers, [this] { count_unread(); }};
+  net::Timer spent_timer_{context_.timers, [this] { free_spent_when_idle(); }};
 
   std::string_view origin_ = context_.self_address;  // this node's address when it accepted the connection
   std::string remote_host_ = sender_ == Sender::peer ? stream_.remote_host() : std::string();

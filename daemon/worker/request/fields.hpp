@@ -152,6 +152,12 @@ struct ReplyNotes {
 // because zero means "never expires". On failure, returns a message for the user.
 [[nodiscard]] Result<Millis, std::string> parse_ttl(std::string_view);
 
+// Whether the app has not served a request. A 307 or 308 asks for the same request elsewhere (RFC 9110 15.4.8), and
+// frameworks send it before any check of a login.
+[[nodiscard]] inline bool is_refusal(int status) noexcept {
+  return status >= 400 || status == 307 || status == 308;
+}
+
 // A response head that owns its bytes, for a response that has to wait.
 class OwnedReply {
  public:

@@ -308,6 +308,17 @@ std::string_view upgrade_of(const http::RequestHead& head, Upgrades permitted) {
   return {};
 }
 
+// The app would get ringside's value of such a field, and the key of the client's.
+void refuse_replaced_field(const http::RequestHead& head, routes::Decision& decision) {
+  for (const auto& field : head.fields)
+    if (http::is_forwarding(field.known) &&
+        std::ranges::any_of(decision.entry->keys,
+                            [&](const routes::Key& key) { return key.reads_header(field.name); })) {
+      decision.kind = routes::Decision::Kind::bad_key;
+      decision.text = "the key is in " + std::string(field.name) + ", which counts only from ingress.trusted";
+    }
+}
+
 void ingress_route(const http::RequestHead& head, const Client& client, const config::Config& config,
                    const routes::Table& table, Route& out, routes::Body body) {
   using Kind = routes::Decision::Kind;
@@ -315,6 +326,9 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
   auto& decision = out.decision;
   const std::string address = table.wants_client() ? address_of_client(head, client, config) : std::string();
   routes::decide(head, config.ingress.hosts, table, address, decision, body);
+  if (decision.kind == Kind::key && decision.entry != nullptr &&
+      client.forwarded == config::ForwardedFields::replace)
+    refuse_replaced_field(head, decision);
   out.body_read = body.text.size();
   switch (decision.kind) {
     case Kind::server: return;

@@ -98,18 +98,27 @@ class AppStage final : public Stage, AppWaiter {
 class AppSlotStage final : public Stage, AppQueue::Request {
  public:
   AppSlotStage(HttpExchange& exchange, TimingStage& timing)
-      : Stage(exchange), timing_(timing), retry_(context_.timers, [this] { retry_upload(); }) {}
+      : Stage(exchange),
+        timing_(timing),
+        retry_(context_.timers, [this] { retry_upload(); }),
+        grace_(context_.timers, [this] { release(); }) {}
 
   void release() {
     retry_.cancel();
+    grace_.cancel();
     context_.app_queue->leave(*this);
   }
   void leave_key() { context_.app_queue->leave_key(*this); }
   using AppQueue::Request::has_slot;
   [[nodiscard]] bool is_wanted(Instant since) const { return context_.app_queue->is_wanted(*this, since); }
 
+  // An unread response blocks a thread of the app as a stalled upload does. Returns false if their share is full.
+  [[nodiscard]] bool count_as_unread() { return context_.app_queue->enter_upload(*this); }
+  void count_as_read() { context_.app_queue->leave_upload(*this); }
+
+  // Any client can ask for an event stream, so only a route's long polls need no slot.
   Next on_app() override {
-    if (request_.metadata.held) return Next::go;
+    if (request_.metadata.held && !request_.is_event_stream()) return Next::go;
     if (!may_ask()) {
       retry_.after(limits::slot_check_pause);
       return wait();
@@ -118,8 +127,9 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     // The turn queue limits a key's requests, except calls from the app, which may run in their caller's turn.
     const bool has_queued =
         request_.has_key() && context_.key_service->gives_turns() && request_.metadata.callers.empty();
-    const auto hash =
-        request_.key.empty() || has_queued ? std::nullopt : std::optional(forwarding_.routing().key_hash());
+    const auto hash = request_.key.empty() || has_queued || request_.metadata.held
+                          ? std::nullopt
+                          : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {
       case AppQueue::Entry::go: return Next::go;
       case AppQueue::Entry::wait: return wait();
@@ -134,6 +144,11 @@ class AppSlotStage final : public Stage, AppQueue::Request {
         break;
     }
     return Next::stop;
+  }
+
+  // Some servers send the head of an event stream only with its first event.
+  void on_send(UpstreamHead&) override {
+    if (request_.metadata.held && has_slot()) grace_.after(limits::stream_grace);
   }
 
   Next on_body_end() override {
@@ -153,13 +168,32 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     return Next::go;
   }
 
-  Next on_response(Response&) override {
+  Next on_response(Response& response) override {
     leave_key();
+    if (outlives_client_) {
+      exchange_.finish();
+      return Next::stop;
+    }
+    if (request_.metadata.held && !response.end) release();
     return Next::go;
   }
 
+  // A thread goes on with its request, so the slot stays taken. An app that watches for the end of its input stops.
+  void on_client_left(std::optional<Instant>& until) override {
+    if (until || !has_slot() || !forwarding_.is<forward::Attempting>() || !exchange_.body_finished() ||
+        !exchange_.attempt().active() || !exchange_.attempt().sent() || !exchange_.attempt().break_off_body())
+      return;
+    leave_key();
+    outlives_client_ = true;
+    until = Clock::now() +
+            (request_.metadata.held ? Millis(limits::stream_grace) : context_.config.forward.timeout);
+  }
+
   void on_half_close() override { leave_key(); }
-  void on_end() override { release(); }
+  void on_end() override {
+    release();
+    outlives_client_ = false;
+  }
 
  private:
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
@@ -185,7 +219,9 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   TimingStage& timing_;
-  net::Timer retry_;  // pending while the request is an upload beyond the share of uploads
+  net::Timer retry_;              // pending while the request is an upload beyond the share of uploads
+  net::Timer grace_;              // pending while a request for an event stream has a slot and no response
+  bool outlives_client_ = false;  // only to keep its slot; nobody needs the response
 };
 
 }  // namespace ringside::worker

@@ -24,9 +24,9 @@ class SessionStage final : public Stage {
 
   Next on_response(Response& response) override {
     const bool at_app = forwarding_.at_app();
-    if (request_.metadata.session && at_app && response.head.status < 400) count(response.head);
-    const bool is_refusal = !at_app && api::find_row(response.notes.error) != nullptr;
-    if (!request_.sessions.empty() && !is_refusal) mark(response);
+    if (request_.metadata.session && at_app && !is_refusal(response.head.status)) count(response.head);
+    const bool is_own_error = !at_app && api::find_row(response.notes.error) != nullptr;
+    if (!request_.sessions.empty() && !is_own_error) mark(response);
     return Next::go;
   }
 

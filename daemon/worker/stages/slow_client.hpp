@@ -101,6 +101,10 @@ class SlowClientStage final : public Stage {
       return end({.code = api::Code::timeout,
                   .detail = "the request's body is too slow, and other requests wait for the key",
                   .remedy = "Send the body faster, and without long pauses."});
+    if (forwarding_.is_stream() && forwarding_.at_app() && !is_uploading) {
+      if (!is_stalled) slot_.count_as_read();
+      if (is_stalled && !slot_.count_as_unread()) return end(stalled("others keep the app waiting too"));
+    }
     if (is_stalled) {
       if (slot_.is_wanted(before))
         return end(stalled("other requests wait for the app (app.max_concurrency)"));

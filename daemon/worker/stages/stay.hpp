@@ -112,7 +112,7 @@ class RequestStay {
   void offer_hint(std::string_view member) { hint_ = member; }  // call before judge()
   // Call for the head of the response, from this node's app or from another member.
   void judge(const Response& response) {
-    const bool is_ok = response.head.status < 400, is_call = is_grpc_type(response.notes.content_type);
+    const bool is_ok = !is_refusal(response.head.status), is_call = is_grpc_type(response.notes.content_type);
     const bool is_accepted = is_ok && (!is_call || grpc_status_of(response.head, {}) == "0");
     awaits_verdict_ = is_ok && !is_accepted && !response.end;
     using enum keys::Stay::GrantEnd;

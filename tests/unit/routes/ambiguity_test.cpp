@@ -137,6 +137,7 @@ TEST_CASE("a method or a prefix that would select another route is refused") {
   CHECK(decided(rules, {"/k/a", {{"X-HTTP-Method-Override", "DELETE"}}}) == "a");
   CHECK(decided(rules, {"/k/a", {{"X-HTTP-Method", "PUT, DELETE"}}, "POST"}) == "AMBIGUOUS");
   CHECK(decided(rules, {"/k/a?x&%5Fmethod=DELETE", {}, "POST"}) == "AMBIGUOUS");
+  CHECK(decided(rules, {"/k/a?_method=put", {{"X-HTTP-Method", "PUT"}}, "POST"}) == "rest");
   CHECK(decided(rules, {"/k/a?method=DELETE&_method=PUT", {}, "POST"}) == "rest");
   CHECK(decided(rules, {"/x/k/a", {{"Script_Name", "/x"}}}) == "AMBIGUOUS");
   CHECK(decided(rules, {"/k/a", {{"Script_Name", "/x"}}}) == "a");
@@ -181,6 +182,8 @@ TEST_CASE("a cookie that a server could read differently is refused") {
   for (const std::string_view cookies :
        Texts{"s_id=a; s_id=a", R"(x="1 2"; y={"z":1, "s_id":2}; flag; s_id=a)", "x=1; x=2;s_id=a"})
     CHECK(key_of(cookies) == "a");
+  for (const std::string_view cookies : Texts{"\xa0s_id=b", "s_id\x85=b", R"(s_id="\\")"})
+    CHECK(key_of(cookies) == "BAD");
   CHECK(key_of("s_id=s%3Aa.b%2Fc") == "s%3Aa.b%2Fc");
   CHECK(decided(by({"{cookie:s ~ \\w+}"}), {"/", {{"Cookie", R"(s="a")"}}}) == "a");
   CHECK(decided(by({"{cookie:s}"}), {"/", {{"Cookie", "s=a"}, {"Cookie", "x=1"}}}) == "BAD");
@@ -200,6 +203,20 @@ TEST_CASE("a JSON body in which a parser could find another value is refused") {
   CHECK(decided(rules, {.body = R"({"ID": 1, "task": {"_id": 2, "x": {"ID": 3}, "id": "a"}})"}) == "a");
   for (const std::string_view body : Texts{"", " ", "{}", "text", std::string_view("\0\0\0\0{\n", 6)})
     CHECK(decided(rules, {.target = "/?id=q", .body = body}) == "q");
+}
+
+TEST_CASE("a JSON body is refused if its Content-Type gives it another reading") {
+  const auto key_with = [](std::string_view type, std::string_view body = R"({"id": "a"})") {
+    return decided(by({"{json:/id}"}),
+                   {"/", {{"Content-Type", type, http::Name::content_type}}, "POST", body});
+  };
+  for (const char* type :
+       {"application/json; charset=UTF-7", "a/b;charset=\"utf-16\"", "multipart/form-data"})
+    CHECK(key_with(type) == "BAD");
+  for (const char* type :
+       {"application/json; charset=\"UTF-8\"", "text/plain", "application/x-www-form-urlencoded"})
+    CHECK(key_with(type) == "a");
+  CHECK(key_with("application/x-www-form-urlencoded", R"({"id": "a", "x": "&id&"})") == "BAD");
 }
 
 }  // namespace ambiguity_test
