@@ -145,29 +145,38 @@ bool is_disguised(std::string_view value) {
     if (const auto byte = http::percent_decode(value.substr(at, 3));
         byte && http::is_letter_or_digit(byte->front()))
       return true;
+  // In Latin-1 the bytes 0x85 and 0xA0 are white space, which servers trim.
+  constexpr std::string_view trimmed = "\x85\xa0";
+  if (value.find_first_of(trimmed) == 0 || (!value.empty() && trimmed.find(value.back()) != trimmed.npos))
+    return true;
   if (value.size() < 2 || !value.starts_with('"') || !value.ends_with('"'))
-    return value.find_first_of(", \t") != value.npos;
+    return value.starts_with('"') || value.find_first_of(", \t") != value.npos;
   return value.find('\\') != value.npos || http::all_of(value.substr(1, value.size() - 2), http::token_byte);
 }
 
-// Whether the request's Content-Type lets a server find something else than JSON in UTF-8 has under `name`. Clients such
-// as curl call any body a form, so that type alone is no reason.
+// Whether a server may read the body as something other than JSON in UTF-8, and find another value for `name`.
+// Clients such as curl call any body a form, so that type alone is no reason. Rack takes a body without a type
+// for a form.
 bool has_other_reading(const Message& message, std::string_view name) {
+  bool has_type = false, is_form = false;
   for (const auto& field : message.fields) {
+    is_form |= field.known == http::Name::connection && http::list_contains(field.value, "content-type");
     if (field.known != http::Name::content_type) continue;
     const std::string type = decoded_path(field.value);  // in lower case
     if (type.find("multipart/") != type.npos) return true;
     for (auto at = type.find("charset"); at != type.npos; at = type.find("charset", at + 1)) {
       auto charset =
-          std::string_view(type).substr(std::min(type.find_first_not_of("=\" \t", at + 7), type.size()));
-      charset = charset.substr(0, charset.find_first_of("\"; \t"));
-      if (charset != "utf-8" && charset != "utf8" && charset != "us-ascii" && charset != "iso-8859-1")
+          std::string_view(type).substr(std::min(type.find_first_not_of("=\"' \t", at + 7), type.size()));
+      charset = charset.substr(0, charset.find_first_of("\"',; \t"));
+      if (charset != "utf-8" && charset != "utf8" && charset != "us-ascii" && charset != "ascii" &&
+          charset != "iso-8859-1")
         return true;
     }
-    for (auto rest = type.find("urlencoded") == type.npos ? std::string_view() : message.body.text;
-         !rest.empty();)
-      if (has_similar_name(take_until(rest, '&'), name)) return true;
+    has_type |= !type.empty() && type.front() != ';' && type.front() != ',';
+    is_form |= type.find("urlencoded") != type.npos;
   }
+  for (auto rest = is_form || !has_type ? message.body.text : std::string_view(); !rest.empty();)
+    if (has_similar_name(take_until(rest, '&'), name)) return true;
   return false;
 }
 

@@ -227,7 +227,7 @@ struct TlsSession::Impl {
 
 namespace {
 
-TlsSession::Impl& session_of(SSL* ssl) {
+TlsSession::Impl& session_of(const SSL* ssl) {
   return *static_cast<TlsSession::Impl*>(SSL_get_app_data(ssl));
 }
 
@@ -368,6 +368,15 @@ int choose_http(SSL*, const unsigned char** out, unsigned char* size, const unsi
   return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
+// OpenSSL refuses a renegotiation with a warning and goes on. The warnings would pile up in the output.
+void end_at_renegotiation(const SSL* ssl, int where, int alert) {
+  if (where != SSL_CB_WRITE_ALERT || (alert & 0xff) != SSL_AD_NO_RENEGOTIATION) return;
+  auto& session = session_of(ssl);
+  session.detail = "it has asked for a renegotiation";
+  session.fail(TlsErrc::broken);
+  BIO_reset(session.in);
+}
+
 ContextPtr new_http_context(const SSL_METHOD* method) {
   ContextPtr made(SSL_CTX_new(method));
   if (!made) std::abort();
@@ -503,6 +512,7 @@ Result<TlsPtr, std::string> Tls::for_clients(const CertificateFiles& files) {
   Tls::Impl impl{.proof = Proof::server};
   impl.server = new_http_context(TLS_server_method());
   SSL_CTX_set_alpn_select_cb(impl.server.get(), choose_http, nullptr);
+  SSL_CTX_set_info_callback(impl.server.get(), end_at_renegotiation);
   if (auto fault = load_certificate(impl.server.get(), files, ""); !fault.empty()) return fault;
   return std::make_shared<const Tls>(std::move(impl));
 }

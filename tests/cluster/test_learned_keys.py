@@ -187,11 +187,11 @@ class Learning(ThreeHosts):
             self.assertEqual(self.apps_of(f"/files/{key}"), {self.hosts[0].owner(key)})
         self.assertLessEqual(placed(self.hosts), before)
 
-    def test_a_response_names_a_key_only_with_a_status_below_400(self):
-        for status in (201, 303, 400, 404, 500):
+    def test_a_response_names_a_key_only_if_the_app_has_served_the_request(self):
+        for status in (201, 303, 307, 400, 404, 500):
             with self.subTest(status=status):
                 key, maker = self.make(lambda entry, key, status=status: ask(entry, "/files/", location(key, status), b"")["X-App"])
-                self.assertEqual(self.apps_of(f"/files/{key}"), {maker if status < 400 else self.hosts[0].owner(key)})
+                self.assertEqual(self.apps_of(f"/files/{key}"), {maker if status in (201, 303) else self.hosts[0].owner(key)})
 
     def test_another_route_and_the_api_lead_to_the_holder(self):
         key, holder = self.make_file()

@@ -68,11 +68,15 @@ class SlowClients(ClusterTest):
                 if self.path != "/":
                     heads.append(self.path)
                 length = MIB if "Transfer-Encoding" in self.headers else int(self.headers.get("Content-Length", 0))
-                if len(self.rfile.read(length)) < length:
-                    self.close_connection = True
-                elif self.path.endswith("/hold"):
+                is_cut = len(self.rfile.read(length)) < length
+                if self.path.endswith("/hold"):
                     over.wait()
                     self.close_connection = True
+                elif is_cut:
+                    self.close_connection = True
+                elif self.path.endswith("/socket"):
+                    self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
+                    over.wait()
                 elif self.path.endswith("/events"):
                     self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n")
                     over.wait()
@@ -285,10 +289,38 @@ class Slots(SlowClients):
         self.over.set()
         self.wait(lambda: self.status("/any/x") == 200, "the slot is free when the app has ended")
 
+    def test_a_request_keeps_its_slot_beyond_its_own_timeout(self):
+        self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "100ms")
+        self.assertEqual(status_of(self.send("/any/hold", "Ringside-Timeout: 500ms\r\n\r\n", "GET")), 504)
+        self.assertEqual(self.status("/any/x"), 503)
+        self.over.set()
+        self.wait(lambda: self.status("/any/x") == 200, "the slot is free when the app has ended")
+
+    def test_a_request_keeps_its_slot_if_its_client_leaves_during_the_upload(self):
+        self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "100ms")
+        leaving = self.send("/any/hold", LARGE)
+        self.wait_for_heads(1)
+        leaving.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        leaving.close()
+        self.assertEqual([self.status("/any/x") for _ in range(3)], [503] * 3)
+        self.over.set()
+        self.wait(lambda: self.status("/any/x") == 200, "the slot is free when the app has ended")
+
+    def test_a_websocket_needs_no_slot_once_it_is_accepted(self):
+        self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "100ms")
+        asked = "Connection: upgrade\r\nUpgrade: websocket\r\n\r\n"
+        self.assertEqual([status_of(self.send("/any/socket", asked, "GET")) for _ in range(4)], [101] * 4)
+
     def test_unread_responses_leave_a_thread_of_the_app_to_others(self):
+        self.check_unread_responses("\r\n")
+
+    def test_unread_responses_leave_a_thread_also_if_their_clients_asked_for_events(self):
+        self.check_unread_responses("Accept: text/event-stream\r\n\r\n")
+
+    def check_unread_responses(self, rest):
         self.start_without_turns("--app-max-concurrency", "4")
         for _ in range(4):
-            self.send(f"/any/bytes/{64 * MIB}", method="GET")
+            self.send(f"/any/bytes/{64 * MIB}", rest, "GET")
         self.wait(lambda: metric(self.entry, "ringside_request_streams") == 4, "the responses count as streams")
         self.wait(lambda: metric(self.entry, "ringside_request_streams") == 3, "one is broken off")
 

@@ -174,15 +174,25 @@ class AppSlotStage final : public Stage, AppQueue::Request {
       exchange_.finish();
       return Next::stop;
     }
-    if (request_.metadata.held && !response.end) release();
+    if (response.head.status == 101 ||
+        (request_.metadata.held && response.notes.content_type.starts_with("text/event-stream")))
+      release();
     return Next::go;
+  }
+
+  // A client that sets a short timeout leaves in another way.
+  Next on_timeout(const forward::Facts& facts) override {
+    if (!exchange_.has_client() || !request_.is_limited() || !is_at_work() ||
+        facts.now < forwarding_.deadline() ||
+        exchange_.started() + context_.config.forward.timeout <= facts.now + limits::wait_margin)
+      return Next::go;
+    exchange_.fail_client(forward::Failure::no_answer);
+    return Next::stop;
   }
 
   // A thread goes on with its request, so the slot stays taken. An app that watches for the end of its input stops.
   void on_client_left(std::optional<Instant>& until) override {
-    if (until || !has_slot() || !forwarding_.is<forward::Attempting>() || !exchange_.body_finished() ||
-        !exchange_.attempt().active() || !exchange_.attempt().sent() || !exchange_.attempt().break_off_body())
-      return;
+    if (until || !is_at_work() || !exchange_.attempt().break_off_body()) return;
     leave_key();
     outlives_client_ = true;
     until = Clock::now() +
@@ -197,6 +207,12 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
  private:
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
+
+  // Whether the app has the request in a slot, and has not begun to answer.
+  [[nodiscard]] bool is_at_work() {
+    return has_slot() && forwarding_.is<forward::Attempting>() && exchange_.attempt().active() &&
+           exchange_.attempt().sent();
+  }
 
   // Whether the request may ask for a slot. This node's own requests have their body in memory.
   [[nodiscard]] bool may_ask() {

@@ -20,7 +20,7 @@ class LearnStage final : public Stage {
   using Stage::Stage;
 
   Next on_response(Response& response) override {
-    if (!forwarding_.at_app() || !exchange_.has_client() || response.head.status >= 400 ||
+    if (!forwarding_.at_app() || !exchange_.has_client() || is_refusal(response.head.status) ||
         is_failure(response.head, nullptr))
       return Next::go;
     routes::Values values;

@@ -37,10 +37,11 @@ class SlowClientStage final : public Stage {
     return Next::go;
   }
 
-  // Until it becomes a stream, a response holds nothing else that others wait for.
+  // Until it becomes a stream, a response holds nothing else that others wait for. A held request is one already.
   Next on_response(Response& response) override {
     timer_.cancel();
-    if (!response.end && holds_place_of_response()) watch(Clock::now(), limits::upload_check_pause);
+    if (!response.end && (holds_place_of_response() || request_.metadata.held))
+      watch(Clock::now(), limits::upload_check_pause);
     return Next::go;
   }
 
@@ -101,7 +102,8 @@ class SlowClientStage final : public Stage {
       return end({.code = api::Code::timeout,
                   .detail = "the request's body is too slow, and other requests wait for the key",
                   .remedy = "Send the body faster, and without long pauses."});
-    if (forwarding_.is_stream() && forwarding_.at_app() && !is_uploading) {
+    const bool is_stream = forwarding_.is_stream() || (request_.metadata.held && forwarding_.has_response());
+    if (is_stream && forwarding_.at_app() && !is_uploading && !slot_.has_slot()) {
       if (!is_stalled) slot_.count_as_read();
       if (is_stalled && !slot_.count_as_unread()) return end(stalled("others keep the app waiting too"));
     }
@@ -112,8 +114,7 @@ class SlowClientStage final : public Stage {
         return end(stalled("its route has reached its concurrency"));
       if (admission_.fills_last_place()) return end(stalled(admission_.why_none_may_last()));
     }
-    if (!waits && forwarding_.is_stream() && !holds_place_of_response())
-      return timer_.after(limits::stall_time);
+    if (!waits && is_stream && !holds_place_of_response()) return timer_.after(limits::stall_time);
     timer_.after(is_stalled && slot_.has_slot() ? limits::slot_check_pause : limits::upload_check_pause);
   }
 

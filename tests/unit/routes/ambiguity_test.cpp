@@ -182,7 +182,8 @@ TEST_CASE("a cookie that a server could read differently is refused") {
   for (const std::string_view cookies :
        Texts{"s_id=a; s_id=a", R"(x="1 2"; y={"z":1, "s_id":2}; flag; s_id=a)", "x=1; x=2;s_id=a"})
     CHECK(key_of(cookies) == "a");
-  for (const std::string_view cookies : Texts{"\xa0s_id=b", "s_id\x85=b", R"(s_id="\\")"})
+  for (const std::string_view cookies :
+       Texts{"s_id=a\xa0", "s_id=\x85z", "s_id=\"a", "\xa0s_id=b", "s_id\x85=b", R"(s_id="\\")"})
     CHECK(key_of(cookies) == "BAD");
   CHECK(key_of("s_id=s%3Aa.b%2Fc") == "s%3Aa.b%2Fc");
   CHECK(decided(by({"{cookie:s ~ \\w+}"}), {"/", {{"Cookie", R"(s="a")"}}}) == "a");
@@ -213,10 +214,11 @@ TEST_CASE("a JSON body is refused if its Content-Type gives it another reading")
   for (const char* type :
        {"application/json; charset=UTF-7", "a/b;charset=\"utf-16\"", "multipart/form-data"})
     CHECK(key_with(type) == "BAD");
-  for (const char* type :
-       {"application/json; charset=\"UTF-8\"", "text/plain", "application/x-www-form-urlencoded"})
+  for (const char* type : {"application/json; charset=\"UTF-8\"", "a/b; charset='ascii', a/b", "",
+                           "text/plain", "application/x-www-form-urlencoded"})
     CHECK(key_with(type) == "a");
-  CHECK(key_with("application/x-www-form-urlencoded", R"({"id": "a", "x": "&id&"})") == "BAD");
+  for (const char* type : {"application/x-www-form-urlencoded", ""})
+    CHECK(key_with(type, R"({"id": "a", "x": "&id&"})") == "BAD");
 }
 
 }  // namespace ambiguity_test

@@ -157,4 +157,15 @@ TEST_CASE("server certificate and key files that do not match are refused by nam
   CHECK_THAT(Tls::of_client("nothing", "ca.pem").error(), Contains("ca.pem holds no certificate"));
 }
 
+TEST_CASE("a client that asks for a renegotiation ends its session") {
+  const auto server = server_for("api.test")->accept();
+  AnyClient client(TLS1_2_VERSION);
+  REQUIRE(client.meets(*server));
+  REQUIRE(SSL_renegotiate(client.ssl) == 1);
+  client.meets(*server);
+  CHECK(read_all(*server).empty());
+  CHECK(server->state() == State::failed);
+  CHECK_THAT(server->why(), Contains("renegotiation"));
+}
+
 }  // namespace https_test
