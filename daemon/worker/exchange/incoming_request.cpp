@@ -205,8 +205,6 @@ bool IncomingRequest::is_event_stream() const {
 bool IncomingRequest::is_held() const {
   // A request that its route gives a turn needs a time limit, whatever it asks for.
   if (is_limited() || !http().upgrade.empty() || metadata.turn) return false;
-  if (http().framing.kind == http::BodyKind::chunked || http().framing.length > 0)
-    return false;  // it is an upload
   return is_event_stream() || (http().method == "GET" && route != nullptr && route->rule.held);
 }
 

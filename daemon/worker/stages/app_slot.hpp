@@ -118,7 +118,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
   // Any client can ask for an event stream, so only a route's long polls need no slot.
   Next on_app() override {
-    if (request_.metadata.held && !request_.is_event_stream()) return Next::go;
+    if (request_.metadata.held && !request_.is_event_stream() && exchange_.body_finished()) return Next::go;
     if (!may_ask()) {
       retry_.after(limits::slot_check_pause);
       return wait();
@@ -146,14 +146,14 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     return Next::stop;
   }
 
-  // Some servers send the head of an event stream only with its first event.
   void on_send(UpstreamHead&) override {
-    if (request_.metadata.held && has_slot()) grace_.after(limits::stream_grace);
+    if (exchange_.body_finished()) begin_grace();
   }
 
   Next on_body_end() override {
     context_.app_queue->leave_upload(*this);
     if (retry_.pending()) retry_.after({});
+    begin_grace();
     return Next::go;
   }
 
@@ -207,6 +207,11 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
  private:
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
+
+  // Some servers send the head of an event stream only with its first event.
+  void begin_grace() {
+    if (request_.metadata.held && has_slot()) grace_.after(limits::stream_grace);
+  }
 
   // Whether the app has the request in a slot, and has not begun to answer.
   [[nodiscard]] bool is_at_work() {

@@ -46,7 +46,7 @@ class SmallBodyStage final : public Stage {
   // is awaited, because a streaming client may wait for the response before it sends more.
   [[nodiscard]] bool body_is_ready(Instant now) const {
     const RequestBody& body = exchange_.request_body();
-    if (request_.metadata.held || body.room() == 0) return true;
+    if (body.room() == 0) return true;
     if (gate_.is_grpc_call())
       return has_grpc_message(body.kept()) ||
              (body.kept().empty() && now >= exchange_.started() + limits::continue_time);
