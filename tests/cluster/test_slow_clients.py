@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.data_plane, pytest.mark.sanitized]
 WAIT_SECONDS = 10  # a bound, not an expectation; below the 20 s after which any slow body gets 408
 KIB, MIB = 1024, 1024 * 1024
 ROUTES = """[{match: "/limited/{key}/**", key: "{key}", concurrency: 2}, {match: "/whole/{key}/**", key: "{key}", turn: body},
-             {match: "/json", key: "{json:/id}"}, {match: "/any/**", missing: random}, {match: "/k/{key}/**", key: "{key}"}]"""
+             {match: "/json", key: "{json:/id}"}, {match: "/any/**", missing: random, upgrade: true}, {match: "/k/{key}/**", key: "{key}"}]"""
 SMALL = "Content-Length: 100\r\n\r\nx"
 LARGE = "Content-Length: 1000000\r\n\r\n" + "x" * 70_000
 CHUNKED = "Transfer-Encoding: chunked\r\n\r\nfffff\r\n" + "x" * 70_000

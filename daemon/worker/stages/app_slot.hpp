@@ -174,9 +174,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
       exchange_.finish();
       return Next::stop;
     }
-    if (response.head.status == 101 ||
-        (request_.metadata.held && response.notes.content_type.starts_with("text/event-stream")))
-      release();
+    if (response.head.status == 101 || (request_.metadata.held && has_events(response.head))) release();
     return Next::go;
   }
 
@@ -207,6 +205,10 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
  private:
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
+
+  [[nodiscard]] static bool has_events(const http::ResponseHead& head) {
+    return http::find(head.fields, http::Name::content_type).value_or("").starts_with("text/event-stream");
+  }
 
   // Some servers send the head of an event stream only with its first event.
   void begin_grace() {
