@@ -41,6 +41,9 @@ struct Input {
   bool pumping = false, pump_posted = false, report_posted = false;
 };
 
+// With TLS the output passes three buffers, and an idle connection would keep each at its largest size.
+constexpr std::size_t kept_tls_bytes = 32 * 1024;
+
 struct Output {
   std::string output;
   std::string sealed;         // with TLS: the encrypted output
@@ -178,7 +181,10 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     const bool open = tls->state() == security::TlsSession::State::open ||
                       tls->state() == security::TlsSession::State::ended;
     if (open) {
-      tls->write(output);
+      for (std::size_t at = 0; at < output.size(); at += kept_tls_bytes) {
+        if (at > 0) tls->take_output(sealed);
+        tls->write(std::string_view(output).substr(at, kept_tls_bytes));
+      }
       if (end_when_written) tls->end();
       output.clear();
     } else if (!output.empty()) {
@@ -248,6 +254,9 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     }
     written = 0;
     bytes.clear();
+    if (tls && !shaking)
+      for (std::string* buffer : {&output, &sealed})
+        if (buffer->capacity() > 2 * kept_tls_bytes) std::string().swap(*buffer);
     if (end_when_written && !shaking) {
       output_ended = true;
       end_when_written = false;

@@ -53,6 +53,7 @@ std::optional<std::string> form_decode(std::string_view text) {
 // Whether name=value has a name that a server may take for `wanted`, decoded or not.
 bool has_similar_name(std::string_view pair, std::string_view wanted) {
   const auto name = take_until(pair, '=');
+  if (name.size() < wanted.size()) return false;
   if (resembles(name, wanted)) return true;
   if (name.find_first_of("%+") == name.npos) return false;
   std::string decoded;  // an invalid escape does not stop every decoder
@@ -466,8 +467,22 @@ bool Key::needs_more(std::string_view start) const {
 
 Found Key::make(const Message& message, std::string& out) const {
   out.clear();
-  for (const Part& part : parts_)
-    if (const Found found = add(part, message, out); found != Found::yes) return found;
+  for (std::size_t i = 0; i < parts_.size(); ++i) {
+    const std::size_t start = out.size();
+    if (const Found found = add(parts_[i], message, out); found != Found::yes) return found;
+    if (message.request == nullptr || i + 2 >= parts_.size() || parts_[i + 1].source != Source::text)
+      continue;
+    // Otherwise {a}:{b} would give one key for a:b and c, and for a and b:c. Ids often have - _ and . in them,
+    // and a path, a host or an address has its own punctuation.
+    const Source source = parts_[i].source;
+    const std::string& separator = parts_[i + 1].text;
+    if (source == Source::path || source == Source::host || source == Source::client ||
+        separator.find_first_not_of("-_.") == separator.npos || out.find(separator, start) == out.npos)
+      continue;
+    out =
+        "the " + name_of(parts_[i]) + " holds " + quote(separator) + ", which separates the parts of the key";
+    return Found::bad;
+  }
   std::string fault = key_fault(out);
   if (fault.empty()) return Found::yes;
   out = std::move(fault);

@@ -317,6 +317,22 @@ class Slots(SlowClients):
     def test_unread_responses_leave_a_thread_also_if_their_clients_asked_for_events(self):
         self.check_unread_responses("Accept: text/event-stream\r\n\r\n")
 
+    def test_steady_readers_beyond_the_share_give_way_only_if_the_app_answers_nothing(self):
+        self.start_without_turns("--app-max-concurrency", "2")
+        readers = [self.send(f"/any/bytes/{1024 * MIB}", method="GET") for _ in range(2)]
+
+        def streams_are(count):
+            for client in readers:
+                with contextlib.suppress(ConnectionError):
+                    client.recv(64 * KIB)
+            return metric(self.entry, "ringside_request_streams") == count
+
+        self.wait(lambda: streams_are(2), "the responses count as streams")
+        self.assertEqual(self.status("/any/x"), 200)
+        self.assertTrue(streams_are(2))
+        self.send("/any/hold", method="GET")
+        self.wait(lambda: streams_are(1), "one is broken off")
+
     def check_unread_responses(self, rest):
         self.start_without_turns("--app-max-concurrency", "4")
         for _ in range(4):

@@ -226,6 +226,7 @@ void ClientSession::read_body() {
     if (piece.finished) {
       body_left_ = false;
       request_.body_end(body_.trailers());
+      if (state_ == State::request && stream_.half_closed()) await_response();
     } else if (piece.consumed == 0) {
       break;
     }

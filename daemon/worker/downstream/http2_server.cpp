@@ -49,6 +49,7 @@ void ServedStream::take_body(std::string_view data) {
 
 void ServedStream::take_end(const http::Trailers& trailers) {
   trailers_.assign(trailers);
+  if (!trailers.empty()) is_large_ = true;  // requests seldom have any, so their size is not worth adding up
   body_ended_ = true;
   more_body();
 }

@@ -202,11 +202,20 @@ void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is
                              http::percent_encode(reader.read_.name) + "?offset=" + std::string(offset);
   if (const auto shared = is_first ? fetches_.end() : fetches_.find(target); shared != fetches_.end())
     return shared->second.readers_.push_back(reader);
+  // A first page must be as new as its read, so only reads that arrive before it is asked for share it.
+  if (const auto end = fetches_.upper_bound(""); is_first && end != fetches_.begin()) {
+    PageFetch& last = std::prev(end)->second;
+    if (last.pauses_ && last.target_ == target &&
+        last.is_head_ == (reader.read_.mode == StreamReader::Mode::metadata))
+      return last.readers_.push_back(reader);
+  }
   const auto place = fetches_.emplace(std::piecewise_construct, std::tuple(is_first ? "" : target),
                                       std::tie(reader.context_, reader, target));
   place->second.place_ = place;
   place->second.readers_.push_back(reader);
-  place->second.ask();
+  if (!is_first) return place->second.ask();
+  place->second.pauses_ = true;
+  place->second.timer_.after({});
 }
 
 // Disconnects the slow readers whose unsent data is beyond limits::stream_readers_bytes, which are the newest.

@@ -1,99 +1,13 @@
-// The two stages that protect this node's app. AppStage makes a request wait while the app restarts. AppSlotStage,
-// the last of all, makes it wait for one of the app's slots.
+// The last stage. It makes a request wait for one of the app's slots (app.max_concurrency), and keeps the slot for
+// as long as the app may be busy with the request (decisions/0098).
 #pragma once
 
 #include "daemon/key_service/key_service.hpp"
-#include "daemon/worker/exchange/http_exchange.hpp"
-#include "daemon/worker/exchange/restart_queue.hpp"
+#include "daemon/worker/stages/app.hpp"
 #include "daemon/worker/stages/timing.hpp"
 #include "daemon/worker/upstream/app_queue.hpp"
 
 namespace ringside::worker {
-
-// Whether the action takes the request away from this node's app, so that turn and slot must be released.
-[[nodiscard]] inline bool leaves_app(const forward::Action& action) {
-  return std::holds_alternative<forward::SendToPeer>(action) ||
-         std::holds_alternative<forward::Wait>(action) || std::holds_alternative<forward::AwaitApp>(action);
-}
-
-// The maximum number of bytes that the request holds in memory while it waits.
-[[nodiscard]] inline std::size_t bytes_held_by(HttpExchange& exchange) {
-  const http::RequestHead& head = exchange.request().http();
-  std::size_t bytes = head.target.size() + exchange.request_body().bytes(head.framing);
-  for (const auto& field : head.fields) bytes += field.name.size() + field.value.size();
-  return bytes;
-}
-
-class AppStage final : public Stage, AppWaiter {
- public:
-  using Stage::Stage;
-
-  Next on_app() override {
-    const api::View& view = *context_.view;
-    if (view.app_settings.address.empty())
-      return answer({api::Code::app_down, "this node has no app (app.address is not set)"});
-    if (view.app_settings.protocol == config::AppProtocol::tchannel)
-      return answer(
-          {api::Code::app_protocol, "the app of " + view.name + " is called over TChannel (app.protocol)"});
-    if (!context_.restart_queue->must_wait(*this)) return Next::go;
-    exchange_.note_failure("the app restarts");
-    return act(forwarding_.app_restarts(exchange_.facts()));
-  }
-
-  Next on_unreachable(const std::string&, bool nobody_listens) override {
-    const bool busy = context_.view->app.state == api::AppState::up && !nobody_listens;
-    const bool may_wait =
-        exchange_.request_body().replayable() && context_.restart_queue->may_wait(*this, nobody_listens);
-    return act(forwarding_.app_unreachable(exchange_.facts(), busy, may_wait));
-  }
-
-  Next on_action(const forward::Action& action) override {
-    if (const auto* end = std::get_if<forward::GiveUp>(&action); end != nullptr && is_apps_timeout(end->why))
-      context_.metrics.app_timeouts.add();
-    if (!std::holds_alternative<forward::AwaitApp>(action)) {
-      if (leaves_app(action)) on_end();
-      return Next::go;
-    }
-    assert(!exchange_.attempt().active());
-    if (context_.restart_queue->enter(*this, bytes_held_by(exchange_))) return Next::go;
-    return answer({api::Code::overloaded,
-                   "too many requests wait for the app of " + context_.view->name + ", which restarts"});
-  }
-
-  Next on_response(Response&) override {
-    on_end();
-    return Next::go;
-  }
-
-  void on_end() override { context_.restart_queue->leave(*this); }
-
- private:
-  // Whether the failure counts in the metric app_timeouts. It does not count if the caller's timeout was
-  // shorter than forward.timeout or the upload was incomplete, because the app may not be at fault.
-  [[nodiscard]] bool is_apps_timeout(forward::Failure why) const {
-    return why == forward::Failure::no_answer && forwarding_.routing().local() && exchange_.body_finished() &&
-           (!request_.is_limited() || request_.metadata.timeout >= context_.config.forward.timeout);
-  }
-
-  void app_is_back() override { act(forwarding_.app_is_back(Clock::now())); }
-
-  void app_is_gone() override {
-    const api::View& view = *context_.view;
-    const std::string why = "the app at " + view.app_settings.address + " is down: " + view.app.reason;
-    if (view.app.required) return reroute(why);
-    answer({api::Code::app_down, why});
-  }
-
-  void on_ring_change() override {
-    if (!forwarding_.routing().is_ours(exchange_.facts().cluster)) reroute("the key has moved on");
-  }
-
-  void reroute(std::string_view why) {
-    exchange_.note_failure(why);
-    on_end();
-    act(forwarding_.key_moved(exchange_.facts()));
-  }
-};
 
 class AppSlotStage final : public Stage, AppQueue::Request {
  public:
@@ -170,6 +84,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
   Next on_response(Response& response) override {
     leave_key();
+    if (has_slot()) context_.app_queue->note_response();
     if (outlives_client_) {
       exchange_.finish();
       return Next::stop;

@@ -103,6 +103,8 @@ class LearnStage final : public Stage {
     if (search_->learner.is_done()) return Next::go;
     for (auto& [index, found, text] : search_->learner.read(piece, is_last)) {
       if (found == routes::Found::bad) warn(text);
+      // A redirect to a login page names the id that the client has made up.
+      if (search_->head.get().status >= 300 && text == request_.key) continue;
       if (found == routes::Found::yes && hold(std::move(text)) == Next::stop) return Next::stop;
     }
     return Next::go;

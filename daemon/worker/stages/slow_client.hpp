@@ -63,6 +63,7 @@ class SlowClientStage final : public Stage {
     moved_at_ = checked_at_ = now;
     moved_bytes_ = 0;
     waited_ = {};
+    progress_.reset();
     route_refusals_ = route_refusals();
     timer_.at(now + first_check);
   }
@@ -104,8 +105,9 @@ class SlowClientStage final : public Stage {
                   .remedy = "Send the body faster, and without long pauses."});
     const bool is_stream = forwarding_.is_stream() || (request_.metadata.held && forwarding_.has_response());
     if (is_stream && forwarding_.at_app() && !is_uploading && !slot_.has_slot()) {
-      if (!is_stalled) slot_.count_as_read();
-      if (is_stalled && !slot_.count_as_unread()) return end(stalled("others keep the app waiting too"));
+      if (!is_unread) slot_.count_as_read();
+      if (is_unread && !slot_.count_as_unread() && (is_stalled || app_is_blocked(now)))
+        return end(stalled("others keep the app waiting too"));
     }
     if (is_stalled) {
       if (slot_.is_wanted(before))
@@ -116,6 +118,14 @@ class SlowClientStage final : public Stage {
     }
     if (!waits && is_stream && !holds_place_of_response()) return timer_.after(limits::stall_time);
     timer_.after(is_stalled && slot_.has_slot() ? limits::slot_check_pause : limits::upload_check_pause);
+  }
+
+  // Whether the app has had requests for a while and has answered none. A client that reads steadily holds a
+  // thread of some apps and nothing of others, and only this tells them apart.
+  [[nodiscard]] bool app_is_blocked(Instant now) {
+    const auto progress = context_.app_queue->progress();
+    if (std::exchange(progress_, progress) != progress || !progress) progressed_at_ = now;
+    return now - progressed_at_ >= limits::stream_grace || context_.view->app.state != api::AppState::up;
   }
 
   // Whether only the client holds the body up.
@@ -171,11 +181,13 @@ class SlowClientStage final : public Stage {
   WantedTurn wanted_turn_;
   net::Timer timer_;
   Instant checked_at_{};
-  Instant moved_at_{};                // when the client last kept the pace, or nothing waited for it
-  std::int64_t moved_bytes_ = 0;      // of both bodies, at moved_at_
-  Duration waited_{};                 // for the client, in total
-  std::uint64_t route_refusals_ = 0;  // at checked_at_
-  bool is_slow_upload_ = false;       // the request counts as a long one because of its body
+  Instant moved_at_{};                     // when the client last kept the pace, or nothing waited for it
+  std::int64_t moved_bytes_ = 0;           // of both bodies, at moved_at_
+  Duration waited_{};                      // for the client, in total
+  std::uint64_t route_refusals_ = 0;       // at checked_at_
+  std::optional<std::uint64_t> progress_;  // of the app, since progressed_at_
+  Instant progressed_at_{};
+  bool is_slow_upload_ = false;  // the request counts as a long one because of its body
 };
 
 }  // namespace ringside::worker

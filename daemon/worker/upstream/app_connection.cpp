@@ -175,6 +175,7 @@ void AppConnection::cancel() {
 // flush(), so that no write error is reported during this call. The connection is not reused.
 bool AppConnection::break_off_body() {
   breaks_off_ = true;
+  is_given_up_ = true;
   wants_flush();
   return true;
 }
@@ -449,7 +450,7 @@ void AppConnection::on_broken(boost::system::error_code error) {
 
 void AppConnection::lost(std::string_view why) {
   if (phase_ == Phase::closed || phase_ == Phase::lost) return;
-  if (phase_ == Phase::asked && kept_) return lost_while_kept(why);
+  if (phase_ == Phase::asked && kept_ && !is_given_up_) return lost_while_kept(why);
   if (phase_ == Phase::idle) pool_.found_closed();
   HttpExchange* const served = exchange();
   release();

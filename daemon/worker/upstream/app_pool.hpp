@@ -279,8 +279,9 @@ class AppConnection final : public Upstream,
   bool last_ = false;
   bool chunked_request_ = false;
   bool request_ended_ = false;
-  bool breaks_off_ = false;  // the request body is cut short: the next flush() half-closes the connection
-  bool reply_over_ = false;  // for a tunnel: the app has ended its side
+  bool breaks_off_ = false;   // the request body is cut short: the next flush() half-closes the connection
+  bool is_given_up_ = false;  // by break_off_body(), so a close by the app says nothing about reuse
+  bool reply_over_ = false;   // for a tunnel: the app has ended its side
   int interim_ = 0;
   forward::Answered answered_;
 

@@ -35,7 +35,8 @@ class AppSlots {
  public:
   // A single slot cannot be reserved, so it sets no limit for uploads.
   AppSlots(int slots, std::size_t workers)
-      : free_(slots),
+      : slots_(slots),
+        free_(slots),
         uploads_max_(slots == 1 ? std::numeric_limits<int>::max()
                                 : slots - std::max(1, slots / limits::slots_per_reserved)),
         workers_(workers) {}
@@ -85,6 +86,12 @@ class AppSlots {
   }
   void remove_upload() noexcept { uploads_.fetch_sub(1); }
 
+  void answered() noexcept { answers_.fetch_add(1, std::memory_order_relaxed); }
+  // The number of the app's responses so far, or nullopt if no request has a slot.
+  [[nodiscard]] std::optional<std::uint64_t> progress() const noexcept {
+    return free_.load() < slots_ ? std::optional(answers_.load(std::memory_order_relaxed)) : std::nullopt;
+  }
+
   void missed(Instant now) noexcept { missed_at_.store(now); }  // a request has not got a slot at once
   [[nodiscard]] bool are_wanted(Instant since) const noexcept {
     return somebody_waits() || missed_at_.load() >= since;
@@ -102,6 +109,8 @@ class AppSlots {
     return false;
   }
 
+  const int slots_;
+  std::atomic<std::uint64_t> answers_ = 0;
   std::atomic<int> free_, uploads_ = 0;
   const int uploads_max_;
   std::atomic<Instant> missed_at_{};
@@ -146,6 +155,14 @@ class AppQueue final : public net::Flushable {
     if (std::exchange(request.is_upload_, false)) slots_->remove_upload();
   }
   void leave(Request&);
+
+  // See AppSlots::progress(). Without app.max_concurrency nothing is counted.
+  void note_response() {
+    if (slots_) slots_->answered();
+  }
+  [[nodiscard]] std::optional<std::uint64_t> progress() const {
+    return slots_ ? slots_->progress() : std::nullopt;
+  }
   // Whether the request has a slot, and another request waits for one or has missed one since that time.
   [[nodiscard]] bool is_wanted(const Request& request, Instant since) const {
     return request.has_slot_ && slots_->are_wanted(since);

@@ -206,6 +206,13 @@ TEST_CASE("a JSON body in which a parser could find another value is refused") {
     CHECK(decided(rules, {.target = "/?id=q", .body = body}) == "q");
 }
 
+TEST_CASE("two pairs of values never give one key") {
+  const Rules rules = by({"{query:t}:{query:u}"});
+  CHECK(decided(rules, {"/?t=a&u=b:c"}) == "a:b:c");
+  CHECK(decided(rules, {"/?t=a:b&u=c"}) == "BAD");
+  CHECK(decided(by({"{query:t}-{query:u}"}), {"/?t=a-b&u=c"}) == "a-b-c");
+}
+
 TEST_CASE("a JSON body is refused if its Content-Type gives it another reading") {
   const auto key_with = [](std::string_view type, std::string_view body = R"({"id": "a"})") {
     return decided(by({"{json:/id}"}),

@@ -52,6 +52,14 @@ TEST_CASE_METHOD(Learning, "a response that names a key waits until the key's ow
   CHECK(held() == "");
 }
 
+TEST_CASE_METHOD(Learning, "a redirect that names the key of its request teaches nothing") {
+  const std::string target = "/head?id=" + key_of("a");
+  const Caller& caller = create(target);
+  at(0).respond(302, {{"Id", key_of("a")}});
+  CHECK(caller.status == 302);
+  CHECK_FALSE(holds(key_of("a"), 1min));
+}
+
 TEST_CASE_METHOD(Learning, "a second response that names an unconfirmed key waits too") {
   create("/head");
   const Caller& second = create("/head");
