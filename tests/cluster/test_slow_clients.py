@@ -308,7 +308,7 @@ class Slots(SlowClients):
 
     def test_a_websocket_needs_no_slot_once_it_is_accepted(self):
         self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "100ms")
-        asked = "Connection: upgrade\r\nUpgrade: websocket\r\n\r\n"
+        asked = "Connection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: k\r\n\r\n"
         self.assertEqual([status_of(self.send("/any/socket", asked, "GET")) for _ in range(4)], [101] * 4)
 
     def test_unread_responses_leave_a_thread_of_the_app_to_others(self):
