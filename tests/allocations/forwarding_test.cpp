@@ -6,8 +6,10 @@
 
 #include <atomic>
 #include <catch2/catch.hpp>
+#include <chrono>
 #include <cstring>
 #include <string>
+#include <utility>
 
 #include "tests/unit/worker/host.hpp"
 
@@ -77,8 +79,8 @@ std::string request(const std::string& key) {
          key + "\r\n\r\n";
 }
 
-// During how many of that many requests the workers allocate, after as many others. The allocations are not
-// summed up, because a stall of the machine ends the idle connection to the app, and a new one needs dozens.
+// During how many of that many requests the workers allocate, after as many others. A request that the machine
+// stalls is replaced by another, because the workers' periodic timers end during it, and they allocate.
 int requests_that_allocate(int requests, std::uint16_t port, const std::string& bytes) {
   Peer client = Peer::connect(port);
   const auto ask = [&] {
@@ -91,9 +93,15 @@ int requests_that_allocate(int requests, std::uint16_t port, const std::string& 
   int allocating = 0;
   allocations = 0;
   counting = true;
-  for (int i = 0; i < requests; ++i) {
+  constexpr auto stall = std::chrono::milliseconds(50);
+  auto last = std::chrono::steady_clock::now();
+  for (int counted = 0; counted < requests;) {
     ask();
-    if (allocations.exchange(0) > 0) ++allocating;
+    const bool has_allocated = allocations.exchange(0) > 0;
+    const auto now = std::chrono::steady_clock::now();
+    if (now - std::exchange(last, now) > stall) continue;
+    ++counted;
+    if (has_allocated) ++allocating;
   }
   counting = false;
   return allocating;
