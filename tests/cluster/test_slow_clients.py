@@ -314,6 +314,13 @@ class Slots(SlowClients):
     def test_unread_responses_leave_a_thread_of_the_app_to_others(self):
         self.check_unread_responses("\r\n")
 
+    def test_a_response_that_is_no_event_stream_keeps_its_slot_although_events_were_asked_for(self):
+        self.start_without_turns("--app-max-concurrency", "1")
+        started = time.monotonic()
+        self.assertEqual(status_of(self.send(f"/any/bytes/{64 * MIB}", "Accept: text/event-stream\r\n\r\n", "GET")), 200)
+        self.wait(lambda: self.status("/any/x") == 200, "the response counts as a stream")
+        self.assertGreaterEqual(time.monotonic() - started, 0.9)  # limits::stream_grace; a slow machine only adds to it
+
     def test_unread_responses_leave_a_thread_also_if_their_clients_asked_for_events(self):
         self.check_unread_responses("Accept: text/event-stream\r\n\r\n")
 
