@@ -477,10 +477,12 @@ Found Key::make(const Message& message, std::string& out) const {
     const Source source = parts_[i].source;
     const std::string& separator = parts_[i + 1].text;
     if (source == Source::path || source == Source::host || source == Source::client ||
-        separator.find_first_not_of("-_.") == separator.npos || out.find(separator, start) == out.npos)
+        separator.find_first_not_of("-_.") == separator.npos)
       continue;
-    out =
-        "the " + name_of(parts_[i]) + " holds " + quote(separator) + ", which separates the parts of the key";
+    // A separator such as :: can also begin in the value's last bytes.
+    if ((out + separator).find(separator, start) == out.size()) continue;
+    out = "the " + name_of(parts_[i]) + " runs into " + quote(separator) +
+          ", which separates the parts of the key; send another value, or change the route's separator";
     return Found::bad;
   }
   std::string fault = key_fault(out);

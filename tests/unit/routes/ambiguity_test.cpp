@@ -210,6 +210,8 @@ TEST_CASE("two pairs of values never give one key") {
   const Rules rules = by({"{query:t}:{query:u}"});
   CHECK(decided(rules, {"/?t=a&u=b:c"}) == "a:b:c");
   CHECK(decided(rules, {"/?t=a:b&u=c"}) == "BAD");
+  CHECK(decided(by({"{query:t}::{query:u}"}), {"/?t=a&u=:b"}) == "a:::b");
+  CHECK(decided(by({"{query:t}::{query:u}"}), {"/?t=a:&u=b"}) == "BAD");
   CHECK(decided(by({"{query:t}-{query:u}"}), {"/?t=a-b&u=c"}) == "a-b-c");
 }
 
