@@ -86,10 +86,11 @@ class Troubles(ScenarioTest):
 
     @unittest.skipIf(sanitized(), "a sanitizer's memory is not the daemon's")
     def test_with_little_memory_it_refuses_what_it_has_no_room_for_and_lives(self):
-        """The limit is hard: a failed allocation ends the process. 200 uploads may hold at most 70 MiB."""
+        """The limit is hard: a failed allocation ends the process. 200 uploads may hold at most 70 MiB.
+        An upload that pauses counts as a stream, so the room for 32 is the sum of two limits."""
         app = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=256))  # accepts connections and never reads
         a = self.cluster.add("a", app_address=f"127.0.0.1:{app.getsockname()[1]}",
-                             flags=[*USUAL, "--forward-in-flight", "32", "--forward-timeout", "5s"])
+                             flags=[*USUAL, "--forward-in-flight", "24", "--forward-streams", "8", "--forward-timeout", "5s"])
         b = self.cluster.add("b", app_command=ECHO, flags=USUAL)
         self.cluster.start()
         self.cluster.wait_agreed()
@@ -104,6 +105,8 @@ class Troubles(ScenarioTest):
             client.sendall(head)
             client.setblocking(False)
             clients.append(client)
+            if len(clients) == 8:
+                wait_until(lambda: metric(a, "ringside_request_streams") == 8, 15, "the first uploads count as streams", [a.daemon])
         until = time.monotonic() + 5
         while time.monotonic() < until and a.daemon.running():
             for client in clients:
