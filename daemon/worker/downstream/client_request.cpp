@@ -44,7 +44,7 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   grpc_ = head.http2 && is_grpc(head.fields);  // gRPC needs HTTP/2; the content type is not enough
   from_peer_ = refused_ = response_began_ = tunnel_ = false;
   body_ended_ = end;
-  body_bytes_ = 0;
+  pace_ = {};
   const auto body_max = static_cast<std::uint64_t>(context_.config.forward.body_max);
   if (head.framing.kind == http::BodyKind::length && head.framing.length > body_max)
     return refuse(too_large(context_, "has " + std::to_string(head.framing.length) + " bytes"));
@@ -148,20 +148,17 @@ void ClientRequest::refuse_search() {
 // Starts the timeout for the request's body. gRPC calls are exempt, since a stream may be idle for long. That
 // does not apply while the body is read for its key.
 void ClientRequest::await_body() {
-  paced_at_ = Clock::now();
+  pace_.start(Clock::now());
   if (grpc_ && kind_ != Kind::search) return;
-  body_since_ = body_moved_ = paced_at_;
   timer_.after(std::min<Duration>(context_.client_limits.body_grace, context_.config.forward.idle_timeout));
 }
 
 bool ClientRequest::count_body(std::size_t bytes, std::uint64_t announced) {
-  if (bytes > 0) body_moved_ = Clock::now();
-  if (body_bytes_ % limits::stall_bytes + bytes >= limits::stall_bytes) paced_at_ = body_moved_;
-  body_bytes_ += bytes;
+  if (bytes > 0) pace_.arrived(Clock::now(), bytes);
   if (record_) record_->request_body(bytes);
   const auto most = static_cast<std::uint64_t>(context_.config.forward.body_max);
   const bool limited = is_exchange() || kind_ == Kind::adapter || kind_ == Kind::search;
-  if (tunnel_ || from_peer_ || !limited || (body_bytes_ <= most && announced <= most - body_bytes_))
+  if (tunnel_ || from_peer_ || !limited || (pace_.bytes() <= most && announced <= most - pace_.bytes()))
     return true;
   fail(too_large(context_, "is too long"));
   return false;
@@ -172,6 +169,19 @@ std::size_t ClientRequest::body_room() const {
   if (kind_ == Kind::search) return search_ && !search_->is_enough ? limits::stream_window_bytes : 0;
   if (kind_ == Kind::adapter) return adapter_->body_room();
   return kind_ == Kind::exchange ? exchange_->body_room() : 0;
+}
+
+void ClientRequest::body_room_grew() {
+  if (!from_peer_) pace_.held_up_until(Clock::now());
+}
+
+// Whether the client waits for the next hop. Any backlog counts as such, because an HTTP/2 client may be blocked
+// by flow control even while body_room() is above zero.
+bool ClientRequest::is_held_up() const {
+  if (body_room() == 0) return true;
+  if (kind_ == Kind::search) return false;
+  const ExchangeHandle& next = kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
+  return next->active() && (next->forwarding().awaits_continue() || next->attempt().body_backlog() > 0);
 }
 
 void ClientRequest::body(std::string_view data) {
@@ -205,31 +215,23 @@ void ClientRequest::check_body() {
   if (kind_ == Kind::api) return fail(too_slow("the request's body took too long"));
   if (kind_ == Kind::search && search_->is_enough) return end_search({});
   if (!is_exchange() && kind_ != Kind::adapter && kind_ != Kind::search) return;
-  const bool app_is_slow =
-      body_room() == 0 || (exchange()->active() && exchange()->forwarding().awaits_continue());
   const Instant now = Clock::now();
-  // The idle timeout restarts while the app is what holds the body up. Any backlog counts as such, because an
-  // HTTP/2 client may be blocked by flow control even while body_room() is above zero.
-  if (app_is_slow || exchange()->attempt().body_backlog() > 0) body_moved_ = now;
-  if (const Millis most = context_.config.forward.idle_timeout; now - body_moved_ >= most)
+  if (is_held_up()) pace_.held_up_until(now);
+  if (const Millis most = context_.config.forward.idle_timeout; pace_.pause(now) >= most)
     return fail(
         too_slow("the request's body paused for " + print_duration(most) + " (forward.idle_timeout)"));
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now - body_since_).count();
-  if (!app_is_slow && now - body_since_ >= context_.client_limits.body_grace &&
-      body_bytes_ < static_cast<std::uint64_t>(seconds) * limits::body_bytes_a_second)
+  if (pace_.is_too_slow(now, context_.client_limits.body_grace))
     return fail(too_slow("the request's body came at less than " +
                          std::to_string(limits::body_bytes_a_second) + " bytes a second"));
   timer_.after(body_check_time);
 }
 
-// Bytes that came early earn no credit for a later pause. A gRPC call that has begun may be silent.
+// A gRPC call that has begun may be silent.
 Instant ClientRequest::stalled_since() const {
   const bool is_timed = grpc_ && kind_ == Kind::exchange
-                            ? !response_began_ && (body_bytes_ == 0 || !app_may_speak_grpc(context_))
+                            ? !response_began_ && (pace_.bytes() == 0 || !app_may_speak_grpc(context_))
                             : timer_.pending();
-  if (!is_timed || body_ended_ || kind_ == Kind::api || body_room() == 0) return never;
-  if (is_exchange() && exchange_->forwarding().awaits_continue()) return never;
-  return paced_at_ + limits::stall_time;
+  return !is_timed || body_ended_ || kind_ == Kind::api || is_held_up() ? never : pace_.stalled_at();
 }
 
 // The error response tells the client whether the app may already have acted on the incomplete request.

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "daemon/api/api.hpp"
+#include "daemon/forward/body_pace.hpp"
 #include "daemon/net/timers.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/scatter_call.hpp"
@@ -95,6 +96,7 @@ class ClientRequest {
   // Returns false if the body is too large; the request has then been refused. A tunnel has no limit.
   [[nodiscard]] bool count_body(std::size_t bytes, std::uint64_t announced = 0);
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() takes now
+  void body_room_grew();                        // call from Downstream::more_body()
   void body(std::string_view);
   void body_end(const http::Trailers&);
   // Fails a request whose body is invalid, too large or too slow. The app never sees that body as complete.
@@ -163,6 +165,7 @@ class ClientRequest {
   void refuse(const api::Problem&);
   void answer(const api::Response&);
   void check_body();
+  [[nodiscard]] bool is_held_up() const;
   [[nodiscard]] ExchangeHandle& exchange() {
     exchange_.restore();
     return kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
@@ -176,11 +179,7 @@ class ClientRequest {
   bool from_peer_ = false;
   bool body_ended_ = false, refused_ = false, response_began_ = false;
   bool tunnel_ = false;  // the connection has been upgraded
-  std::uint64_t body_bytes_ = 0;
-  Instant body_since_{};  // when the body began to be awaited
-  Instant body_moved_{};  // when body bytes last arrived, or the client last waited for the app
-  Instant
-      paced_at_{};  // when the body began to be awaited, or last reached a multiple of limits::stall_bytes
+  forward::BodyPace pace_;
   std::unique_ptr<ApiRequest> api_;     // only for a request for the API; usually null
   std::unique_ptr<BodySearch> search_;  // usually null; remains as long as the exchange keeps the body
   PendingCommand command_;

@@ -336,7 +336,9 @@ std::size_t ClientSession::reply_in_transit() const {
 }
 
 void ClientSession::more_body() {
-  if (state_ == State::request && body_left_) read_body();
+  if (state_ != State::request || !body_left_) return;
+  request_.body_room_grew();
+  read_body();
 }
 
 // The next request begins in flush(), never here: the caller may be in the middle of ending the exchange.

@@ -44,17 +44,22 @@ void ServedStream::take_body(std::string_view data) {
   const std::size_t now = pending_.empty() ? std::min(request_.body_room(), data.size()) : 0;
   if (now > 0) request_.body(data.substr(0, now));
   pending_.append(data.substr(now));
-  more_body();
+  pass_body_on();
 }
 
 void ServedStream::take_end(const http::Trailers& trailers) {
   trailers_.assign(trailers);
   if (!trailers.empty()) is_large_ = true;  // requests seldom have any, so their size is not worth adding up
   body_ended_ = true;
-  more_body();
+  pass_body_on();
 }
 
 void ServedStream::more_body() {
+  request_.body_room_grew();
+  pass_body_on();
+}
+
+void ServedStream::pass_body_on() {
   if (gone_) return;
   const std::size_t count = std::min(request_.body_room(), pending_.size() - taken_);
   if (count > 0) {

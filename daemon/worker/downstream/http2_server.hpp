@@ -58,6 +58,7 @@ class ServedStream final : public Downstream {
   [[nodiscard]] bool reads_answers() const override;
 
  private:
+  void pass_body_on();
   void open_window();
   void body_sent(std::size_t bytes);
 

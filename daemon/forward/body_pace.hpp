@@ -1,0 +1,53 @@
+// Measures how fast a client sends a request's body. The time in which the next hop holds the body up does not
+// count, because the client cannot send then.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/time.hpp"
+
+namespace ringside::forward {
+
+class BodyPace {
+ public:
+  // Starts all times anew. The bytes that have arrived still count.
+  void start(Instant now) { started_at_ = moved_at_ = paced_at_ = now; }
+
+  void arrived(Instant now, std::size_t bytes) {
+    moved_at_ = now;
+    if (bytes_ % limits::stall_bytes + bytes >= limits::stall_bytes) paced_at_ = now;
+    bytes_ += bytes;
+  }
+
+  // The next hop has held the body up from its last bytes until `now`.
+  void held_up_until(Instant now) {
+    const Duration waited = now - std::exchange(moved_at_, now);
+    started_at_ += waited;
+    paced_at_ += waited;
+  }
+
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+  // Returns how long the client has sent nothing although it could.
+  [[nodiscard]] Duration pause(Instant now) const { return now - moved_at_; }
+  // Returns the time from which the body counts as stalled. Bytes that came early earn no credit.
+  [[nodiscard]] Instant stalled_at() const { return paced_at_ + limits::stall_time; }
+
+  // Whether the client has had `grace`, and its mean rate is below limits::body_bytes_a_second.
+  [[nodiscard]] bool is_too_slow(Instant now, Duration grace) const {
+    const auto seconds = std::chrono::floor<std::chrono::seconds>(now - started_at_).count();
+    return now - started_at_ >= grace &&
+           bytes_ < static_cast<std::uint64_t>(seconds) * limits::body_bytes_a_second;
+  }
+
+ private:
+  std::uint64_t bytes_ = 0;
+  Instant started_at_{};
+  Instant moved_at_{};  // when bytes last arrived, or were last held up
+  Instant paced_at_{};  // when the body last reached a multiple of limits::stall_bytes
+};
+
+}  // namespace ringside::forward
