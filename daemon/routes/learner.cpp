@@ -16,18 +16,13 @@ void add_event_data(std::string_view line, std::string& data) {
   data.append(data.empty() ? "" : "\n").append(line);
 }
 
-bool is_event_stream(const http::ResponseHead& head) {
-  auto type = http::find(head.fields, http::Name::content_type).value_or("");
-  return http::equals_ignore_case(http::trim(take_until(type, ';')), "text/event-stream");
-}
-
 }  // namespace
 
 Learner::Learner(std::span<const Key> templates, const http::ResponseHead& head)
     : templates_(templates),
       head_(head),
       open_(head.status < 400 ? templates.size() : 0),
-      has_events_(is_event_stream(head)) {
+      has_events_(http::is_event_stream(http::find(head.fields, http::Name::content_type).value_or(""))) {
   std::iota(open_.begin(), open_.end(), 0);
 }
 

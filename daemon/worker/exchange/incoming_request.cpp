@@ -199,7 +199,7 @@ int IncomingRequest::retries(const Context& context) const {
 bool IncomingRequest::is_event_stream() const {
   if (http().method != "GET") return false;
   const auto accept = http::find(http().fields, http::Name::accept);
-  return accept && accept->starts_with("text/event-stream");
+  return accept && http::is_event_stream(*accept);
 }
 
 bool IncomingRequest::is_held() const {

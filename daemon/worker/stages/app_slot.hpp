@@ -122,7 +122,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
 
   [[nodiscard]] static bool has_events(const http::ResponseHead& head) {
-    return http::find(head.fields, http::Name::content_type).value_or("").starts_with("text/event-stream");
+    return http::is_event_stream(http::find(head.fields, http::Name::content_type).value_or(""));
   }
 
   // Some servers send the head of an event stream only with its first event.

@@ -134,7 +134,7 @@ class CommitStage final : public Stage {
     // The body of a delivery's response is dropped, so its head must not announce a length.
     if (request_.is_delivery()) pending_->head.get().framing = {http::BodyKind::chunked};
     const auto type = http::find(head.fields, http::Name::content_type).value_or("");
-    if (type.starts_with("text/event-stream") || head.status == 101) return end_gathering(Replayable::stream);
+    if (http::is_event_stream(type) || head.status == 101) return end_gathering(Replayable::stream);
     const auto most = static_cast<std::uint64_t>(context_.config.state.answer_max);
     if (head.framing.kind == http::BodyKind::length && head.framing.length > most && !is_grpc_type(type))
       return end_gathering(Replayable::too_large);

@@ -55,7 +55,7 @@ class OpenEndedStage final : public Stage {
   Next on_response(Response& response) override {
     if (response.end) return Next::go;
     const std::string_view type = response.notes.content_type;
-    const bool events = type.starts_with("text/event-stream"), grpc = is_grpc_type(type);
+    const bool events = http::is_event_stream(type), grpc = is_grpc_type(type);
     const bool measured = response.head.framing.kind == http::BodyKind::length;
     response.is_endless = events || grpc;
     // A client repeats only a GET. The events that answer a POST, as in a chat API, are one finite response.

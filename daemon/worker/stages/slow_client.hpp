@@ -171,8 +171,7 @@ class SlowClientStage final : public Stage {
     if (problem.has_reached_app)
       problem.remedy =
           "Send the body faster. The app may have acted on a part of it, so repeat the request only if it "
-          "may "
-          "run twice.";
+          "may run twice.";
     exchange_.fail_client(std::move(problem));
   }
 

@@ -98,4 +98,11 @@ TEST_CASE("a name that imitates a reserved one by other signs is recognized", "[
   }
 }
 
+TEST_CASE("the media type of an event stream may have any case, and parameters") {
+  for (const std::string_view value : {"text/event-stream", "Text/Event-Stream; charset=utf-8"})
+    CHECK(is_event_stream(value));
+  for (const std::string_view value : {"", "text/event", "text/html, text/event-stream"})
+    CHECK_FALSE(is_event_stream(value));
+}
+
 }  // namespace ringside::test::message_test
