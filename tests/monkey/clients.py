@@ -137,6 +137,11 @@ def repeat_of(first, script, rng):
     return repeat
 
 
+def twins_of(scripts):
+    """The scripts for a second connection. One that is no repeat gets its own nonce, or two apps would make the same key."""
+    return [each.changed(nonce=f"{int(each.nonce, 16) ^ 1:08x}") if each.repeat == PLAIN else each for each in scripts]
+
+
 def draw_connection(context, rng, number, earlier):
     """The scripts of one connection, and whether they are sent at once."""
     way = {group: context.choices.pick(rng, group) for group in CONNECTION}
@@ -165,8 +170,8 @@ async def traffic(context, seed):
         if len(connections) < CONNECTIONS_AT_ONCE and not context.calm.is_slow:
             scripts, at_once = draw_connection(context, rng, number, earlier)
             number += 1
-            for _ in range(2 if scripts[0].repeat == "twins" else 1):
-                connection = context.spawn(talk(context, rng.choice(context.members), scripts, at_once))
+            for each in [scripts, twins_of(scripts)] if scripts[0].repeat == "twins" else [scripts]:
+                connection = context.spawn(talk(context, rng.choice(context.members), each, at_once))
                 connections.add(connection)
                 connection.add_done_callback(connections.discard)
         await asyncio.sleep(began + 1 / CONNECTIONS_A_SECOND - time.monotonic())
