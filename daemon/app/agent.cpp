@@ -333,7 +333,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   void announce(std::string key, std::function<void(keys::Announced)> done) override {
     control_->announce(std::move(key), std::move(done));
   }
-  void app_refused() override { control_->app_refused(); }
+  void check_app() override { control_->check_app(); }
   void peer_lost(const std::string& address) override { control_->peer_lost(address); }
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
     add_stats_of(0, std::make_shared<api::Stats>(), std::move(answer));

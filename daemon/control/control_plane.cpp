@@ -379,8 +379,8 @@ void ControlPlane::set_store(std::string id, std::string trouble, bool lacks_con
   });
 }
 
-void ControlPlane::app_refused() {
-  post([this] { app->refused(); });
+void ControlPlane::check_app() {
+  post([this] { app->check(); });
 }
 
 }  // namespace ringside::control

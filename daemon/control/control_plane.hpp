@@ -130,8 +130,8 @@ class ControlPlane final : api::Admin, ControlState {
   void call_proxy(net::ProxyCall);
   // Takes over a peer's gossip connection after a worker has done its TLS handshake.
   void adopt_gossip(net::Stream::Released, std::string remote);
-  // A request was refused at the app's address: probe the app now.
-  void app_refused();
+  // A request was refused at the app's address, or the app is silent: probe the app now.
+  void check_app();
   // A connection to another member broke or was refused: probe the member now.
   void peer_lost(const std::string& address);
   void announce(std::string key, std::function<void(keys::Announced)> done);  // as Directory::announce()

@@ -329,6 +329,11 @@ bool Request::piece_passed(Instant now, std::size_t bytes) {
   return idle;
 }
 
+void Request::client_read(Instant now) {
+  assert(has_response());
+  own_flow().moved_at = now;
+}
+
 // The time at which the response is aborted as idle.
 Instant Request::idle_at(Flow& flow, Instant now, std::size_t backlog) {
   if (const auto* tunnel = std::get_if<Tunnel>(&state_); tunnel != nullptr && tunnel->hang_up_at != never)

@@ -195,6 +195,7 @@ class Request {
   void upgraded(Instant now);
   // Returns true if the timer must be set to the new wake_at(), to check that the client keeps reading.
   [[nodiscard]] bool piece_passed(Instant now, std::size_t bytes);
+  void client_read(Instant now);  // the response is not idle, although its next piece has no room yet
   void ended();
   Action timeout(const Facts&, const Progress&);
   void became_stream(Instant now, bool accepted, std::size_t backlog);

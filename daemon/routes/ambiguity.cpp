@@ -13,6 +13,11 @@ bool has_method(const Entry& entry, std::string_view method) {
   return entry.rule.methods.empty() || std::ranges::any_of(entry.rule.methods, is_it);
 }
 
+bool overrides_method(std::string_view name) {
+  return resembles(name, "x-http-method-override") || resembles(name, "x-http-method") ||
+         resembles(name, "x-method-override");
+}
+
 // Returns up to two methods by which frameworks may replace that of the request. Some take one element of a list.
 std::vector<std::string> overriding_methods(const http::RequestHead& head) {
   std::vector<std::string> methods;
@@ -23,9 +28,7 @@ std::vector<std::string> overriding_methods(const http::RequestHead& head) {
         methods.emplace_back(method);
   };
   for (const auto& field : head.fields)
-    if (resembles(field.name, "x-http-method-override") || resembles(field.name, "x-http-method") ||
-        resembles(field.name, "x-method-override"))
-      add(field.value);
+    if (overrides_method(field.name)) add(field.value);
   for (auto query = head.target.substr(std::min(path_of(head.target).size() + 1, head.target.size()));
        !query.empty();) {
     auto value = take_until(query, '&');
@@ -103,12 +106,19 @@ struct Matched {
 
 std::string ambiguity(const http::RequestHead& head, const Table& table, const Entry& entry,
                       const Values& values) {
+  if (head.method != "HEAD" && http::equals_ignore_case(head.method, "HEAD"))
+    return "a server could read the method as HEAD; write it in upper case";
   const auto strips_prefix = [&head](const http::Field& field) {
     return !field.value.empty() && behind_script_name(field, head.target);
   };
   if (table.reads_paths() && std::ranges::any_of(head.fields, strips_prefix))
-    return "a server could remove the start of the path, because the header SCRIPT_NAME names it";
+    return "a server could remove a part of the path, because the header SCRIPT_NAME names it";
   return Matched{head, table, entry, values}.check_path(path_of(head.target));
+}
+
+bool is_ambiguous_trailer(std::string_view name, const Entry& entry) {
+  return overrides_method(name) || resembles(name, "script_name") || resembles(name, "content-type") ||
+         std::ranges::any_of(entry.keys, [name](const Key& key) { return key.reads_similar_header(name); });
 }
 
 }  // namespace ringside::routes

@@ -13,4 +13,8 @@ namespace ringside::routes {
 [[nodiscard]] std::string ambiguity(const http::RequestHead&, const Table&, const Entry& entry,
                                     const Values& values);
 
+// Whether a trailer of this name could change the route or the key for a server that adds trailers to the
+// headers. Such a trailer is dropped, which RFC 9110 6.5.1 allows.
+[[nodiscard]] bool is_ambiguous_trailer(std::string_view name, const Entry&);
+
 }  // namespace ringside::routes

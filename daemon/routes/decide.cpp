@@ -37,9 +37,10 @@ Kind prepare_body(const Key& key, bool spills, Message& message) {
   return spills ? Kind::key : Kind::too_large;
 }
 
-// Whether the body begins like JSON but is none. Some parsers read such a body up to its error.
+// Whether the body begins like JSON but is none. Some parsers read such a body up to its error, or skip comments.
 bool is_broken_json(Body body) {
-  return body.text.find_first_of("{[") != body.text.npos && may_be_json(body.text) &&
+  const auto before_comment = body.text.substr(0, body.text.find('/'));
+  return body.text.find_first_of("{[") != body.text.npos && may_be_json(before_comment) &&
          !find_json(body.text, {""}).is_valid;
 }
 

@@ -120,11 +120,12 @@ OnlyValue find_cookie(const Message& message, std::string_view name) {
     if (!http::equals_ignore_case(field.name, "cookie")) continue;
     ++fields;
     for (auto rest = field.value; !rest.empty();) {
-      const auto pair = http::trim(take_until(rest, ';'));
+      const auto untrimmed = take_until(rest, ';'), pair = http::trim(untrimmed);
       const auto equals = std::min(pair.find('='), pair.size());
       const auto value = http::trim(pair.substr(std::min(equals + 1, pair.size())));
       if (equals < pair.size() && http::trim(pair.substr(0, equals)) == name) {
         found.offer(value);
+        if (untrimmed.substr(untrimmed.find('=') + 1) != value) found.doubt = " has blanks around its value";
         if (is_in_quotes) found.doubt = " follows a quote that is not closed";
       } else if (has_similar_name(pair, name)) {
         found.note_look_alike();
@@ -155,10 +156,11 @@ bool is_disguised(std::string_view value) {
   return value.find('\\') != value.npos || http::all_of(value.substr(1, value.size() - 2), http::token_byte);
 }
 
-// Whether a server may read the body as something other than JSON in UTF-8, and find another value for `name`.
+// Whether a server may read the body as something other than JSON in UTF-8, and find another `value` for `name`.
 // Clients such as curl call any body a form, so that type alone is no reason. Rack takes a body without a type
 // for a form.
-bool has_other_reading(const Message& message, std::string_view name) {
+bool has_other_reading(const Message& message, std::string_view name, std::string_view value) {
+  const bool is_ascii = std::ranges::none_of(value, [](char c) { return (c & 0x80) != 0; });
   bool has_type = false, is_form = false;
   for (const auto& field : message.fields) {
     is_form |= field.known == http::Name::connection && http::list_contains(field.value, "content-type");
@@ -169,9 +171,8 @@ bool has_other_reading(const Message& message, std::string_view name) {
       auto charset =
           std::string_view(type).substr(std::min(type.find_first_not_of("=\"' \t", at + 7), type.size()));
       charset = charset.substr(0, charset.find_first_of("\"',; \t"));
-      if (charset != "utf-8" && charset != "utf8" && charset != "us-ascii" && charset != "ascii" &&
-          charset != "iso-8859-1")
-        return true;
+      const bool extends_ascii = charset == "us-ascii" || charset == "ascii" || charset == "iso-8859-1";
+      if (charset != "utf-8" && charset != "utf8" && !(extends_ascii && is_ascii)) return true;
     }
     has_type |= !type.empty() && type.front() != ';' && type.front() != ',';
     is_form |= type.find("urlencoded") != type.npos;
@@ -371,7 +372,9 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
       return found == Found::bad ? bad(" is too expensive to search for " + quote(part.pattern->text()))
                                  : missing(" with a match of " + quote(part.pattern->text()));
     if (part.source == Source::cookie && head != nullptr && is_disguised(value))
-      return bad(" has needless quotes or escapes, or a comma or a blank without quotes");
+      return bad(
+          " has needless quotes or escapes, or a comma or a blank without quotes; percent-encode all signs "
+          "and bytes beyond ASCII, and nothing else");
     if (value.empty()) return head != nullptr ? bad(" is empty") : missing();
     if (part.source == Source::json && value.size() > limits::json_key_bytes)
       out += hash_text(value);
@@ -430,7 +433,7 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
       if (found.has_look_alike && head != nullptr)
         return bad(", or an object around it, is there in another spelling");
       if (found.is_valid && head != nullptr && !part.pointer.empty() &&
-          has_other_reading(message, part.pointer.front()))
+          has_other_reading(message, part.pointer.front(), found.text))
         return bad(" could be read differently because of the Content-Type; send application/json in UTF-8");
       // A response may be a sequence of documents. A request that the app cannot parse is for no key.
       if (!found.is_valid && head != nullptr && message.body.is_whole)
@@ -453,6 +456,12 @@ bool Key::reads_same_path(const Message& one, const Message& other) const {
 bool Key::reads_header(std::string_view name) const {
   return std::ranges::any_of(parts_, [name](const Part& part) {
     return part.source == Source::header && http::equals_ignore_case(part.text, name);
+  });
+}
+
+bool Key::reads_similar_header(std::string_view name) const {
+  return std::ranges::any_of(parts_, [name](const Part& part) {
+    return part.source == Source::header && resembles(name, part.text);
   });
 }
 

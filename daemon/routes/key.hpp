@@ -81,6 +81,7 @@ class Key {
   [[nodiscard]] bool reads_same_path(const Message&, const Message&) const;
 
   [[nodiscard]] bool reads_header(std::string_view name) const;
+  [[nodiscard]] bool reads_similar_header(std::string_view name) const;  // by resembles()
   [[nodiscard]] bool reads(Source source) const {
     return (sources_ >> static_cast<unsigned>(source) & 1U) != 0;
   }

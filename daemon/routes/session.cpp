@@ -104,9 +104,11 @@ std::string without_mark(std::string_view value) {
   return is_quoted(value) ? '"' + id + '"' : id;
 }
 
-// Appends to `found` the session id in each name=value pair of `pairs` that is called `name`.
+// Appends to `found` the session id in each name=value pair of `pairs` that is called `name`. A browser
+// sends one for each path and domain that has set it. Thousands would cost far more memory than their text.
 void find_ids(std::string_view pairs, char separator, std::string_view name, std::vector<MarkedId>& found) {
-  while (!pairs.empty()) {
+  constexpr std::size_t most = 8;
+  for (const std::size_t before = found.size(); !pairs.empty() && found.size() < before + most;) {
     const Pair pair = split_pair(take_until(pairs, separator));
     if (pair.name == name && !pair.value.empty()) found.push_back(split_mark(pair.value));
   }

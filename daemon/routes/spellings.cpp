@@ -61,6 +61,21 @@ std::vector<std::string> bare_segments(std::string_view path) {
   return segments;
 }
 
+// Trims the white space of Unicode, as servers do that read a name as UTF-8 or as Latin-1.
+std::string_view trimmed_name(std::string_view name) {
+  static constexpr auto blanks = std::to_array<std::string_view>(
+      {"\u0085", "\u00a0", "\u1680", "\u2000", "\u2001", "\u2002", "\u2003", "\u2004",
+       "\u2005", "\u2006", "\u2007", "\u2008", "\u2009", "\u200a", "\u2028", "\u2029",
+       "\u202f", "\u205f", "\u3000", "\ufeff", "\x85",   "\xa0"});
+  while (!name.empty() && ((name.front() | name.back()) & 0x80) != 0) {
+    const auto blank = std::ranges::find_if(
+        blanks, [name](std::string_view each) { return name.starts_with(each) || name.ends_with(each); });
+    if (blank == blanks.end()) break;
+    name = http::trim(name.substr(name.starts_with(*blank) ? blank->size() : 0, name.size() - blank->size()));
+  }
+  return name;
+}
+
 }  // namespace
 
 std::string normal_path(std::string_view path) {
@@ -149,9 +164,9 @@ bool has_parent_segment(std::string_view target) {
 }
 
 std::optional<std::string_view> behind_script_name(const http::Field& field, std::string_view target) {
-  if (!http::equals_ignore_case(field.name, "script_name") || !target.starts_with(field.value))
-    return std::nullopt;
-  return target.substr(field.value.size());
+  if (!http::equals_ignore_case(field.name, "script_name")) return std::nullopt;
+  const auto at = target.find(field.value);
+  return at == target.npos ? std::nullopt : std::optional(target.substr(at + field.value.size()));
 }
 
 bool resembles(std::string_view name, std::string_view wanted) noexcept {
@@ -162,12 +177,9 @@ bool resembles(std::string_view name, std::string_view wanted) noexcept {
     return std::ranges::equal(text.substr(0, wanted.size()), wanted, {}, folded, folded) &&
            (text.size() == wanted.size() || text[wanted.size()] == '[' || text[wanted.size()] == ']');
   };
-  // Servers that read Latin-1 or UTF-8 also trim the blanks of those.
-  const auto is_blank = [](char c) { return c == ' ' || c == '\t' || (c & 0x80) != 0; };
   name = http::trim(name.substr(0, name.find('\0')));
   if (begins(name)) return true;
-  while (!name.empty() && is_blank(name.front())) name.remove_prefix(1);
-  while (!name.empty() && is_blank(name.back())) name.remove_suffix(1);
+  name = trimmed_name(name);
   return begins(name) || begins(name.substr(std::min(name.find_first_not_of("[]"), name.size())));
 }
 

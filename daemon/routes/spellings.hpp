@@ -39,8 +39,8 @@ namespace ringside::routes {
 // Whether a server might read a segment of the target's path as "..", and so leave the path's folder.
 [[nodiscard]] bool has_parent_segment(std::string_view target);
 
-// If the field is SCRIPT_NAME (RFC 3875 4.1.13) and names a prefix of the target, returns the rest. The app's
-// server may strip that prefix, because it trusts headers from its own host.
+// If the field is SCRIPT_NAME (RFC 3875 4.1.13) and names a part of the target, returns what follows. The app's
+// server may strip the rest, because it trusts headers from its own host.
 [[nodiscard]] std::optional<std::string_view> behind_script_name(const http::Field&, std::string_view target);
 
 // Whether a server may take the decoded name of a header, cookie or parameter for `wanted`. Case is ignored, and

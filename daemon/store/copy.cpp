@@ -180,6 +180,11 @@ Answer<void> prepare_target(const Tables& from, Tables& to, Identity own, bool r
   if (done && has_keys && !replaces)
     return Failure{to.where +
                    " has state already, and nothing was copied; --replace makes it the same as the source"};
+  if (done && has_keys && app != own.app)
+    return Failure{(app.empty() ? to.where : from.where) + " has the state of the app " +
+                   quote(app + own.app) + ", and " + (app.empty() ? from.where : to.where) +
+                   " that of an app without app.id; nothing was copied. "
+                   "If they are the same app, copy into a new store and set state.store to it"};
   own.generation = unfinished;
   if (done && !has_keys) done = write_identity(to, own);
   return done ? to.commit_and_continue() : done;

@@ -71,7 +71,9 @@ void HeadReader::begin() noexcept {
 void HeadReader::add(const HpackField& added) {
   if (refused_) return;
   bytes_ += added.name.size() + added.value.size() + entry_overhead;  // RFC 9113 6.5.2
-  if (bytes_ > bytes_max_ || ++count_ > fields_max_) return refuse(Code::enhance_your_calm);
+  // Browsers send a field for each cookie (RFC 9113 8.2.3). These become one field, and count as one.
+  if (added.known != Name::cookie || cookies_ == 0) ++count_;
+  if (bytes_ > bytes_max_ || count_ > fields_max_) return refuse(Code::enhance_your_calm);
   if (!added.well_formed) return refuse(Code::protocol_error);
   if (added.name.front() == ':') return add_pseudo(added);
   if (!is_allowed(added)) return refuse(Code::protocol_error);

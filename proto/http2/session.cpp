@@ -110,6 +110,13 @@ void Session::consume(StreamId id, std::size_t bytes) {
   if (stream != nullptr && !stream->remote_closed) return_window(*stream, bytes);
 }
 
+void Session::grant(StreamId id, std::size_t bytes) {
+  Stream* stream = live(id);
+  if (stream == nullptr || stream->remote_closed) return;
+  append_window(id, static_cast<std::int64_t>(bytes));
+  stream->receive_window += static_cast<std::int64_t>(bytes);
+}
+
 void Session::reset(StreamId id, Code code) {
   if (Stream* stream = live(id)) reset(*stream, code);
 }

@@ -122,6 +122,8 @@ class Session {
   [[nodiscard]] bool takes_requests() const;
   // Client: whether the other side accepts requests with `upgrade`. nullopt: its SETTINGS have not arrived.
   [[nodiscard]] std::optional<bool> takes_upgrades() const;
+  // The largest head that the other side accepts, counted like Settings::head_bytes_max.
+  [[nodiscard]] std::uint32_t peer_head_bytes_max() const { return peer_head_bytes_max_; }
   // The cluster of the other side, valid after the first on_settings().
   [[nodiscard]] const ClusterMark& peer_mark() const { return peer_mark_; }
   void submit_response(StreamId, const http::ResponseHead&, bool end);
@@ -134,6 +136,9 @@ class Session {
   // was appended, and the caller must use send_data() instead.
   [[nodiscard]] std::size_t open_frame(StreamId, std::size_t size, std::string& out);
   [[nodiscard]] std::size_t send_window(StreamId) const;  // bytes of a body that flow control allows now
+  [[nodiscard]] std::int64_t connection_send_window() const {
+    return send_window_;
+  }  // of all streams together
   // From now on, on_writable() is also called whenever the stream's send queue has become empty.
   void report_empty_queue(StreamId);
   void send_end(StreamId, const http::Trailers&);  // ends the outgoing body after the queued bytes
@@ -141,6 +146,7 @@ class Session {
   // Bytes given to send_data and not yet handed out by take_output.
   [[nodiscard]] std::size_t queued(StreamId) const;
   void consume(StreamId, std::size_t bytes);  // reopens the window for received bytes that were passed on
+  void grant(StreamId, std::size_t bytes);    // opens the window at once; consume() waits for half a window
   // Describes the payload bytes still to come of a DATA frame that receive() has processed in part.
   struct Incoming {
     StreamId stream = 0;
@@ -260,6 +266,7 @@ class Session {
   std::int64_t peer_stream_window_ = window_initial;
   std::uint32_t peer_frame_bytes_ = frame_bytes_min;  // largest frame that this side sends
   std::uint32_t peer_streams_max_;                    // the peer's stream limit; ours is the initial guess
+  std::uint32_t peer_head_bytes_max_ = UINT32_MAX;
   bool peer_takes_upgrades_ = false;
 
   // What is to be sent.

@@ -368,7 +368,7 @@ void Session::apply(Setting setting, std::uint32_t value) {
     case Setting::ringside_cluster: peer_mark_.cluster = value; return;
     case Setting::ringside_app: peer_mark_.app = value; return;
     case Setting::ringside_member: peer_mark_.member = value; return;
-    case Setting::max_header_list_size:
+    case Setting::max_header_list_size: peer_head_bytes_max_ = value; return;
     case Setting::no_rfc7540_priorities: return;
   }
   // Unknown settings are ignored (RFC 9113 6.5.2).

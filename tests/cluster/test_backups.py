@@ -129,6 +129,17 @@ class WholeStores(Members):
         self.a.daemon.kill(signal.SIGCONT)
         self.assertEqual(self.query(self.store, "SELECT key FROM ringside_state"), "k")
 
+    def test_an_app_without_an_id_is_another_app_than_one_with_an_id(self):
+        self.begin()
+        self.put("k", b"of no name")
+        backup = self.back_up()
+        self.a.flags += ["--app-id", "chat"]
+        self.move_to(other := self.new_store())
+        self.put("k", b"of the chat")
+        self.a.kill()
+        for source, target in (backup, other), (other, backup):
+            self.assertRegex(self.copy(source, target, "--replace", code=1), "'chat'.*without app.id")
+
     def test_a_backup_knows_its_app(self):
         self.begin("--app-id", "shop")
         self.put("k", b"of the shop")

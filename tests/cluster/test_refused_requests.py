@@ -114,9 +114,14 @@ class StoredResponses(TwoHosts):
         host = self.start_alone(self.answer, "--state-answers-per-key", "32KiB")
         self.assertEqual(self.send(host, "first"), (200, None))
         self.assertEqual({self.send(host, f"stranger-{name}", 404, 500) for name in range(100)}, {(404, None)})
-        self.assertEqual({self.send(host, f"redirected-{name}", 302, 500) for name in range(100)}, {(302, None)})
+        self.assertEqual({self.send(host, f"redirected-{name}", 307, 500) for name in range(100)}, {(307, None)})
         self.assertEqual(self.send(host, "second"), (200, None))
         self.assertLess(int(sql(self.folder, "SELECT count(*) FROM ringside_answers")), 6)
+
+    def test_a_redirect_after_a_post_is_stored_like_any_success(self):
+        host = self.start_alone(self.answer, "--state-answers-per-key", "32KiB")
+        self.assertEqual(self.send(host, "first", 200, 8000), (200, None))
+        self.assertEqual([self.send(host, "order", 303) for _ in range(2)], [(303, None), (303, "replayed")])
 
     def test_the_default_limit_is_64_mib(self):
         self.assertAlmostEqual(self.fill(self.start_alone(self.answer), 65_000), 1024, delta=10)

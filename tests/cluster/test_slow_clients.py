@@ -26,7 +26,7 @@ CHUNKED = "Transfer-Encoding: chunked\r\n\r\nfffff\r\n" + "x" * 70_000
 ANNOUNCED = "Content-Length: 1000000\r\nExpect: 100-continue\r\n\r\n"
 GRPC = [("content-type", "application/grpc")]
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-HEADERS, SETTINGS, END_STREAM, END_HEADERS, INITIAL_WINDOW_SIZE = 1, 4, 1, 4, 4  # RFC 9113
+DATA, HEADERS, SETTINGS, WINDOW_UPDATE, END_STREAM, END_HEADERS, INITIAL_WINDOW_SIZE = 0, 1, 4, 8, 1, 4, 4  # RFC 9113
 
 
 def frame(kind, flags=0, stream=0, payload=b""):
@@ -37,6 +37,15 @@ def http2_head(stream, method, path, end, fields=()):
     fields = ((":method", method), (":scheme", "http"), (":authority", "a"), (":path", path), *fields)
     block = b"".join(b"\0%c%s%c%s" % (len(name), name.encode(), len(value), value.encode()) for name, value in fields)
     return frame(HEADERS, END_HEADERS | (END_STREAM if end else 0), stream, block)
+
+
+def http2_start(window):
+    """The preface, with that window for each stream."""
+    return PREFACE + frame(SETTINGS, payload=struct.pack(">HI", INITIAL_WINDOW_SIZE, window)) + window_update(0, 1024 * MIB)
+
+
+def window_update(stream, more):
+    return frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", more))
 
 
 def status_of(client):
@@ -56,8 +65,9 @@ def with_input(clients):
 
 class SlowClients(ClusterTest):
     def start(self, *flags, names="a", routes=ROUTES):
-        """The app reads the whole body. It answers /bytes/N with N bytes, /events with a head and then nothing, and /hold never."""
-        self.heads = heads = []
+        """The app reads the whole body. It answers /bytes/N with N bytes, /events with a head and then nothing, and /hold never.
+        It answers /late when ringside has ended its half. After /block it answers no health check."""
+        self.heads, self.checks = heads, checks = [], []
         self.over = over = threading.Event()
         self.addCleanup(over.set)
 
@@ -65,15 +75,20 @@ class SlowClients(ClusterTest):
             protocol_version = "HTTP/1.1"
 
             def do_GET(self):
-                if self.path != "/":
-                    heads.append(self.path)
+                (checks if self.path == "/" else heads).append(self.path)
                 length = MIB if "Transfer-Encoding" in self.headers else int(self.headers.get("Content-Length", 0))
                 is_cut = len(self.rfile.read(length)) < length
-                if self.path.endswith("/hold"):
+                if self.path.endswith(("/hold", "/block")) or (self.path == "/" and "/any/block" in heads):
                     over.wait()
                     self.close_connection = True
                 elif is_cut:
                     self.close_connection = True
+                elif "/stream?" in self.path:
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\nRingside-Stream: log\r\nContent-Length: 0\r\n\r\n")
+                elif self.path.endswith("/late"):
+                    self.rfile.read()
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+                    over.wait()
                 elif self.path.endswith("/socket"):
                     self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
                     over.wait()
@@ -125,6 +140,10 @@ class SlowClients(ClusterTest):
 
     def wait_for_heads(self, count):
         self.wait(lambda: len(self.heads) >= count, f"the app has {count} requests")
+
+    def wait_for_streams(self, *counts):
+        for count in counts:
+            self.wait(lambda count=count: metric(self.entry, "ringside_request_streams") == count, f"{count} streams are open")
 
     def status(self, path, method="GET", body=None):
         return fetch(self.entry.ingress_port, path, method, body=body, timeout=WAIT_SECONDS).status
@@ -178,8 +197,40 @@ class Connections(SlowClients):
         self.wait(lambda: self.entry.answers("/v1/readyz") == 204, "the API answers")
         self.wait(lambda: self.status("/any/x") == 200, "another client is served")
 
+    def test_more_requests_keep_no_connection_whose_responses_are_unread(self):
+        clients, streams = [], itertools.count(1, 2)
+
+        def another_is_served():
+            request = http2_head(next(streams), "GET", "/nothing", True)
+            clients.extend(self.connect(http2_start(0)) for _ in range(self.FILES - len(clients)))
+            for client in clients:
+                with contextlib.suppress(ConnectionError):
+                    client.sendall(request)
+            time.sleep(0.3)
+            return self.status("/any/x") == 200
+
+        self.wait(another_is_served, "another client is served")
+
+    def test_idle_connections_give_way_before_one_that_reads_a_complete_response(self):
+        reader = self.connect(http2_start(0) + http2_head(1, "GET", f"/any/bytes/{230 * KIB}", True))
+        for _ in range(25):
+            time.sleep(0.2)
+            for _ in range(20):
+                self.connect()
+            reader.sendall(window_update(1, 8 * KIB))
+            self.assertTrue(reader.recv(MIB))
+
 
 class Places(SlowClients):
+    def test_a_reader_that_needs_long_for_a_window_is_not_idle(self):
+        self.start_without_turns("--forward-idle-timeout", "4s", names="ab")
+        reader = self.connect(http2_start(0) + http2_head(1, "GET", f"{self.new_path()}/bytes/{64 * MIB}", True))
+        for _ in range(30):
+            time.sleep(0.2)
+            reader.sendall(window_update(1, 4 * KIB))
+            reader.recv(MIB)
+        self.assertEqual([metric(host, "ringside_request_streams") for host in self.cluster.hosts], [1, 1])
+
     def test_slow_uploads_count_as_streams_at_the_entry_and_the_owner_and_go_on(self):
         self.start_without_turns("--forward-in-flight", "4", "--forward-in-flight-per-owner", "4", "--forward-queue-per-key", "4",
                                  names="ab")
@@ -284,9 +335,11 @@ class Slots(SlowClients):
         self.wait_for_heads(4)
         leaving.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         leaving.close()
-        self.assertEqual([status_of(self.send("/any/x", fields + "\r\n", "GET")) for fields in ("", asked)], [503, 503])
+        waiting = self.send("/any/x", asked + "\r\n", "GET")
+        self.assertEqual([self.status("/any/x") for _ in range(2)], [503, 503])
         self.assertEqual(len(self.heads), 4)
         self.over.set()
+        self.assertEqual(status_of(waiting), 200)
         self.wait(lambda: self.status("/any/x") == 200, "the slot is free when the app has ended")
 
     def test_a_request_keeps_its_slot_beyond_its_own_timeout(self):
@@ -305,6 +358,32 @@ class Slots(SlowClients):
         self.assertEqual([self.status("/any/x") for _ in range(3)], [503] * 3)
         self.over.set()
         self.wait(lambda: self.status("/any/x") == 200, "the slot is free when the app has ended")
+
+    def test_the_connection_of_a_request_whose_client_has_left_is_not_used_again(self):
+        self.start_without_turns("--app-max-concurrency", "1")
+        leaving = self.send("/any/late", method="GET")
+        self.wait_for_heads(1)
+        leaving.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        leaving.close()
+        self.wait(lambda: metric(self.entry, "ringside_app_requests_open") == 0, "the app has answered")
+        self.assertEqual(metric(self.entry, "ringside_app_connections"), 0)
+
+    def test_unread_responses_keep_no_upload_out_of_the_share(self):
+        self.start_without_turns("--app-max-concurrency", "2")
+        for _ in range(2):
+            self.send(f"/any/bytes/{64 * MIB}", method="GET")
+        self.wait_for_streams(2, 1)
+        upload = self.send("/any/x", LARGE)
+        self.wait_for_heads(3)
+        upload.sendall(bytes(930_000))
+        self.assertEqual(status_of(upload), 200)
+
+    def test_a_response_that_is_read_in_part_does_not_keep_the_only_thread(self):
+        self.start_without_turns("--app-max-concurrency", "1")
+        client = self.connect(http2_start(0) + http2_head(1, "GET", f"/any/bytes/{64 * MIB}", True))
+        self.wait_for_streams(1)
+        client.sendall(window_update(1, 30_000))
+        self.wait_for_streams(0)
 
     def test_a_websocket_needs_no_slot_once_it_is_accepted(self):
         self.start_without_turns("--app-max-concurrency", "1", "--forward-queue-wait", "100ms")
@@ -325,7 +404,7 @@ class Slots(SlowClients):
         self.check_unread_responses("Accept: text/event-stream\r\n\r\n")
 
     def test_steady_readers_beyond_the_share_give_way_only_if_the_app_answers_nothing(self):
-        self.start_without_turns("--app-max-concurrency", "2")
+        self.start_without_turns("--app-max-concurrency", "2", "--app-health-path", "/", "--app-health-interval", "30s")
         readers = [self.send(f"/any/bytes/{1024 * MIB}", method="GET") for _ in range(2)]
 
         def streams_are(count):
@@ -338,6 +417,9 @@ class Slots(SlowClients):
         self.assertEqual(self.status("/any/x"), 200)
         self.assertTrue(streams_are(2))
         self.send("/any/hold", method="GET")
+        checks = len(self.checks)
+        self.wait(lambda: streams_are(2) and len(self.checks) >= checks + 3, "the downloads go on beside a slow request")
+        self.send("/any/block", method="GET")
         self.wait(lambda: streams_are(1), "one is broken off")
 
     def check_unread_responses(self, rest):
@@ -378,6 +460,23 @@ class Turns(SlowClients):
             readers[0].makefile("rb").read()
         self.assertGreater(len(readers[1].makefile("rb").read()), 32 * MIB)
 
+    def test_steady_readers_keep_their_turns_at_any_member(self):
+        """The window sets the pace of one, and the socket that of the other."""
+        self.start_with_turns(names="ab")
+        own_key = next(key for key in map(str, itertools.count()) if self.entry.owner(key) == self.entry.name)
+        paths = self.new_path("whole"), f"/whole/{own_key}/x"
+        by_window, by_socket = (self.connect(http2_start(window) + http2_head(1, "GET", f"{path}/bytes/{64 * MIB}", True))
+                                for path, window in zip(paths, (0, 64 * MIB)))
+        self.wait_for_heads(2)
+        waiting, reader = [self.send(path, method="GET") for path in paths], by_socket.makefile("rb")
+        for _ in range(25):
+            time.sleep(0.2)
+            by_window.sendall(window_update(1, 8 * KIB))
+            by_window.recv(MIB)
+            reader.read(48 * KIB)
+        self.assertEqual(with_input(waiting), 0)
+        self.assertEqual([status_of(client) for client in waiting], [200, 200])
+
     @unittest.skipIf(sanitized(), "a sanitizer needs descriptors of its own")
     def test_silent_calls_that_claim_to_be_grpc_give_their_connections_to_others(self):
         """They wait for their body before the turn, so they cost no connection to the app."""
@@ -400,6 +499,11 @@ class Memory(SlowClients):
         self.wait(lambda: status_of(self.send("/json", f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}")) == 200,
                   "another body is served")
 
+    def test_a_call_that_claims_to_be_grpc_has_the_timeouts_of_a_body_if_the_app_speaks_http1(self):
+        self.start_without_turns("--forward-idle-timeout", "2s")
+        self.connect(http2_start(MIB) + http2_head(1, "POST", "/any/x", False, GRPC) + frame(DATA, 0, 1, b"x"))
+        self.wait_for_streams(1, 0)
+
     @pytest.mark.release_only
     def test_idle_http2_connections_keep_no_memory_of_their_large_heads(self):
         def resident_mib():
@@ -416,14 +520,25 @@ class Memory(SlowClients):
         self.assertLess(resident_mib() - before, 12)  # the heads alone have 16 MiB
 
     @pytest.mark.release_only
+    def test_what_waits_at_the_connection_counts_towards_the_memory_of_readers(self):
+        self.start("--state-store", f"file:{self.folder}/state.db")
+        stream = "/v1/stream/a/log"
+        self.assertEqual(self.entry.get(stream, method="PUT", body=b"x" * 230 * KIB, headers={"Content-Type": "text/plain"}).status, 201)
+        requests = b"".join(http2_head(2 * i + 1, "GET", "/k/a/stream?offset=-1&live=sse", True) for i in range(25))
+        for count in range(1, 49):  # each holds 5.6 MiB
+            self.connect(http2_start(0) + requests)
+            self.wait_for_heads(25 * count)
+        self.wait(lambda: self.entry.get(stream).status == 200 and metric(self.entry, "ringside_stream_slow_readers_total") > 0,
+                  "readers are disconnected")
+
+    @pytest.mark.release_only
     def test_http2_clients_that_read_no_response_are_closed_at_256_mib(self):
         self.start_without_turns()
-        no_window = PREFACE + frame(SETTINGS, payload=struct.pack(">HI", INITIAL_WINDOW_SIZE, 0))
         requests = b"".join(http2_head(2 * i + 1, "GET", f"/any/bytes/{230 * KIB}", True) for i in range(128))
         for count in range(1, 11):  # each holds 29 MiB
             if count == 9:
                 self.assertEqual(metric(self.entry, "ringside_client_connections_refused_total"), 0)
-            self.connect(no_window + requests)
+            self.connect(http2_start(0) + requests)
             self.wait(lambda: len(self.heads) == 128 * count, "the app has the requests")
         self.wait(lambda: metric(self.entry, "ringside_client_connections_refused_total") > 0, "a connection is closed")
         self.assertEqual(self.status("/any/x"), 200)

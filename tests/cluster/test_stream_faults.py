@@ -102,7 +102,7 @@ class Faults(StreamSteps, OwnMembers):
         self.a = self.add("a")
         self.a.flags[self.a.flags.index("--workers") + 1] = "1"  # a worker checks its limit only when it gets a page
         self.restart(self.a)
-        self.create("k", b"\n" * 2 * MIB)  # a page of 14 MiB as events, so 18 readers of one worker fit
+        self.create("k", b"\n" * 2_050_000)  # 14 MiB as events with the connection's buffer, so 18 readers of one worker fit
         for _ in range(22):
             client = self.enterContext(socket.create_connection(("127.0.0.1", self.a.api_port), WAIT_SECONDS))
             client.sendall(f"GET {path_of('k')}?offset=-1&live=sse HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())

@@ -138,7 +138,7 @@ void AppHealth::notice(Now now, const AppSigns& signs) {
   signs_ = signs;
 }
 
-void AppHealth::on_refused(Now now) {
+void AppHealth::on_doubt(Now now) {
   if (app_.state == AppState::none) return;
   asked_ = true;
   if (probe_.in_flight) again_ = true;

@@ -67,9 +67,9 @@ class AppHealth {
   // on_probe() and on_time() return whether app() changed.
   [[nodiscard]] bool on_probe(Now, const AppSigns&, Probed);
   [[nodiscard]] bool on_time(Now, const AppSigns&);  // call it when next_deadline() is reached
-  // Call when the app has refused a request's connection. A probe is then due at once. If it finds the
-  // app still up, on_probe() returns true anyway, so that the waiting request learns the result.
-  void on_refused(Now);
+  // Call when the app has refused a request's connection, or may have no free thread. A probe is then due at
+  // once. If it finds the app still up, on_probe() returns true anyway, so that the request learns the result.
+  void on_doubt(Now);
 
   // The probe that is due, if any. A returned probe is in flight until on_probe().
   [[nodiscard]] std::optional<ProbeKind> take_probe(Now, const AppSigns&);
@@ -108,8 +108,8 @@ class AppHealth {
     Instant late_at = never;  // when the pending probe next counts as a failure
     bool late = false;
   } probe_;
-  bool asked_ = false;  // the app refused a request's connection; the request awaits a probe result
-  bool again_ = false;  // on_refused() was called during a probe, so another probe must follow at once
+  bool asked_ = false;  // a request awaits a probe result
+  bool again_ = false;  // on_doubt() was called during a probe, so another probe must follow at once
   Instant next_probe_ = never;
   Instant grace_ends_ = never;
 

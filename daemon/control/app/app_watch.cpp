@@ -178,8 +178,8 @@ void AppWatch::move(const config::AppSettings& to) {
   advance();
 }
 
-void AppWatch::refused() {
-  health_.on_refused(net::now());
+void AppWatch::check() {
+  health_.on_doubt(net::now());
   advance();
 }
 

@@ -30,7 +30,7 @@ class AppWatch {
 
   void start() { advance(); }
   void move(const config::AppSettings&);  // switches to another app; an empty address: no app
-  void refused();                         // reports that the app refused a request's connection
+  void check();                           // probes the app now, for a request that waits
   void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // sent in probes; may be null
   [[nodiscard]] const security::AppTokenPtr& token() const { return token_; }
   [[nodiscard]] const api::AppView& app() const { return health_.app(); }

@@ -116,7 +116,7 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
   Route& wanted = context_.route;
   route_of(search->head.get(), search->client, context_.config, search->table, wanted, {text, body_ended_});
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
-  if (!body_ended_ && !grpc_) timer_.after(body_check_time);
+  if (!body_ended_ && !may_be_grpc_stream()) timer_.after(body_check_time);
   exchange_->start_from_client(search->head.get(), wanted, search->client, false);
   exchange_->body(text);
   if (body_ended_ && exchange_->active()) exchange_->body_end(trailers);
@@ -126,11 +126,14 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
   if (!body_ended_) connection_.more_body();
 }
 
-// If the memory is used up, the bodies that have been incomplete for longest give way.
+// If the memory is used up, the bodies that have been incomplete for longest give way. They do so at once for a
+// small body, because HPACK lets a client fill the memory with heads that cost it almost nothing.
 bool ClientRequest::reserve_for_search(std::size_t bytes) {
+  const bool is_small = pace_.bytes() <= limits::replay_bytes;
   while (!search_->reserve(bytes)) {
     auto& oldest = static_cast<BodySearch&>(context_.open_searches.front());
-    if (&oldest == search_.get() || Clock::now() - oldest.began < limits::stall_time) return false;
+    if (&oldest == search_.get() || (!is_small && Clock::now() - oldest.began < limits::stall_time))
+      return false;
     oldest.request.refuse_search();
   }
   return true;
@@ -145,11 +148,15 @@ void ClientRequest::refuse_search() {
 
 // --- the body
 
+bool ClientRequest::may_be_grpc_stream() const {
+  return grpc_ && (kind_ == Kind::adapter || app_may_speak_grpc(context_));
+}
+
 // Starts the timeout for the request's body. gRPC calls are exempt, since a stream may be idle for long. That
 // does not apply while the body is read for its key.
 void ClientRequest::await_body() {
   pace_.start(Clock::now());
-  if (grpc_ && kind_ != Kind::search) return;
+  if (may_be_grpc_stream() && kind_ != Kind::search) return;
   timer_.after(std::min<Duration>(context_.client_limits.body_grace, context_.config.forward.idle_timeout));
 }
 
@@ -228,9 +235,7 @@ void ClientRequest::check_body() {
 
 // A gRPC call that has begun may be silent.
 Instant ClientRequest::stalled_since() const {
-  const bool is_timed = grpc_ && kind_ == Kind::exchange
-                            ? !response_began_ && (pace_.bytes() == 0 || !app_may_speak_grpc(context_))
-                            : timer_.pending();
+  const bool is_timed = grpc_ && is_exchange() ? !exchange_->client_may_be_silent() : timer_.pending();
   return !is_timed || body_ended_ || kind_ == Kind::api || is_held_up() ? never : pace_.stalled_at();
 }
 

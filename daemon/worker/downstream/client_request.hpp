@@ -160,6 +160,7 @@ class ClientRequest {
   void refuse_search();
   void begin_api(const http::RequestHead&, const Client&, bool end);
   void begin_adapter(const http::RequestHead&, const Client&, bool end);
+  [[nodiscard]] bool may_be_grpc_stream() const;
   void await_body();
   void answer_api();
   void refuse(const api::Problem&);

@@ -1,6 +1,5 @@
 #include "daemon/worker/downstream/client_session.hpp"
 
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -198,6 +197,7 @@ void ClientSession::begin(const http::RequestHead& head) {
   state_ = State::request;
   keep_alive_ = head.keep_alive && !head.http10;
   http10_ = head.http10;
+  follows_unread_ = stream_.backlog() > 0;
   expects_continue_ = head.expect_continue;
   body_left_ = head.framing.kind == http::BodyKind::chunked ||
                (head.framing.kind == http::BodyKind::length && head.framing.length > 0);
@@ -329,10 +329,8 @@ std::size_t ClientSession::reply_backlog() const {
   return stream_.backlog();
 }
 
-std::size_t ClientSession::reply_in_transit() const {
-  int unacknowledged = 0;
-  ::ioctl(stream_.descriptor(), TIOCOUTQ, &unacknowledged);  // tcp(7); a failure leaves it at 0
-  return stream_.backlog() + static_cast<std::size_t>(unacknowledged);
+std::int64_t ClientSession::reply_progress(std::int64_t sent) {
+  return sent - bytes_in_transit(stream_);
 }
 
 void ClientSession::more_body() {
@@ -345,7 +343,10 @@ void ClientSession::more_body() {
 void ClientSession::response_finished() {
   timer_.cancel();
   request_.response_ended();
-  idle_since_ = Clock::now();
+  if (!follows_unread_) {
+    idle_since_ = Clock::now();
+    unread_when_idle_ = stream_.backlog() >= limits::stall_bytes ? bytes_in_transit(stream_) : 0;
+  }
   if (!keep_alive_ || body_left_) return linger();
   state_ = State::answered;
   context_.batch.flush(*this);
@@ -416,7 +417,9 @@ void ClientSession::drain() {
 
 Instant ClientSession::spare_since() const {
   if (state_ == State::request) return request_.stalled_since();
-  return stream_.backlog() > 0 ? idle_since_ + limits::stall_time : idle_since_;
+  if (stream_.backlog() == 0) return idle_since_;
+  const auto read = std::max<std::int64_t>(0, unread_when_idle_ - bytes_in_transit(stream_));
+  return idle_since_ + limits::stall_time * (1 + read / std::int64_t{limits::stall_bytes});
 }
 
 void ClientSession::cut(Cut what) {

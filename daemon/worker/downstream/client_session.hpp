@@ -46,7 +46,7 @@ class ClientSession final : public Downstream,
   void abort_reply() override;
   void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
   [[nodiscard]] std::size_t reply_backlog() const override;
-  [[nodiscard]] std::size_t reply_in_transit() const override;
+  [[nodiscard]] std::int64_t reply_progress(std::int64_t sent) override;
   void more_body() override;
 
   void on_bytes() override;
@@ -98,9 +98,11 @@ class ClientSession final : public Downstream,
   http1::RequestParser parser_;
   http1::BodyReader body_;
   State state_ = State::greeting;
-  bool head_timed_ = false;            // the timeout for reading the request head is running
-  bool secured_ = false;               // the TLS handshake has succeeded
-  Instant answered_at_ = never;        // when the last response ended
+  bool head_timed_ = false;      // the timeout for reading the request head is running
+  bool secured_ = false;         // the TLS handshake has succeeded
+  Instant answered_at_ = never;  // when the last response ended
+  bool follows_unread_ = false;  // an earlier response was unread, so this request does not count as use
+  std::int64_t unread_when_idle_ = 0;  // bytes_in_transit() at idle_since_; 0: too few to measure a pace
   Instant idle_since_ = Clock::now();  // when the connection began or its last response was complete
 
   // --- state of the current request

@@ -164,6 +164,13 @@ std::size_t ServedStream::reply_backlog() const {
   return gone_ ? 0 : link_.session_.queued(id_);
 }
 
+// A stream with an open window waits for the socket, which the streams use in turn. It then has the socket's pace.
+std::int64_t ServedStream::reply_progress(std::int64_t sent) {
+  const std::int64_t before = std::exchange(in_transit_, bytes_in_transit(link_.stream_));
+  if (link_.session_.send_window(id_) > 0) drained_ += std::max<std::int64_t>(0, before - in_transit_);
+  return Downstream::reply_progress(sent) + drained_;
+}
+
 // Returns how many reply bytes this stream accepts now. Queuing a spliced body costs three copies, so at most
 // one short piece is queued. The rest stays in the source socket until that piece has been sent.
 std::size_t ServedStream::reply_room() const {
@@ -270,6 +277,7 @@ void Http2Server::flush() {
   while (!closed_ && session_.wants_write() && stream_.backlog() == 0) {
     session_.take_output(stream_.out(), limits::link_buffer_bytes);
     if (stream_.out().empty()) break;
+    written_ += std::ssize(stream_.out());
     stream_.flush();
   }
   if (!closed_ && session_.finished() && stream_.backlog() == 0) close();
@@ -328,7 +336,7 @@ void Http2Server::give_way() {
 
 void Http2Server::response_ended(http2::StreamId id) {
   if (sender_ == Sender::peer) return;
-  used_at_ = Clock::now();
+  if (unread_ == 0) used_at_ = Clock::now();  // or more requests would keep a client that reads nothing
   if (!unread_timer_.pending() && session_.queued(id) > 0) unread_timer_.after(limits::upload_check_pause);
 }
 
@@ -343,7 +351,14 @@ void Http2Server::count_unread() {
     context_.metrics.clients_refused.add();
     return give_up();
   }
-  if (unread > 0) unread_timer_.after(limits::upload_check_pause);
+  if (unread == 0 && stream_.backlog() == 0) return;
+  // Long pieces bypass flush(), so the count can also fall.
+  const std::int64_t read = written_ - bytes_in_transit(stream_);
+  if (std::cmp_greater_equal(std::abs(read - read_), limits::stall_bytes)) {
+    read_ = read;
+    used_at_ = Clock::now();
+  }
+  unread_timer_.after(limits::upload_check_pause);
 }
 
 void Http2Server::close() {

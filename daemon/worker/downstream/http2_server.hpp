@@ -54,6 +54,7 @@ class ServedStream final : public Downstream {
   void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
   [[nodiscard]] std::size_t reply_backlog() const override;
   [[nodiscard]] std::size_t reply_room() const override;
+  [[nodiscard]] std::int64_t reply_progress(std::int64_t sent) override;
   void more_body() override;
   [[nodiscard]] bool reads_answers() const override;
 
@@ -75,6 +76,8 @@ class ServedStream final : public Downstream {
 
   ClientRequest request_;
   bool is_large_ = false;
+  std::int64_t in_transit_ = 0;  // bytes_in_transit() of the connection, at the last reply_progress()
+  std::int64_t drained_ = 0;     // the sum of its decreases while this stream waited for the socket
 };
 
 enum class Sender : std::uint8_t { peer, client };
@@ -163,7 +166,9 @@ class Http2Server final : public net::StreamEvents,
   net::Timer timer_;                                           // closes a client's idle connection
   bool moved_ = false;  // bytes were received or sent since the timer was set
   bool closed_ = false;
-  Instant used_at_ = Clock::now();  // when a client's connection began, or its last response was complete
+  Instant used_at_ = Clock::now();  // when a client's connection began, or it last got or read a response
+  std::int64_t written_ = 0;        // bytes that flush() has given to the connection
+  std::int64_t read_ = 0;           // written_ without bytes_in_transit(), when the client last kept its pace
   std::size_t unread_ = 0;          // this connection's part of Context::unread_bytes
   net::Timer unread_timer_{context_.timers, [this] { count_unread(); }};
   net::Timer spent_timer_{context_.timers, [this] { free_spent_when_idle(); }};

@@ -227,9 +227,12 @@ void StreamReaders::limit_memory() {
   for (auto next = readers_.begin(); next != readers_.end();) {
     StreamReader& reader = *next++;
     const auto& page = reader.page_;
-    if (reader.unsent_.empty() || reader.moved_at_ > recent) continue;
-    bytes +=
-        std::ssize(reader.part_) + (std::ssize(page->bytes) + std::ssize(page->event)) / page.use_count();
+    const auto backlog = static_cast<std::int64_t>(reader.client_.reply_backlog());
+    if ((reader.unsent_.empty() && backlog == 0) || reader.moved_at_ > recent) continue;
+    bytes += backlog;
+    if (page)
+      bytes +=
+          std::ssize(reader.part_) + (std::ssize(page->bytes) + std::ssize(page->event)) / page.use_count();
     if (bytes > limits::stream_readers_bytes) reader.abort(true);
   }
 }

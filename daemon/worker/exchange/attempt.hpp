@@ -46,7 +46,8 @@ class Upstream {
   // Tells the app that the rest of the body will not come, and keeps waiting for its response. Returns false
   // if the protocol cannot signal that without ending the attempt.
   [[nodiscard]] virtual bool break_off_body() { return false; }
-  virtual void is_queued() {}  // the remote member reported that the request waits for its key's turn
+  virtual void client_reads() {}  // the client is behind, but keeps its pace; a peer stream tells its peer
+  virtual void is_queued() {}     // the remote member reported that the request waits for its key's turn
 
   Attempt* attempt_ = nullptr;
 };
@@ -76,6 +77,9 @@ class Attempt {
     if (active()) upstream_->client_ended();
   }
   [[nodiscard]] bool break_off_body() { return active() && upstream_->break_off_body(); }
+  void client_reads() {
+    if (active()) upstream_->client_reads();
+  }
   void is_queued() {
     if (active()) upstream_->is_queued();
   }

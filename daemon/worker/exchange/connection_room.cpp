@@ -1,5 +1,6 @@
 #include "daemon/worker/exchange/connection_room.hpp"
 
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -30,6 +31,12 @@ bool descriptors_have_reached(const Context& context, std::size_t percent) {
 
 bool descriptors_are_scarce(const Context& context) {
   return descriptors_have_reached(context, limits::descriptors_percent_lasting);
+}
+
+std::int64_t bytes_in_transit(const net::Stream& stream) {
+  int unacknowledged = 0;
+  ::ioctl(stream.descriptor(), TIOCOUTQ, &unacknowledged);  // tcp(7); a failure leaves it at 0
+  return static_cast<std::int64_t>(stream.backlog()) + unacknowledged;
 }
 
 std::size_t ConnectionRoom::limit(Listener listener) const {

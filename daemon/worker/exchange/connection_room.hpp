@@ -5,6 +5,7 @@
 #include <array>
 #include <boost/intrusive/list.hpp>
 
+#include "daemon/net/stream.hpp"
 #include "daemon/worker/exchange/context.hpp"
 
 namespace ringside::worker {
@@ -12,6 +13,9 @@ namespace ringside::worker {
 // Whether the connections of clients and to the app, of all workers, have reached
 // limits::descriptors_percent_lasting of RLIMIT_NOFILE.
 [[nodiscard]] bool descriptors_are_scarce(const Context&);
+
+// Returns the bytes that wait for the client, here and in the kernel. Costs a system call.
+[[nodiscard]] std::int64_t bytes_in_transit(const net::Stream&);
 
 // Any client can claim gRPC, so the app must speak HTTP/2. An entry without an app leaves that to the owner.
 [[nodiscard]] inline bool app_may_speak_grpc(const Context& context) {

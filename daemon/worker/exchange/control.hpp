@@ -27,7 +27,7 @@ class Control {
   virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
   // Tells the key's owner that this node holds the key. `done` runs on the control thread.
   virtual void announce(std::string key, std::function<void(keys::Announced)> done) = 0;
-  virtual void app_refused() = 0;                          // reports that the app refused a connection
+  virtual void check_app() = 0;  // probes an app that refuses connections or is silent
   virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused
   // Sums the load of all workers (Worker::add_stats). `answer` may run on any worker's thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) = 0;

@@ -42,8 +42,11 @@ class Downstream {
   virtual void serve_stream(const api::StreamRead&) { abort_reply(); }
   // Returns the bytes of the response that the client has not read yet.
   [[nodiscard]] virtual std::size_t reply_backlog() const { return 0; }
-  // Like reply_backlog(), but with the bytes in the kernel's buffer, as far as they are known. Costs a system call.
-  [[nodiscard]] virtual std::size_t reply_in_transit() const { return reply_backlog(); }
+  // Returns a count that grows by the bytes that the client reads, of the `sent` bytes of the response. A socket
+  // takes more only after a third of its buffer has drained, so this may ask the kernel.
+  [[nodiscard]] virtual std::int64_t reply_progress(std::int64_t sent) {
+    return sent - static_cast<std::int64_t>(reply_backlog());
+  }
   // Returns how many more bytes of the response can be sent now.
   [[nodiscard]] virtual std::size_t reply_room() const { return room_beside(reply_backlog()); }
   virtual void more_body() {}  // HttpExchange::body_room() has grown

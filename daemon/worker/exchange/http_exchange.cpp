@@ -1,7 +1,10 @@
 #include "daemon/worker/exchange/http_exchange.hpp"
 
+#include "daemon/routes/ambiguity.hpp"
+#include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
 #include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/request/grpc.hpp"
 
 namespace ringside::worker {
 
@@ -99,8 +102,20 @@ void HttpExchange::body(std::string_view data) {
 
 void HttpExchange::body_end(const http::Trailers& trailers) {
   if (body_.ended()) return;
-  body_.end(trailers);
-  if (active() && stages_->on_body_end() == Next::go) attempt_.send_end(trailers);
+  http::Trailers kept = trailers;
+  if (request_.route != nullptr)
+    std::erase_if(kept, [this](const http::Field& field) {
+      return routes::is_ambiguous_trailer(field.name, *request_.route);
+    });
+  body_.end(kept);
+  if (active() && stages_->on_body_end() == Next::go) attempt_.send_end(kept);
+}
+
+bool HttpExchange::client_may_be_silent() const {
+  if (!is_grpc(request_.http().fields) || !app_may_speak_grpc(context_)) return false;
+  // Any client can claim gRPC, also for a handler that only waits for the rest of the body.
+  return forwarding_.has_response() ||
+         (is_grpc_method(request_.http().target) && (!body_.replayable() || has_grpc_message(body_.kept())));
 }
 
 void HttpExchange::body_drained() {

@@ -102,6 +102,8 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] bool has_client() const { return handle_ != nullptr; }
   [[nodiscard]] Instant started() const { return started_; }
   [[nodiscard]] std::uint64_t reply_bytes() const { return reply_bytes_; }  // given to the Downstream so far
+  // The client of a gRPC stream may be silent for long, once the app has had a message to judge it by.
+  [[nodiscard]] bool client_may_be_silent() const;
 
  private:
   void start(bool end, std::size_t body_read = 0);  // the buffer for retries holds at least `body_read` bytes

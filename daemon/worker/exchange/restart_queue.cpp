@@ -27,7 +27,7 @@ void RestartQueue::hold() {
   holding_ = true;
   releasing_ = false;
   answers_seen_ = context_.view->app.answers;
-  context_.control->app_refused();
+  context_.control->check_app();
 }
 
 bool RestartQueue::enter(AppWaiter& waiter, std::size_t bytes) {

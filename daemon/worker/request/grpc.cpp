@@ -152,7 +152,8 @@ api::Response render_for_grpc(const api::Problem& problem) {
   const std::string message = "ringside: " + std::string(row.name) + ": " +
                               (problem.detail.empty() ? std::string(row.title) : problem.detail) + ". " +
                               std::string(problem.remedy.empty() ? row.remedy : problem.remedy);
-  response.headers.emplace_back("grpc-status", std::to_string(static_cast<int>(status_of(problem.code))));
+  const GrpcStatus status = problem.status == 408 ? GrpcStatus::deadline_exceeded : status_of(problem.code);
+  response.headers.emplace_back("grpc-status", std::to_string(static_cast<int>(status)));
   response.headers.emplace_back("grpc-message", encode_grpc_message(message));
   return response;
 }

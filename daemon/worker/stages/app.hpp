@@ -67,6 +67,7 @@ class AppStage final : public Stage, AppWaiter {
   // Whether the failure counts in the metric app_timeouts. It does not count if the caller's timeout was
   // shorter than forward.timeout or the upload was incomplete, because the app may not be at fault.
   [[nodiscard]] bool is_apps_timeout(forward::Failure why) const {
+    if (request_.metadata.held && !exchange_.has_client()) return false;  // it had only limits::stream_grace
     return why == forward::Failure::no_answer && forwarding_.routing().local() && exchange_.body_finished() &&
            (!request_.is_limited() || request_.metadata.timeout >= context_.config.forward.timeout);
   }

@@ -14,7 +14,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   AppSlotStage(HttpExchange& exchange, TimingStage& timing)
       : Stage(exchange),
         timing_(timing),
-        retry_(context_.timers, [this] { retry_upload(); }),
+        retry_(context_.timers, [this] { on_share(); }),
         grace_(context_.timers, [this] { release(); }) {}
 
   void release() {
@@ -27,21 +27,21 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   [[nodiscard]] bool is_wanted(Instant since) const { return context_.app_queue->is_wanted(*this, since); }
 
   // An unread response blocks a thread of the app as a stalled upload does. Returns false if their share is full.
-  [[nodiscard]] bool count_as_unread() { return context_.app_queue->enter_upload(*this); }
-  void count_as_read() { context_.app_queue->leave_upload(*this); }
+  [[nodiscard]] bool count_as_unread() { return context_.app_queue->enter_unread(*this); }
+  void count_as_read() { context_.app_queue->leave_share(*this); }
 
   // Any client can ask for an event stream, so only a route's long polls need no slot.
   Next on_app() override {
     if (request_.metadata.held && !request_.is_event_stream() && exchange_.body_finished()) return Next::go;
-    if (!may_ask()) {
-      retry_.after(limits::slot_check_pause);
-      return wait();
-    }
+    if (needs_share() && !context_.app_queue->enter_share(*this, may_wait_long())) return wait();
     const auto& config = context_.config;
     // The turn queue limits a key's requests, except calls from the app, which may run in their caller's turn.
     const bool has_queued =
         request_.has_key() && context_.key_service->gives_turns() && request_.metadata.callers.empty();
-    const auto hash = request_.key.empty() || has_queued || request_.metadata.held
+    // The new sessions of a connection share a key, and behind a load balancer they are many clients.
+    const bool is_new_session =
+        request_.metadata.session && !request_.metadata.stays && !request_.is_of_session_here();
+    const auto hash = request_.key.empty() || has_queued || is_new_session || request_.metadata.held
                           ? std::nullopt
                           : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {
@@ -65,8 +65,10 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   Next on_body_end() override {
-    context_.app_queue->leave_upload(*this);
-    if (retry_.pending()) retry_.after({});
+    if (!needs_share()) {
+      if (awaits_share()) retry_.after({});
+      context_.app_queue->leave_share(*this);
+    }
     begin_grace();
     return Next::go;
   }
@@ -104,8 +106,10 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   // A thread goes on with its request, so the slot stays taken. An app that watches for the end of its input stops.
+  // HTTP/2 has no such signal but a reset, after which the end of the handler could not be seen.
   void on_client_left(std::optional<Instant>& until) override {
-    if (until || !is_at_work() || !exchange_.attempt().break_off_body()) return;
+    if (until || !is_at_work()) return;
+    if (!exchange_.attempt().break_off_body() && !exchange_.body_finished()) return;
     leave_key();
     outlives_client_ = true;
     until = Clock::now() +
@@ -136,28 +140,30 @@ class AppSlotStage final : public Stage, AppQueue::Request {
            exchange_.attempt().sent();
   }
 
-  // Whether the request may ask for a slot. This node's own requests have their body in memory.
-  [[nodiscard]] bool may_ask() {
-    return exchange_.body_finished() || request_.is_own() || context_.app_queue->enter_upload(*this);
+  // This node's own requests have their body in memory.
+  [[nodiscard]] bool needs_share() const {
+    return (!exchange_.body_finished() && !request_.is_own()) || may_wait_long();
   }
 
+  // Event streams reconnect all at once after a deploy, and an EventSource never comes back after a 503.
+  [[nodiscard]] bool may_wait_long() const { return request_.metadata.held && request_.is_event_stream(); }
+
   Next wait() {
-    forwarding_.slots_taken(Clock::now() + context_.config.forward.queue_wait);
+    const auto& config = context_.config.forward;
+    forwarding_.slots_taken(Clock::now() + (may_wait_long() ? config.timeout : config.queue_wait));
     exchange_.set_timer();
     timing_.enter(obs::Step::queue);
     return Next::stop;
   }
 
-  // An upload polls for its place in the share. In the queue it would block the requests behind it.
-  void retry_upload() {
-    if (!may_ask()) return retry_.after(limits::slot_check_pause);
+  void on_share() override {
     forward::Action next = forwarding_.slot_free(exchange_.facts());
     if (auto* proceed = std::get_if<forward::Proceed>(&next)) proceed->from = forward::Proceed::From::limits;
     act(next);
   }
 
   TimingStage& timing_;
-  net::Timer retry_;              // pending while the request is an upload beyond the share of uploads
+  net::Timer retry_;              // resumes an upload that has ended while it waited for the share
   net::Timer grace_;              // pending while a request for an event stream has a slot and no response
   bool outlives_client_ = false;  // only to keep its slot; nobody needs the response
 };

@@ -6,7 +6,6 @@
 // another request needs something that it holds.
 #pragma once
 
-#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/stages/admission.hpp"
 
 namespace ringside::worker {
@@ -60,8 +59,8 @@ class SlowClientStage final : public Stage {
  private:
   void watch(Instant now, Duration first_check) {
     if (request_.is_own()) return;
-    moved_at_ = checked_at_ = now;
-    moved_bytes_ = 0;
+    checked_at_ = now;
+    moved_bytes_.reset();
     waited_ = {};
     progress_.reset();
     route_refusals_ = route_refusals();
@@ -81,21 +80,14 @@ class SlowClientStage final : public Stage {
         return end({.code = api::Code::overloaded,
                     .detail = "the request's body is slow, and " + admission_.why_none_may_last()});
       }
-      if (may_be_silent() && forwarding_.accepted()) return;
+      if (exchange_.client_may_be_silent() && forwarding_.accepted()) return;
     }
 
-    const bool is_unread = forwarding_.has_response() && exchange_.downstream().reply_room() == 0;
-    const bool waits = (is_uploading && !may_be_silent()) || is_unread;
-    // A socket takes more only after a third of its buffer has drained, so its own count shows the pace.
-    const auto bytes =
-        static_cast<std::int64_t>(exchange_.request_body().received() + exchange_.reply_bytes()) -
-        static_cast<std::int64_t>(is_unread ? exchange_.downstream().reply_in_transit() : 0);
+    // Any backlog counts, because a paused upstream resumes only when most or all of it has drained.
+    const bool is_unread = forwarding_.has_response() && exchange_.downstream().reply_backlog() > 0;
+    const bool waits = (is_uploading && !exchange_.client_may_be_silent()) || is_unread;
     if (waits) waited_ += now - before;
-    if (!waits || bytes < moved_bytes_ || std::cmp_greater_equal(bytes - moved_bytes_, limits::stall_bytes)) {
-      moved_bytes_ = bytes;
-      moved_at_ = now;
-    }
-    const bool is_stalled = now - moved_at_ >= limits::stall_time;
+    const bool is_stalled = has_stalled(now, waits, is_unread && !is_uploading);
     const std::uint64_t refusals = route_refusals();
     const bool route_has_refused = std::exchange(route_refusals_, refusals) != refusals;
 
@@ -120,12 +112,41 @@ class SlowClientStage final : public Stage {
     timer_.after(is_stalled && slot_.has_slot() ? limits::slot_check_pause : limits::upload_check_pause);
   }
 
-  // Whether the app has had requests for a while and has answered none. A client that reads steadily holds a
-  // thread of some apps and nothing of others, and only this tells them apart.
+  // Notes the client's progress. The entry measures the pace of a reader, and lets a byte pass for each step.
+  [[nodiscard]] bool has_stalled(Instant now, bool waits, bool only_reads) {
+    if (!waits) {
+      moved_bytes_.reset();
+      return false;
+    }
+    auto bytes = static_cast<std::int64_t>(exchange_.request_body().received());
+    if (forwarding_.has_response())
+      bytes += exchange_.downstream().reply_progress(static_cast<std::int64_t>(exchange_.reply_bytes()));
+    const bool is_relayed = only_reads && request_.from_member;
+    const std::int64_t step = is_relayed ? 1 : limits::stall_bytes;
+    if (!moved_bytes_ || bytes < *moved_bytes_ || bytes >= *moved_bytes_ + step) {
+      if (only_reads && moved_bytes_ && bytes > *moved_bytes_) forwarding_.client_read(now);
+      moved_bytes_ = bytes;
+      moved_at_ = now;
+      if (only_reads) exchange_.attempt().client_reads();
+    }
+    return now - moved_at_ >= limits::stall_time + (is_relayed ? 2 : 0) * limits::upload_check_pause;
+  }
+
+  // Whether the app has had requests for a while, and has answered neither one of them nor a health check. A client
+  // that reads steadily holds a thread of some apps and nothing of others, and only this tells them apart.
   [[nodiscard]] bool app_is_blocked(Instant now) {
-    const auto progress = context_.app_queue->progress();
-    if (std::exchange(progress_, progress) != progress || !progress) progressed_at_ = now;
-    return now - progressed_at_ >= limits::stream_grace || context_.view->app.state != api::AppState::up;
+    const api::View& view = *context_.view;
+    const auto& health = view.app_settings.health;
+    const bool check_needs_thread = !health.path.empty() || health.check == config::AppCheck::answer;
+    auto progress = context_.app_queue->progress();
+    if (progress && check_needs_thread) *progress += view.app.answers;
+    if (std::exchange(progress_, progress) != progress || !progress) {
+      asked_at_.reset();
+    } else if (!asked_at_) {
+      asked_at_ = now;
+      context_.control->check_app();
+    }
+    return (asked_at_ && now - *asked_at_ >= limits::stream_grace) || view.app.state != api::AppState::up;
   }
 
   // Whether only the client holds the body up.
@@ -134,13 +155,6 @@ class SlowClientStage final : public Stage {
                             forwarding_.is<forward::Attempting>() || forwarding_.is<forward::Replying>();
     return takes_body && !forwarding_.awaits_continue() && exchange_.body_room() > 0 &&
            exchange_.attempt().body_backlog() == 0;
-  }
-
-  // The client of a gRPC stream may be silent for long, once the app has had a message to judge it by.
-  [[nodiscard]] bool may_be_silent() const {
-    const RequestBody& body = exchange_.request_body();
-    return is_grpc(request_.http().fields) && app_may_speak_grpc(context_) &&
-           (forwarding_.has_response() || !body.replayable() || has_grpc_message(body.kept()));
   }
 
   [[nodiscard]] bool holds_place_of_response() const {
@@ -180,13 +194,13 @@ class SlowClientStage final : public Stage {
   WantedTurn wanted_turn_;
   net::Timer timer_;
   Instant checked_at_{};
-  Instant moved_at_{};                     // when the client last kept the pace, or nothing waited for it
-  std::int64_t moved_bytes_ = 0;           // of both bodies, at moved_at_
-  Duration waited_{};                      // for the client, in total
-  std::uint64_t route_refusals_ = 0;       // at checked_at_
-  std::optional<std::uint64_t> progress_;  // of the app, since progressed_at_
-  Instant progressed_at_{};
-  bool is_slow_upload_ = false;  // the request counts as a long one because of its body
+  Instant moved_at_{};                       // when the client last kept the pace, or the wait began
+  std::optional<std::int64_t> moved_bytes_;  // of both bodies, at moved_at_; nullopt: nothing waits
+  Duration waited_{};                        // for the client, in total
+  std::uint64_t route_refusals_ = 0;         // at checked_at_
+  std::optional<std::uint64_t> progress_;    // of the app, at the last look
+  std::optional<Instant> asked_at_;          // of the health check, if the app has not answered since
+  bool is_slow_upload_ = false;              // the request counts as a long one because of its body
 };
 
 }  // namespace ringside::worker

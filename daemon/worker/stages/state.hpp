@@ -71,7 +71,8 @@ class StateStage final : public Stage {
     head.add("Ringside-State-Version", version_);
     if (!seen().value) return;
     const std::string_view text = seen().value->bytes();
-    if (fits_header(text, head.get())) return head.add("Ringside-State", text, http::Name::ringside_state);
+    if (fits_header(text, gate_.is_grpc_call()))
+      return head.add("Ringside-State", text, http::Name::ringside_state);
     length_ = std::to_string(text.size());
     head.add("Ringside-State-Length", length_);
   }
@@ -121,8 +122,8 @@ class StateStage final : public Stage {
   // Returns the reason to refuse a well-formed change, if there is one.
   [[nodiscard]] std::optional<RefusedField> objection_to(const keys::Change& change) const {
     const keys::ValuePtr& former = seen().value;
-    const bool was_withheld =
-        change.value && former && !former->bytes().empty() && !fits_header(former->bytes(), request_.http());
+    const bool was_withheld = change.value && former && !former->bytes().empty() &&
+                              !fits_header(former->bytes(), gate_.is_grpc_call());
     if (was_withheld && !gate_.lease().was_shown())
       return RefusedField{
           "Ringside-State",

@@ -13,9 +13,8 @@
 
 namespace ringside::worker {
 
-bool fits_header(std::string_view value, const http::RequestHead& request) noexcept {
-  if (is_grpc(request.fields) && !std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; }))
-    return false;
+bool fits_header(std::string_view value, bool is_grpc_call) noexcept {
+  if (is_grpc_call && !std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; })) return false;
   return !value.empty() && value.size() <= limits::state_header_bytes &&
          http::all_of(value, http::value_byte) && http::trim(value).size() == value.size();
 }

@@ -17,7 +17,7 @@ namespace ringside::worker {
 // Whether the value is sent to the app in Ringside-State. It must have 1 to limits::state_header_bytes bytes
 // that are valid in a field (RFC 9110 5.5), and for a gRPC request only printable ASCII. Any other value is
 // announced by Ringside-State-Length.
-[[nodiscard]] bool fits_header(std::string_view value, const http::RequestHead&) noexcept;
+[[nodiscard]] bool fits_header(std::string_view value, bool is_grpc_call) noexcept;
 
 [[nodiscard]] constexpr bool is_state_field(http::Name name) noexcept {
   return name == http::Name::ringside_state || name == http::Name::ringside_state_ttl ||

@@ -26,6 +26,13 @@ std::optional<std::chrono::seconds> announced_timeout(const std::vector<http::Fi
   return std::nullopt;
 }
 
+// Whether a simple server may leave a part of the body unread. Its connection must carry no other client's request
+// (RFC 9112 9.3).
+bool has_unusual_body(const http::RequestHead& head) {
+  if (head.framing.kind != http::BodyKind::length) return head.framing.kind == http::BodyKind::chunked;
+  return head.framing.length > 0 && head.method != "POST" && head.method != "PUT" && head.method != "PATCH";
+}
+
 }  // namespace
 
 AppConnection::AppConnection(Context& context, AppPool& pool, int moves)
@@ -77,7 +84,6 @@ void AppConnection::start(HttpExchange& exchange, bool end, bool last) {
   answered_ = {};
   if (kept_ && pool_.measures()) since_.asked = Clock::now();
   http::RequestHead& head = exchange.head();
-  head.keep_alive = !last;
   if (end && head.framing.kind == http::BodyKind::chunked) head.framing = {};  // the body was empty
   chunked_request_ = head.framing.kind == http::BodyKind::chunked;
   if (chunked_request_ && !exchange.forwarding().awaits_continue()) {
@@ -96,7 +102,10 @@ void AppConnection::write(const auto& append) {
 }
 
 void AppConnection::write_head() {
-  write([this](std::string& out) { http1::write(out, exchange()->head()); });
+  http::RequestHead& head = exchange()->head();
+  last_ = last_ || has_unusual_body(head);
+  head.keep_alive = !last_;
+  write([&head](std::string& out) { http1::write(out, head); });
   request_ = Request::written;
 }
 
@@ -366,8 +375,8 @@ void AppConnection::on_piped(net::Pipe& pipe) {
 // --- between requests, and closing
 
 void AppConnection::finished() {
-  answered_.whole =
-      request_ended_ && stream_->backlog() == 0 && stream_->buffered().empty() && !stream_->half_closed();
+  answered_.whole = request_ended_ && !is_given_up_ && stream_->backlog() == 0 &&
+                    stream_->buffered().empty() && !stream_->half_closed();
   const Duration idle_time = forward::KeepAlive::idle_time(answered_);
   if (idle_time > Duration::zero() && pool_.keep(*this)) return rest(idle_time);
   part();

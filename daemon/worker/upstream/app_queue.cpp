@@ -1,6 +1,7 @@
 #include "daemon/worker/upstream/app_queue.hpp"
 
 #include <boost/asio/post.hpp>
+#include <cassert>
 
 namespace ringside::worker {
 
@@ -35,16 +36,50 @@ AppQueue::Entry AppQueue::enter(Request& request, std::optional<std::uint32_t> k
   return Entry::wait;
 }
 
-bool AppQueue::enter_upload(Request& request) {
-  if (!slots_ || request.is_upload_) return true;
-  request.is_upload_ = slots_->add_upload();
-  if (!request.is_upload_) slots_->missed(Clock::now());
-  return request.is_upload_;
+bool AppQueue::enter_share(Request& request, bool may_wait_long) {
+  if (!slots_ || request.share_ == Share::entered) return true;
+  assert(request.share_ == Share::none && !request.is_linked());
+  request.share_ = slots_->enter_share() ? Share::entered : Share::awaited;
+  if (request.share_ == Share::entered) return true;
+  share_queue_.insert(may_wait_long ? share_queue_.end() : share_queue_.begin(), request);
+  if (!share_timer_.pending()) share_timer_.after({});
+  return false;
+}
+
+bool AppQueue::enter_unread(Request& request) {
+  if (!slots_) return true;
+  leave_share(request);
+  if (slots_->add_unread()) request.share_ = Share::unread;
+  return request.share_ == Share::unread;
+}
+
+void AppQueue::leave_share(Request& request) {
+  switch (std::exchange(request.share_, Share::none)) {
+    case Share::none: break;
+    case Share::awaited: share_queue_.erase(share_queue_.iterator_to(request)); break;
+    case Share::unread: slots_->remove_unread(); break;
+    case Share::entered:
+      slots_->leave_share();
+      if (!share_queue_.empty()) share_timer_.after({});
+  }
+}
+
+// The timer goes on while requests wait, because other workers do not report that they have left the share.
+void AppQueue::give_share() {
+  while (!share_queue_.empty() && slots_->enter_share()) {
+    Request& request = share_queue_.front();
+    share_queue_.pop_front();
+    request.share_ = Share::entered;
+    request.on_share();
+  }
+  if (share_queue_.empty()) return;
+  slots_->missed(Clock::now());
+  share_timer_.after(limits::slot_check_pause);
 }
 
 void AppQueue::leave(Request& request) {
   leave_key(request);
-  leave_upload(request);
+  leave_share(request);
   if (request.is_linked()) {
     unlink(request);
     if (queue_.empty()) slots_->wait_no_more(worker_);

@@ -3,8 +3,9 @@
 //   forward.queue_per_key  limits the requests of one key that still await their response head
 //   app.max_concurrency    limits all requests; each has a slot until its response ends or becomes a stream
 //
-// An upload is a request whose body is incomplete. Uploads cannot take all slots, because their clients decide how
-// long they keep them (decisions/0098).
+// Requests whose clients decide how long they last have only a *share* of the slots (decisions/0098). These are
+// uploads, whose body is incomplete, and requests for event streams. Unread responses have no slot, but may block
+// a thread of the app. They may use what those requests leave of the share.
 //
 // The queue is an intrusive list and the per-key counters are a fixed array, indexed by key hash, so that a
 // request needs no lock or allocation here. Two keys may therefore share a counter. With the default limits,
@@ -17,7 +18,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <limits>
 #include <memory>
 #include <vector>
 
@@ -33,12 +33,10 @@ namespace ringside::worker {
 // worker in turn, so that none starves. If none is registered, the slot is free.
 class AppSlots {
  public:
-  // A single slot cannot be reserved, so it sets no limit for uploads.
   AppSlots(int slots, std::size_t workers)
       : slots_(slots),
         free_(slots),
-        uploads_max_(slots == 1 ? std::numeric_limits<int>::max()
-                                : slots - std::max(1, slots / limits::slots_per_reserved)),
+        share_(slots - std::max(1, slots / limits::slots_per_reserved)),
         workers_(workers) {}
 
   // Registers `hand_over`, which gives a slot to `worker` and may be called on any worker's thread. Call
@@ -77,14 +75,23 @@ class AppSlots {
     return false;
   }
 
-  // Counts an upload that has a slot or waits for one. Returns false if uploads have their share of the slots.
-  [[nodiscard]] bool add_upload() noexcept {
-    int count = uploads_.load();
-    while (count < uploads_max_)
-      if (uploads_.compare_exchange_weak(count, count + 1)) return true;
+  // Counts a request that has a slot or waits for one. Returns false if the share is full. A single slot cannot
+  // be reserved, so any request may have it.
+  [[nodiscard]] bool enter_share() noexcept {
+    int count = in_share_.load();
+    while (count < std::max(1, share_))
+      if (in_share_.compare_exchange_weak(count, count + 1)) return true;
     return false;
   }
-  void remove_upload() noexcept { uploads_.fetch_sub(1); }
+  void leave_share() noexcept { in_share_.fetch_sub(1); }
+
+  // Counts an unread response. Returns false if the share has no room for it.
+  [[nodiscard]] bool add_unread() noexcept {
+    if (unread_.fetch_add(1) + in_share_.load() < share_) return true;
+    remove_unread();
+    return false;
+  }
+  void remove_unread() noexcept { unread_.fetch_sub(1); }
 
   void answered() noexcept { answers_.fetch_add(1, std::memory_order_relaxed); }
   // The number of the app's responses so far, or nullopt if no request has a slot.
@@ -111,17 +118,21 @@ class AppSlots {
 
   const int slots_;
   std::atomic<std::uint64_t> answers_ = 0;
-  std::atomic<int> free_, uploads_ = 0;
-  const int uploads_max_;
+  std::atomic<int> free_, in_share_ = 0, unread_ = 0;
+  const int share_;
   std::atomic<Instant> missed_at_{};
   std::vector<Worker> workers_;
 };
 
 class AppQueue final : public net::Flushable {
+  enum class Share : std::uint8_t { none, awaited, entered, unread };
+
  public:
   class Request : public boost::intrusive::list_base_hook<> {
    public:
-    virtual void on_slot() = 0;  // called when a request that enter() has queued gets its slot
+    virtual void on_slot() = 0;   // called when a request that enter() has queued gets its slot
+    virtual void on_share() = 0;  // the same for enter_share(); the request then calls enter()
+    [[nodiscard]] bool awaits_share() const { return share_ == Share::awaited; }
     [[nodiscard]] bool has_slot() const { return has_slot_; }
 
    protected:
@@ -130,7 +141,8 @@ class AppQueue final : public net::Flushable {
    private:
     friend class AppQueue;
     std::uint16_t key_ = 0;  // 1 + the index of the request's counter in AppQueue::keys_; 0: not counted
-    bool has_slot_ = false, is_upload_ = false;
+    bool has_slot_ = false;
+    Share share_ = Share::none;
   };
 
   enum class Entry : std::uint8_t {
@@ -149,11 +161,12 @@ class AppQueue final : public net::Flushable {
   void leave_key(Request& request) {
     if (request.key_ != 0) --keys_[std::exchange(request.key_, std::uint16_t{0}) - 1U];
   }
-  // Call before enter() for an upload. Returns false if it must wait because uploads have their share.
-  [[nodiscard]] bool enter_upload(Request&);
-  void leave_upload(Request& request) {
-    if (std::exchange(request.is_upload_, false)) slots_->remove_upload();
-  }
+  // Call before enter(). Returns false if the share is full; the request is then queued until on_share() or
+  // leave_share(). Those that may wait long come last.
+  [[nodiscard]] bool enter_share(Request&, bool may_wait_long);
+  // Counts a response as unread, until leave_share(). Returns false if the share has no room for it at present.
+  [[nodiscard]] bool enter_unread(Request&);
+  void leave_share(Request&);
   void leave(Request&);
 
   // See AppSlots::progress(). Without app.max_concurrency nothing is counted.
@@ -176,12 +189,15 @@ class AppQueue final : public net::Flushable {
   void give_slot(Request&);
   void unlink(Request&);
   void slot_came_back();
+  void give_share();
 
   Context& context_;
   std::shared_ptr<AppSlots> slots_;
   std::size_t worker_;
   int spare_ = 0;  // slots that this worker holds and has not used yet
   boost::intrusive::list<Request> queue_;
+  boost::intrusive::list<Request> share_queue_;  // apart from queue_, where they would block the others
+  net::Timer share_timer_{context_.timers, [this] { give_share(); }};
   std::array<std::uint16_t, keys> keys_{};
 };
 

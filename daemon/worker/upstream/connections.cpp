@@ -40,6 +40,12 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
   exchange.compose(UpstreamHead::Towards::app);
   if (context_.view->app_settings.protocol != config::AppProtocol::h2c)
     app.start(exchange, exchange.request_body().empty(), exchange.forwarding().was_sent_before());
+  else if (!app_links_.takes(exchange.head()))
+    return exchange.answer(
+        {.code = Code::bad_request,
+         .detail = "the request's head is larger than the app's server accepts",
+         .status = 431,
+         .remedy = "Send fewer or shorter headers, or raise the limit of the app's server."});
   else if (app_links_.start(exchange, context_.view->app_at))
     count_app_links();
   else

@@ -4,6 +4,7 @@
 
 #include "daemon/base/error.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/upstream/breakers.hpp"
 
 namespace ringside::worker {
@@ -78,6 +79,14 @@ void LinkStream::cancel() {
 void LinkStream::client_ended() {
   if (link_.to_ != Http2Link::To::peer) return;
   link_.session_.tell_client_ended(id_);
+  link_.wants_flush();
+}
+
+// The window reopens in steps that a slow client needs many seconds for. One byte more shows the peer its progress.
+void LinkStream::client_reads() {
+  if (link_.to_ != Http2Link::To::peer) return;
+  window_.granted(1);
+  link_.session_.grant(id_, 1);
   link_.wants_flush();
 }
 
@@ -508,11 +517,27 @@ void PeerLinks::retire_plain() {
     if (entry.first->plain()) entry.first->retire();
 }
 
+bool AppLinks::takes(const http::RequestHead& head) const {
+  constexpr std::size_t overhead = 32;                      // RFC 9113 6.5.2
+  constexpr std::size_t added_bytes = 6 * (overhead + 16);  // pseudo-fields, TE and Content-Length
+  std::size_t bytes = added_bytes + head.method.size() + head.authority.size() + head.target.size();
+  for (const auto& field : head.fields) bytes += field.name.size() + field.value.size() + overhead;
+  return links_.empty() || bytes <= links_.front()->head_bytes_max();
+}
+
+// One request can clog a connection, so those do not count towards the limit. They are bounded by the requests.
 bool AppLinks::start(HttpExchange& exchange, const std::vector<Address>& server) {
   const bool end = exchange.request_body().empty();
-  for (const auto& link : links_)
+  for (std::size_t i = limits::app_links; i < links_.size(); ++i)
+    if (links_[i]->unused()) links_[i]->retire();
+  std::size_t full = 0;
+  for (const auto& link : links_) {
+    if (!end && link->is_clogged()) continue;
     if (link->takes_streams() && link->start(exchange, end)) return true;
-  if (links_.size() >= limits::app_links) return false;
+    if (link->takes_streams() || !link->unused()) ++full;
+  }
+  if (full >= limits::app_links || (links_.size() >= limits::app_links && descriptors_are_scarce(context_)))
+    return false;
   links_.push_back(std::make_unique<Http2Link>(context_, Http2Link::To::app, std::string(), server,
                                                [this](Http2Link& closed) { discard(closed); }));
   return links_.back()->start(exchange, end);

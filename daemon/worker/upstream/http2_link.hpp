@@ -44,6 +44,7 @@ class LinkStream final : public Upstream {
   void more_reply() override;
   void cancel() override;
   void client_ended() override;
+  void client_reads() override;
   void is_queued() override;
 
  private:
@@ -76,6 +77,11 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool takes_streams() const {
     return !closed_ && !going_away_ && !watch_.silent() && session_.takes_requests();
   }
+  // Whether bodies that the other end has not read have used up the window of the whole connection.
+  [[nodiscard]] bool is_clogged() const {
+    return session_.connection_send_window() < http2::frame_bytes_min && !unused();
+  }
+  [[nodiscard]] std::size_t head_bytes_max() const { return session_.peer_head_bytes_max(); }
   // Whether the link is ready to carry requests. While false, no request has been sent on it.
   [[nodiscard]] bool open() const {
     return greeted_ || (to_ == To::app && stream_ && !stream_->handshaking());
@@ -192,7 +198,8 @@ class PeerLinks {
 };
 
 // HTTP/2 connections of one worker to one server, usually this node's app (app.protocol: h2c). All requests
-// share one connection. Another is opened only when the open ones have as many streams as the server accepts.
+// share one connection. Another is opened only when the open ones have as many streams as the server accepts,
+// or for a body when they are clogged.
 class AppLinks {
  public:
   // `on_closed` is called after a connection has ended.
@@ -201,6 +208,9 @@ class AppLinks {
 
   // Starts the exchange's attempt. Returns false if limits::app_links connections exist and all are full.
   [[nodiscard]] bool start(HttpExchange&, const std::vector<Address>& server);
+  // Whether the head is within the limit that the server has announced. Some servers answer a larger one by closing
+  // the connection, with the requests of all other clients.
+  [[nodiscard]] bool takes(const http::RequestHead&) const;
   [[nodiscard]] std::size_t size() const { return links_.size(); }
   // Call when the app's address has changed. Each connection closes once its current requests have finished.
   void leave();

@@ -42,6 +42,7 @@ class StreamWindow {
     ahead_ += more;
     return static_cast<std::size_t>(more);
   }
+  void granted(std::size_t bytes) { ahead_ += static_cast<std::int64_t>(bytes); }  // beside give_back()
 
  private:
   Grows grows_;

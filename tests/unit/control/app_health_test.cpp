@@ -98,7 +98,7 @@ TEST_CASE("a refused request triggers a probe; three refusals mean restarting, a
   Watched w;
   w.probe(passed);
   w.to(1700ms);
-  w.health.on_refused(w.now());
+  w.health.on_doubt(w.now());
   CHECK(w.next() == 1700ms);
   CHECK(!w.probe(refused));
   w.to(1900ms);
@@ -129,7 +129,7 @@ TEST_CASE("an app that returns within the grace period is up again, and waiting 
   Watched w;
   w.probe(passed);
   const auto before = w.health.app().answers;
-  w.health.on_refused(w.now());
+  w.health.on_doubt(w.now());
   for (int i = 0; i < 3; ++i) {
     w.probe(refused);
     w.to(w.next());
@@ -148,7 +148,7 @@ TEST_CASE("a transient refusal is cleared only by a probe that starts after it")
   const auto before = w.health.app().answers;
   w.to(3000ms);
   REQUIRE(w.take());
-  w.health.on_refused(w.now());  // the probe in flight may have seen the earlier state
+  w.health.on_doubt(w.now());  // the probe in flight may have seen the earlier state
   CHECK(!w.end(passed));
   CHECK(w.health.app().answers == before);
   CHECK(w.next() == 3000ms);
@@ -191,7 +191,7 @@ TEST_CASE("without a grace period a failed app is down at once; without an app t
   config.app.health.fail = 1;
   Watched w(config);
   w.probe(passed);
-  w.health.on_refused(w.now());
+  w.health.on_doubt(w.now());
   CHECK(w.probe(refused));
   CHECK(w.state() == AppState::down);
 
@@ -199,7 +199,7 @@ TEST_CASE("without a grace period a failed app is down at once; without an app t
   Watched without(none);
   CHECK(without.state() == AppState::none);
   CHECK(without.health.next_deadline() == never);
-  without.health.on_refused(without.now());
+  without.health.on_doubt(without.now());
   CHECK(without.health.next_deadline() == never);
 }
 
@@ -211,7 +211,7 @@ TEST_CASE("with app.health.required: false the member stays in the ring when its
   Watched w(config);
   CHECK(w.health.has_place());
   w.probe(passed);
-  w.health.on_refused(w.now());
+  w.health.on_doubt(w.now());
   w.probe(refused);
   CHECK(w.state() == AppState::down);
   CHECK(w.health.has_place());
@@ -341,7 +341,7 @@ TEST_CASE("after a refused connection, an old stream does not keep an app up tha
   w.probe(is_concurrent ? beside : passed);
   w.signs.open = 1;
   w.signs.untaken = !is_concurrent;
-  w.health.on_refused(w.now());
+  w.health.on_doubt(w.now());
   std::optional<Millis> probe_ends;
   for (; w.state() == AppState::up && w.time < 11s; w.to(w.time + 100ms)) {
     if (w.take()) probe_ends = w.time + given.takes;
@@ -355,7 +355,7 @@ TEST_CASE("after a refused connection, an old stream does not keep an app up tha
 TEST_CASE("a single-connection app stays up if it takes a long request right after a refused connection") {
   Watched w;
   w.probe(passed);
-  w.health.on_refused(w.now());
+  w.health.on_doubt(w.now());
   w.probe(refused);
   w.signs.open = 1;
   w.to(w.next());

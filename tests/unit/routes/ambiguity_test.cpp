@@ -141,6 +141,8 @@ TEST_CASE("a method or a prefix that would select another route is refused") {
   CHECK(decided(rules, {"/k/a?method=DELETE&_method=PUT", {}, "POST"}) == "rest");
   CHECK(decided(rules, {"/x/k/a", {{"Script_Name", "/x"}}}) == "AMBIGUOUS");
   CHECK(decided(rules, {"/k/a", {{"Script_Name", "/x"}}}) == "a");
+  CHECK(decided(rules, {"/k/a", {{"Script_Name", "/a"}}}) == "AMBIGUOUS");
+  CHECK(decided(rules, {"/k/a", {}, "Head"}) == "AMBIGUOUS");
 }
 
 TEST_CASE("a query parameter that a server could read differently is refused") {
@@ -152,6 +154,8 @@ TEST_CASE("a query parameter that a server could read differently is refused") {
        "/?user[id=b", "/?user_id%00x=b", "/?x=1;user_id=b", "/?user_id=a;x=1", "/?user_id=%ff"});
   check_targets(rules, "a",
                 {"/?user_id=a&x=1;y=2&x=3&x[]=4", "/?user%5Fid=%61&userid=b&user_ids=c&x[user_id]=d"});
+  check_targets(rules, "a", {"/?user_id=a&%E6%96%B0user_id=b", "/?user_id=a&user_id%C3%A0=b"});
+  check_targets(rules, "BAD", {"/?%E3%80%80user_id=a", "/?user_id%C2%A0+%A0=a"});
   check_targets(rules, "a;b", {"/?user_id=a%3Bb"});
   CHECK(decided(rules, {"/?" + std::string(999, '&') + "user_id=a"}) == "a");
   CHECK(decided(rules, {"/?" + std::string(1000, '&') + "user_id=a"}) == "BAD");
@@ -175,7 +179,7 @@ TEST_CASE("a cookie that a server could read differently is refused") {
   for (const std::string_view cookies :
        Texts{"s_id=a; s_id=b", "s_id=a; S_ID=b", "s.id=b", "s%5Fid=b", "s_id[]=b", "s_id; s_id=a",
              "x=1, s_id=b", "x=1 s_id=b; s_id=a", "s_id=a, x=1", R"(x="; s_id=a; y=")",
-             R"(x="\"; s_id=a; y=")", R"(s_id="a")", "s_id=%61"}) {
+             R"(x="\"; s_id=a; y=")", R"(s_id="a")", "s_id=%61", "s_id= a", "s_id=a ; x=1"}) {
     CAPTURE(cookies);
     CHECK(key_of(cookies) == "BAD");
   }
@@ -204,6 +208,7 @@ TEST_CASE("a JSON body in which a parser could find another value is refused") {
   CHECK(decided(rules, {.body = R"({"ID": 1, "task": {"_id": 2, "x": {"ID": 3}, "id": "a"}})"}) == "a");
   for (const std::string_view body : Texts{"", " ", "{}", "text", std::string_view("\0\0\0\0{\n", 6)})
     CHECK(decided(rules, {.target = "/?id=q", .body = body}) == "q");
+  CHECK(decided(rules, {.target = "/?id=q", .body = " /* note */ {}"}) == "BAD");
 }
 
 TEST_CASE("two pairs of values never give one key") {
@@ -226,6 +231,8 @@ TEST_CASE("a JSON body is refused if its Content-Type gives it another reading")
   for (const char* type : {"application/json; charset=\"UTF-8\"", "a/b; charset='ascii', a/b", "",
                            "text/plain", "application/x-www-form-urlencoded"})
     CHECK(key_with(type) == "a");
+  CHECK(key_with("a/b; charset=iso-8859-1", R"({"id": "a", "x": "é"})") == "a");
+  CHECK(key_with("a/b; charset=iso-8859-1", R"({"id": "é"})") == "BAD");
   for (const char* type : {"application/x-www-form-urlencoded", ""})
     CHECK(key_with(type, R"({"id": "a", "x": "&id&"})") == "BAD");
 }

@@ -188,4 +188,13 @@ TEST_CASE("ringside's own cookie is Secure if the session says so, or if browser
   }
 }
 
+TEST_CASE("a cookie that is there many times gives only a few ids, and hides no other cookie") {
+  std::string cookies;
+  for (int i = 0; i < 100; ++i) cookies += "sid=a; ";
+  cookies += "ringside_session=7~bbbbbbbb";
+  const auto ids = session_ids(request({{"Cookie", cookies}}), {Source::cookie, "sid"});
+  REQUIRE(ids.size() == 9);
+  CHECK(ids.back() == MarkedId{"7", "bbbbbbbb"});
+}
+
 }  // namespace session_test

@@ -59,4 +59,14 @@ TEST_CASE("a request in a loop or with an invalid field is refused before it is 
   CHECK(rig.held() == "");
 }
 
+TEST_CASE("the app gets no trailer that it could take for the key's header or for another method") {
+  Rig rig([](Config& config) { config.routes = {{.match = "/**", .key = {"{header:X-User}"}}}; });
+  Caller& caller = rig.send({.key = "", .fields = {{"X-User", "a"}}, .missing = 1});
+  caller.exchange->body("x");
+  caller.exchange->body_end({{"X_User", "a"}, {"X-Sum", "1"}, {"X-HTTP-Method", "POST"}});
+  CHECK(rig.at(0)["X-Sum"] == "1");
+  CHECK(rig.at(0)["X_User"] == "none");
+  CHECK(rig.at(0)["X-HTTP-Method"] == "none");
+}
+
 }  // namespace admission_test

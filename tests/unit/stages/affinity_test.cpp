@@ -150,4 +150,16 @@ TEST_CASE("a refused request does not prolong a stay, and one without a response
   CHECK(rig.service.holder("k", keys::StayUse::visit, end).here == !is_refused);
 }
 
+TEST_CASE("a request that has waited is sent again after `overloaded` only if it has not run") {
+  const bool may_have_run = GENERATE(false, true);
+  Rig rig;
+  rig.set_ring("b");
+  Caller& caller = rig.send();
+  rig.at(0).respond(503, {{"Ringside-Error", "not_owner"}});
+  rig.set_ring("c");
+  rig.at(1).respond(503,
+                    {{"Ringside-Error", "overloaded"}, {"Ringside-Executed", may_have_run ? "maybe" : "no"}});
+  CHECK(caller.ended == may_have_run);
+}
+
 }  // namespace affinity_test

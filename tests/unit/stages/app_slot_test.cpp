@@ -68,4 +68,42 @@ TEST_CASE("a request counts towards forward.queue_per_key until the head of its 
   CHECK(rig.sent() == "app/1 app/3 app/4");
 }
 
+TEST_CASE("a burst of requests for event streams waits for its share, and leaves a slot to others") {
+  Rig rig([](Config& config) {
+    config.app.max_concurrency = 2;
+    config.app.queue = 1;
+    config.forward.queue_wait = 1ms;
+  });
+  const Ask events{.method = "GET", .path = "/e", .fields = {{"Accept", "text/event-stream"}}};
+  for (int i = 0; i < 4; ++i) rig.send(events);
+  rig.send(events).exchange.leave();
+  rig.send({.path = "/short"});
+  CHECK(rig.sent() == "app/e app/short");
+  Caller& impatient = rig.send();
+  rig.run_until([&] { return impatient.ended; });
+  rig.at(0).respond();
+  for (std::size_t i = 2; i < 5; ++i) {
+    rig.run_until([&] { return rig.tries.size() > i; });
+    rig.at(i).respond();
+  }
+  rig.at(1).respond();
+  CHECK(rig.held() == "");
+}
+
+// Like an HTTP/2 stream, the rig's attempts cannot be half-closed.
+TEST_CASE("a complete request keeps its slot after its client has left, until the app answers") {
+  Rig rig(with_one_slot);
+  rig.send().exchange.leave();
+  CHECK(rig.held() == "requests=1 slots=1 at_app=1");
+  rig.at(0).respond();
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("the end of an event stream's request whose client has left is no timeout of the app") {
+  Rig rig(with_one_slot);
+  rig.send({.method = "GET", .fields = {{"Accept", "text/event-stream"}}}).exchange.leave();
+  rig.run_until([&] { return rig.tries[0].aborted; });
+  CHECK(rig.metrics.app_timeouts.value() == 0);
+}
+
 }  // namespace app_slot_test

@@ -119,7 +119,10 @@ struct Try final : Received, worker::Upstream {
     return head;
   }
   void send_body(std::string_view data) override { body += data; }
-  void send_end(const http::Trailers&) override { ended = true; }
+  void send_end(const http::Trailers& trailers) override {
+    add(trailers);
+    ended = true;
+  }
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }
   [[nodiscard]] bool sent() const override { return true; }
   void more_reply() override {}
@@ -401,7 +404,7 @@ class Rig : worker::Dispatcher, worker::Control {
   void announce(std::string key, std::function<void(keys::Announced)> done) override {
     announcements.push_back({std::move(key), std::move(done)});
   }
-  void app_refused() override {}
+  void check_app() override {}
   void peer_lost(const std::string&) override {}
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) override {}
 

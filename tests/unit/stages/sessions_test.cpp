@@ -63,4 +63,14 @@ TEST_CASE("ringside's own cookie is set by an app's response, and not by a membe
   CHECK_THAT(served["Set-Cookie"], Catch::StartsWith("ringside_session=") && Catch::Contains("~bbbbbbbb"));
 }
 
+TEST_CASE("the new sessions of one connection do not count as one key, but the requests of a session do") {
+  Rig rig([](Config& config) {
+    with_header(config);
+    config.forward.queue_per_key = 1;
+  });
+  const Ask known{.fields = {{"Session", "7~aaaaaaaa"}}};
+  for (const Ask& ask : {Ask{}, Ask{}, known}) CHECK_FALSE(rig.send(ask).ended);
+  CHECK(rig.send(known)["Ringside-Error"] == "key_queue_full");
+}
+
 }  // namespace sessions_test

@@ -39,4 +39,17 @@ TEST_CASE("an upload beyond the share of uploads asks for a slot when another up
   CHECK(rig.held() == "");
 }
 
+TEST_CASE("a client may be silent only in a call of a gRPC method, after its first message") {
+  Rig rig([](Config& config) { config.app.protocol = config::AppProtocol::h2c; });
+  const auto may_be_silent = [&](std::string_view path, std::size_t bytes) {
+    const std::string body(bytes, '\0');
+    return rig
+        .send({.path = path, .fields = {{"Content-Type", "application/grpc"}}, .body = body, .missing = 1})
+        .exchange->client_may_be_silent();
+  };
+  CHECK(may_be_silent("/shop.Cart/Add", 5));
+  CHECK_FALSE(may_be_silent("/shop.Cart/Add", 1));
+  CHECK_FALSE(may_be_silent("/carts/7", 5));
+}
+
 }  // namespace slow_client_test

@@ -73,4 +73,11 @@ TEST_CASE("/v1/state is served at the key's owner") {
   CHECK(rig.serve_writes() == 0);
 }
 
+TEST_CASE("a client that claims gRPC hides no value from an HTTP/1 app") {
+  Rig rig(with_store);
+  rig.put("k", "é");
+  rig.send({.fields = {{"Content-Type", "application/grpc"}}});
+  CHECK(rig.at(0)["Ringside-State"] == "é");
+}
+
 }  // namespace state_test

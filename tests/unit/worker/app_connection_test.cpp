@@ -329,4 +329,25 @@ TEST_CASE("interim responses of an app reach HTTP/2 clients, over a hop too, but
   }
 }
 
+TEST_CASE("a request with a body that simple servers do not read is the last of its connection") {
+  const std::string chunked = request("PUT", "Transfer-Encoding: chunked\r\n") + "1\r\nx\r\n0\r\n";
+  const std::pair<std::string, bool> rows[] = {
+      {request("GET", "Content-Length: 1\r\n") + "x", true},
+      {request("DELETE", "Content-Length: 1\r\n") + "x", true},
+      {chunked + "X-Sum: 1\r\n\r\n", true},
+      {request("DELETE", "Content-Length: 0\r\n"), false},
+      {request("PUT", "Content-Length: 1\r\n") + "x", false},
+  };
+  for (const auto& [sent, is_last] : rows) {
+    INFO(sent);
+    ScriptedApp app([](Peer& peer, int) {
+      const bool closes = peer.read_until("\r\n\r\n").find("Connection: close") != std::string::npos;
+      peer.send(closes ? "HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n" : empty_answer);
+      (void)peer.read_all();
+    });
+    Alone alone(app.address());
+    CHECK(statuses(alone.host.port(), {sent}) == (is_last ? "201" : "200"));
+  }
+}
+
 }  // namespace app_connection_test

@@ -113,4 +113,12 @@ TEST_CASE("the first message of a call is complete when as many bytes have come 
          worker::has_grpc_message(worker::empty_grpc_message)));
 }
 
+TEST_CASE("a call that was too slow gets DEADLINE_EXCEEDED") {
+  const auto response = ringside::worker::render_for_grpc(
+      {.code = ringside::api::Code::bad_request, .detail = "slow", .status = 408});
+  CHECK(std::ranges::any_of(response.headers, [](const auto& field) {
+    return field.first == "grpc-status" && field.second == "4";
+  }));
+}
+
 }  // namespace grpc_test

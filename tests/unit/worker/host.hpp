@@ -216,7 +216,7 @@ struct IdleControl : worker::Control {
   void receive(net::IncomingCall) override {}
   void adopt_gossip(net::Stream::Released connection, std::string) override { ::close(connection.fd); }
   void announce(std::string, std::function<void(keys::Announced)>) override {}
-  void app_refused() override {}
+  void check_app() override {}
   void peer_lost(const std::string&) override {}
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) override {}
 };
@@ -307,7 +307,7 @@ class Host {
   std::map<std::string, PeerKind> kinds;                      // by address, of members that are no ringsides
   std::function<void(net::ProxyCall)> call_proxy;             // on the worker's thread
   std::function<void(net::IncomingCall)> to_control;          // on the worker's thread
-  std::function<void()> app_refused;                          // the same
+  std::function<void()> check_app;                            // the same
   std::function<void(api::Command, api::Reply)> run_command;  // the same
   Instant join_deadline = never;                              // in the next views
   api::AppState app_state = api::AppState::none;              // in the next views
@@ -322,8 +322,8 @@ class Host {
     }
     void proxy(net::ProxyCall call) override { host.call_proxy(std::move(call)); }
     void receive(net::IncomingCall call) override { host.to_control(std::move(call)); }
-    void app_refused() override {
-      if (host.app_refused) host.app_refused();
+    void check_app() override {
+      if (host.check_app) host.check_app();
     }
     void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
       const auto sum = std::make_shared<api::Stats>();

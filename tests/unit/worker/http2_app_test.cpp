@@ -1,5 +1,6 @@
 // Apps that speak HTTP/2 (app.protocol: h2c), behind clients of either kind.
 #include <catch2/catch.hpp>
+#include <future>
 
 #include "tests/unit/worker/http2_end.hpp"
 
@@ -257,6 +258,45 @@ TEST_CASE("gRPC: a binary key reaches the app both percent-encoded and in base64
   const Seen& seen = client.answer(client.ask(grpc_call("/s/m", {{"ringside-key-bin", "AP8="}}), "x"));
   CHECK_THAT(seen.body, Contains("ringside-key: %00%FF\n") && Contains("ringside-key-bin: AP8\n") &&
                             Contains("te: trailers\n"));
+}
+
+TEST_CASE("a head above the limit that an h2c app has announced gets 431, and does not reach the app") {
+  ScriptedApp app(
+      http2_answering([](Side& side, http2::StreamId id, const Seen&) { reply_with(side, id, "ok"); },
+                      {.head_bytes_max = 4096}));
+  H2cHost h2c(app.address());
+  const auto ask = [&](std::size_t bytes) {
+    return exchange(h2c.host.port(),
+                    post("/v1/route/k/x", "x", "X-Long: " + std::string(bytes, 'x') + "\r\n"));
+  };
+  CHECK_THAT(ask(1), StartsWith("HTTP/1.1 200"));
+  CHECK_THAT(ask(4096), StartsWith("HTTP/1.1 431") && Contains("\"executed\":\"no\""));
+  CHECK_THAT(ask(2048), StartsWith("HTTP/1.1 200"));
+}
+
+TEST_CASE("a body that an h2c app does not read holds up no other body") {
+  const std::string body(http2::window_initial, 'b');
+  std::promise<void> clogged;
+  ScriptedApp app([&, is_first = std::make_shared<std::atomic<bool>>(true)](Peer& peer, int connection) {
+    if (!is_first->exchange(false)) return echo()(peer, connection);
+    peer.send(frame(Frame::settings, 0, 0, ""));
+    peer.read_bytes(body.size());
+    clogged.set_value();
+    peer.read_all();
+  });
+  H2cHost h2c(app.address());
+  Peer first = Peer::connect(h2c.host.port());
+  first.send(post("/v1/route/a/x", body));
+  REQUIRE(clogged.get_future().wait_for(std::chrono::seconds(10)) == std::future_status::ready);
+  CHECK_THAT(exchange(h2c.host.port(), post("/v1/route/b/x", "hello")), Contains("\n\nhello"));
+}
+
+TEST_CASE("the cookies of an HTTP/2 client count as one field") {
+  ScriptedApp app(echo());
+  H2cHost h2c(app.address());
+  Http2Client client(h2c.host.port());
+  CHECK_THAT(client.get("/v1/route/k/x", std::vector<http::Field>(150, {"cookie", "a=1"})).body,
+             Contains("cookie: a=1; a=1; "));
 }
 
 }  // namespace http2_app_test

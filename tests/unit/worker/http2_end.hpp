@@ -65,9 +65,10 @@ class Http2Client {
 };
 
 // An app that speaks HTTP/2. After each read, `act` inspects what each stream has received so far.
-inline ScriptedApp::Script http2_app(std::function<void(Side&, int connection)> act) {
-  return [act = std::move(act)](Peer& peer, int connection) {
-    Side side(http2::Role::server);
+inline ScriptedApp::Script http2_app(std::function<void(Side&, int connection)> act,
+                                     const http2::Settings& settings = {}) {
+  return [act = std::move(act), settings](Peer& peer, int connection) {
+    Side side(http2::Role::server, settings);
     for (;;) {
       const std::string bytes = peer.read_some();
       if (bytes.empty() || !side.session.receive(bytes)) return;
@@ -81,13 +82,16 @@ inline ScriptedApp::Script http2_app(std::function<void(Side&, int connection)> 
 }
 
 // An HTTP/2 app that responds once to each complete request.
-inline ScriptedApp::Script http2_answering(std::function<void(Side&, http2::StreamId, const Seen&)> answer) {
-  return [answer = std::move(answer)](Peer& peer, int connection) {
+inline ScriptedApp::Script http2_answering(std::function<void(Side&, http2::StreamId, const Seen&)> answer,
+                                           const http2::Settings& settings = {}) {
+  return [answer = std::move(answer), settings](Peer& peer, int connection) {
     std::set<http2::StreamId> answered;
-    http2_app([&](Side& side, int) {
-      for (auto& [id, seen] : side.streams)
-        if (seen.ended && seen.closed == 0 && answered.insert(id).second) answer(side, id, seen);
-    })(peer, connection);
+    http2_app(
+        [&](Side& side, int) {
+          for (auto& [id, seen] : side.streams)
+            if (seen.ended && seen.closed == 0 && answered.insert(id).second) answer(side, id, seen);
+        },
+        settings)(peer, connection);
   };
 }
 

@@ -85,7 +85,7 @@ void wait_for(const std::function<bool()>& is_so) {
 
 struct Alone {
   explicit Alone(const std::string& app) : host("a", app) {
-    host.app_refused = [this] { ++reports; };
+    host.check_app = [this] { ++reports; };
     host.open();
     host.start({host.server()});
     show(AppState::up, 1);
