@@ -123,8 +123,13 @@ class SlowClients(ClusterTest):
     def start_without_turns(self, *flags, **options):
         self.start(*flags, routes=ROUTES.replace(", turn: body", ""), **options)
 
-    def connect(self, data=b""):
-        client = self.enterContext(socket.create_connection(("127.0.0.1", self.entry.ingress_port), WAIT_SECONDS))
+    def connect(self, data=b"", buffer=None):
+        """With a small receive `buffer`, TCP acknowledges what is read in small steps."""
+        client = self.enterContext(socket.socket())
+        if buffer:
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
+        client.settimeout(WAIT_SECONDS)
+        client.connect(("127.0.0.1", self.entry.ingress_port))
         with contextlib.suppress(ConnectionError):  # it has been refused
             client.sendall(data)
         return client
@@ -465,7 +470,7 @@ class Turns(SlowClients):
         self.start_with_turns(names="ab")
         own_key = next(key for key in map(str, itertools.count()) if self.entry.owner(key) == self.entry.name)
         paths = self.new_path("whole"), f"/whole/{own_key}/x"
-        by_window, by_socket = (self.connect(http2_start(window) + http2_head(1, "GET", f"{path}/bytes/{64 * MIB}", True))
+        by_window, by_socket = (self.connect(http2_start(window) + http2_head(1, "GET", f"{path}/bytes/{64 * MIB}", True), 32 * KIB)
                                 for path, window in zip(paths, (0, 64 * MIB)))
         self.wait_for_heads(2)
         waiting, reader = [self.send(path, method="GET") for path in paths], by_socket.makefile("rb")
@@ -498,6 +503,13 @@ class Memory(SlowClients):
         body = '{"x": "' + "x" * (1010 * KIB) + '", "id": "k"}'
         self.wait(lambda: status_of(self.send("/json", f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}")) == 200,
                   "another body is served")
+
+    def test_large_bodies_give_that_memory_to_a_small_one_at_once(self):
+        self.start_without_turns()
+        for size, count in (1000 * KIB, 70), (30 * KIB, 40):
+            for _ in range(count):
+                self.send("/json", f'Content-Type: application/json\r\nContent-Length: {MIB}\r\n\r\n{{"x": "' + "x" * size)
+        self.assertEqual(self.status("/json", "POST", b'{"x": "' + b"x" * 50 * KIB + b'", "id": "k"}'), 200)
 
     def test_a_call_that_claims_to_be_grpc_has_the_timeouts_of_a_body_if_the_app_speaks_http1(self):
         self.start_without_turns("--forward-idle-timeout", "2s")

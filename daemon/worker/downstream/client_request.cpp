@@ -126,15 +126,19 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
   if (!body_ended_) connection_.more_body();
 }
 
-// If the memory is used up, the bodies that have been incomplete for longest give way. They do so at once for a
-// small body, because HPACK lets a client fill the memory with heads that cost it almost nothing.
+// If the memory is used up, an incomplete body gives way that is old or holds twice as much. The latter matters
+// because HPACK lets a client fill the memory with heads that cost it almost nothing.
 bool ClientRequest::reserve_for_search(std::size_t bytes) {
-  const bool is_small = pace_.bytes() <= limits::replay_bytes;
+  const auto gives_way = [&](const SearchHook& hook) {
+    const auto& other = static_cast<const BodySearch&>(hook);
+    return other.bytes() > 2 * (search_->bytes() + bytes) ||
+           (other.began < search_->began && Clock::now() - other.began >= limits::stall_time);
+  };
   while (!search_->reserve(bytes)) {
-    auto& oldest = static_cast<BodySearch&>(context_.open_searches.front());
-    if (&oldest == search_.get() || (!is_small && Clock::now() - oldest.began < limits::stall_time))
-      return false;
-    oldest.request.refuse_search();
+    auto other = context_.open_searches.begin();
+    for (auto left = limits::connections_compared; !gives_way(*other);)
+      if (--left == 0 || ++other == context_.open_searches.end()) return false;
+    static_cast<BodySearch&>(*other).request.refuse_search();
   }
   return true;
 }

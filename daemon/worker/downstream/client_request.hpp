@@ -67,6 +67,7 @@ class BodySearch : public SearchHook {
     bytes_ += bytes;
     return true;
   }
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
   ClientRequest& request;
   const Instant began = Clock::now();

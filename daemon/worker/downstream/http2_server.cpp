@@ -164,10 +164,17 @@ std::size_t ServedStream::reply_backlog() const {
   return gone_ ? 0 : link_.session_.queued(id_);
 }
 
-// A stream with an open window waits for the socket, which the streams use in turn. It then has the socket's pace.
+// A stream with an open window waits for the socket, which the streams use in turn. It then has its part of
+// the socket's pace. For a peer any progress counts, so the part does not matter.
 std::int64_t ServedStream::reply_progress(std::int64_t sent) {
   const std::int64_t before = std::exchange(in_transit_, bytes_in_transit(link_.stream_));
-  if (link_.session_.send_window(id_) > 0) drained_ += std::max<std::int64_t>(0, before - in_transit_);
+  if (link_.session_.send_window(id_) > 0 && before > in_transit_) {
+    const auto is_rival = [this](const auto& entry) {
+      return entry.first != id_ && entry.second->reply_backlog() > 0;
+    };
+    const auto rivals = link_.sender_ == Sender::client ? std::ranges::count_if(link_.streams_, is_rival) : 0;
+    drained_ += (before - in_transit_) / (1 + rivals);
+  }
   return Downstream::reply_progress(sent) + drained_;
 }
 

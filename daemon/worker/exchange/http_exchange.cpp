@@ -113,9 +113,8 @@ void HttpExchange::body_end(const http::Trailers& trailers) {
 
 bool HttpExchange::client_may_be_silent() const {
   if (!is_grpc(request_.http().fields) || !app_may_speak_grpc(context_)) return false;
-  // Any client can claim gRPC, also for a handler that only waits for the rest of the body.
   return forwarding_.has_response() ||
-         (is_grpc_method(request_.http().target) && (!body_.replayable() || has_grpc_message(body_.kept())));
+         (calls_grpc_method(request_.http()) && (!body_.replayable() || has_grpc_message(body_.kept())));
 }
 
 void HttpExchange::body_drained() {

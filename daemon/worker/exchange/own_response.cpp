@@ -148,7 +148,10 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
     case Failure::app_not_back:
       return problem(Code::app_down, app + " restarts and was not back within the request's time");
     case Failure::no_slot:
-      return problem(Code::overloaded, "no slot at the app within forward.queue_wait (app.max_concurrency)");
+      return problem(Code::overloaded,
+                     std::string("no slot at the app within ") +
+                         (request.is_event_stream() ? "forward.timeout" : "forward.queue_wait") +
+                         " (app.max_concurrency)");
     case Failure::limit:
     case Failure::app_refused: return problem(Code::overloaded, last_failure);
     case Failure::no_connection:

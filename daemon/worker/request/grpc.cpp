@@ -124,6 +124,16 @@ bool is_grpc_method(std::string_view path) noexcept {
          (!service.empty() && service.front() != http::lower(service.front()));
 }
 
+bool calls_grpc_method(const http::RequestHead& head) noexcept {
+  const std::string_view path = head.target;
+  if (!is_grpc(head.fields) || path.find('?') != path.npos || std::ranges::count(path, '/') < 2 ||
+      path.ends_with('/'))
+    return false;
+  const auto last = path.rfind('/');
+  return path[last + 1] != http::lower(path[last + 1]) ||
+         is_grpc_method(path.substr(path.rfind('/', last - 1)));
+}
+
 std::optional<Millis> parse_grpc_timeout(std::string_view text) noexcept {
   constexpr std::size_t digits_max = 8;
   if (text.size() < 2 || text.size() > digits_max + 1) return std::nullopt;

@@ -38,6 +38,9 @@ inline constexpr std::string_view empty_grpc_message{"\0\0\0\0\0", 5};
 [[nodiscard]] bool has_grpc_message(std::string_view body) noexcept;  // whether a whole message has arrived
 // Whether the path is /SERVICE/METHOD, with a dotted or capitalised service: /shop.Cart/Alarm, /Cart/Alarm.
 [[nodiscard]] bool is_grpc_method(std::string_view path) noexcept;
+// Whether a request has the content type of gRPC, no query, and a path that ends in such a method or in a
+// capitalised name. Any client can send the content type alone, also to a handler that knows no gRPC.
+[[nodiscard]] bool calls_grpc_method(const http::RequestHead&) noexcept;
 [[nodiscard]] std::optional<Millis> parse_grpc_timeout(std::string_view) noexcept;
 [[nodiscard]] std::string encode_grpc_message(std::string_view);  // for the field grpc-message
 [[nodiscard]] api::Response render_for_grpc(const api::Problem&);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "daemon/key_service/key_service.hpp"
+#include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/stages/app.hpp"
 #include "daemon/worker/stages/timing.hpp"
 #include "daemon/worker/upstream/app_queue.hpp"
@@ -33,7 +34,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   // Any client can ask for an event stream, so only a route's long polls need no slot.
   Next on_app() override {
     if (request_.metadata.held && !request_.is_event_stream() && exchange_.body_finished()) return Next::go;
-    if (needs_share() && !context_.app_queue->enter_share(*this, may_wait_long())) return wait();
+    if (needs_share() && !context_.app_queue->enter_share(*this, wants_events())) return wait();
     const auto& config = context_.config;
     // The turn queue limits a key's requests, except calls from the app, which may run in their caller's turn.
     const bool has_queued =
@@ -106,10 +107,12 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   // A thread goes on with its request, so the slot stays taken. An app that watches for the end of its input stops.
-  // HTTP/2 has no such signal but a reset, after which the end of the handler could not be seen.
+  // HTTP/2 has no such signal but a reset, after which the end of the handler could not be seen. Only
+  // gRPC servers are expected to act on it.
   void on_client_left(std::optional<Instant>& until) override {
     if (until || !is_at_work()) return;
-    if (!exchange_.attempt().break_off_body() && !exchange_.body_finished()) return;
+    const bool needs_reset = !exchange_.body_finished() || calls_grpc_method(request_.http());
+    if (!exchange_.attempt().break_off_body() && needs_reset) return;
     leave_key();
     outlives_client_ = true;
     until = Clock::now() +
@@ -142,15 +145,15 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
   // This node's own requests have their body in memory.
   [[nodiscard]] bool needs_share() const {
-    return (!exchange_.body_finished() && !request_.is_own()) || may_wait_long();
+    return (!exchange_.body_finished() && !request_.is_own()) || wants_events();
   }
 
-  // Event streams reconnect all at once after a deploy, and an EventSource never comes back after a 503.
-  [[nodiscard]] bool may_wait_long() const { return request_.metadata.held && request_.is_event_stream(); }
+  [[nodiscard]] bool wants_events() const { return request_.metadata.held && request_.is_event_stream(); }
 
+  // Event streams reconnect all at once after a deploy, and an EventSource never comes back after a 503.
   Next wait() {
     const auto& config = context_.config.forward;
-    forwarding_.slots_taken(Clock::now() + (may_wait_long() ? config.timeout : config.queue_wait));
+    forwarding_.slots_taken(Clock::now() + (wants_events() ? config.timeout : config.queue_wait));
     exchange_.set_timer();
     timing_.enter(obs::Step::queue);
     return Next::stop;

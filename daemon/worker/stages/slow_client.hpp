@@ -85,9 +85,9 @@ class SlowClientStage final : public Stage {
 
     // Any backlog counts, because a paused upstream resumes only when most or all of it has drained.
     const bool is_unread = forwarding_.has_response() && exchange_.downstream().reply_backlog() > 0;
-    const bool waits = (is_uploading && !exchange_.client_may_be_silent()) || is_unread;
+    const bool owes_body = is_uploading && !exchange_.client_may_be_silent(), waits = owes_body || is_unread;
     if (waits) waited_ += now - before;
-    const bool is_stalled = has_stalled(now, waits, is_unread && !is_uploading);
+    const bool is_stalled = has_stalled(now, waits, !owes_body);
     const std::uint64_t refusals = route_refusals();
     const bool route_has_refused = std::exchange(route_refusals_, refusals) != refusals;
 

@@ -36,12 +36,13 @@ AppQueue::Entry AppQueue::enter(Request& request, std::optional<std::uint32_t> k
   return Entry::wait;
 }
 
-bool AppQueue::enter_share(Request& request, bool may_wait_long) {
+bool AppQueue::enter_share(Request& request, bool for_events) {
   if (!slots_ || request.share_ == Share::entered) return true;
   assert(request.share_ == Share::none && !request.is_linked());
-  request.share_ = slots_->enter_share() ? Share::entered : Share::awaited;
+  request.for_events_ = for_events;
+  request.share_ = slots_->enter_share(for_events) ? Share::entered : Share::awaited;
   if (request.share_ == Share::entered) return true;
-  share_queue_.insert(may_wait_long ? share_queue_.end() : share_queue_.begin(), request);
+  share_queues_[for_events].push_back(request);
   if (!share_timer_.pending()) share_timer_.after({});
   return false;
 }
@@ -54,25 +55,27 @@ bool AppQueue::enter_unread(Request& request) {
 }
 
 void AppQueue::leave_share(Request& request) {
+  auto& queue = share_queues_[request.for_events_];
   switch (std::exchange(request.share_, Share::none)) {
     case Share::none: break;
-    case Share::awaited: share_queue_.erase(share_queue_.iterator_to(request)); break;
+    case Share::awaited: queue.erase(queue.iterator_to(request)); break;
     case Share::unread: slots_->remove_unread(); break;
     case Share::entered:
-      slots_->leave_share();
-      if (!share_queue_.empty()) share_timer_.after({});
+      slots_->leave_share(request.for_events_);
+      if (share_timer_.pending()) share_timer_.after({});
   }
 }
 
 // The timer goes on while requests wait, because other workers do not report that they have left the share.
 void AppQueue::give_share() {
-  while (!share_queue_.empty() && slots_->enter_share()) {
-    Request& request = share_queue_.front();
-    share_queue_.pop_front();
-    request.share_ = Share::entered;
-    request.on_share();
-  }
-  if (share_queue_.empty()) return;
+  for (auto& queue : share_queues_)
+    while (!queue.empty() && slots_->enter_share(queue.front().for_events_)) {
+      Request& request = queue.front();
+      queue.pop_front();
+      request.share_ = Share::entered;
+      request.on_share();
+    }
+  if (share_queues_[0].empty() && share_queues_[1].empty()) return;
   slots_->missed(Clock::now());
   share_timer_.after(limits::slot_check_pause);
 }

@@ -76,14 +76,17 @@ class AppSlots {
   }
 
   // Counts a request that has a slot or waits for one. Returns false if the share is full. A single slot cannot
-  // be reserved, so any request may have it.
-  [[nodiscard]] bool enter_share() noexcept {
-    int count = in_share_.load();
-    while (count < std::max(1, share_))
-      if (in_share_.compare_exchange_weak(count, count + 1)) return true;
+  // be reserved, so any request may have it. Uploads can last for hours, so one request for events always enters.
+  [[nodiscard]] bool enter_share(bool for_events) noexcept {
+    const bool is_first = for_events && for_events_.fetch_add(1) == 0;
+    if (in_share_.fetch_add(1) < std::max(1, share_) || is_first) return true;
+    leave_share(for_events);
     return false;
   }
-  void leave_share() noexcept { in_share_.fetch_sub(1); }
+  void leave_share(bool for_events) noexcept {
+    in_share_.fetch_sub(1);
+    if (for_events) for_events_.fetch_sub(1);
+  }
 
   // Counts an unread response. Returns false if the share has no room for it.
   [[nodiscard]] bool add_unread() noexcept {
@@ -119,6 +122,7 @@ class AppSlots {
   const int slots_;
   std::atomic<std::uint64_t> answers_ = 0;
   std::atomic<int> free_, in_share_ = 0, unread_ = 0;
+  std::atomic<int> for_events_ = 0;  // of in_share_
   const int share_;
   std::atomic<Instant> missed_at_{};
   std::vector<Worker> workers_;
@@ -141,7 +145,7 @@ class AppQueue final : public net::Flushable {
    private:
     friend class AppQueue;
     std::uint16_t key_ = 0;  // 1 + the index of the request's counter in AppQueue::keys_; 0: not counted
-    bool has_slot_ = false;
+    bool has_slot_ = false, for_events_ = false;
     Share share_ = Share::none;
   };
 
@@ -162,8 +166,8 @@ class AppQueue final : public net::Flushable {
     if (request.key_ != 0) --keys_[std::exchange(request.key_, std::uint16_t{0}) - 1U];
   }
   // Call before enter(). Returns false if the share is full; the request is then queued until on_share() or
-  // leave_share(). Those that may wait long come last.
-  [[nodiscard]] bool enter_share(Request&, bool may_wait_long);
+  // leave_share(). Uploads come first, because they wait only briefly.
+  [[nodiscard]] bool enter_share(Request&, bool for_events);
   // Counts a response as unread, until leave_share(). Returns false if the share has no room for it at present.
   [[nodiscard]] bool enter_unread(Request&);
   void leave_share(Request&);
@@ -196,7 +200,8 @@ class AppQueue final : public net::Flushable {
   std::size_t worker_;
   int spare_ = 0;  // slots that this worker holds and has not used yet
   boost::intrusive::list<Request> queue_;
-  boost::intrusive::list<Request> share_queue_;  // apart from queue_, where they would block the others
+  // By Request::for_events_. In queue_ these would block the others.
+  std::array<boost::intrusive::list<Request>, 2> share_queues_;
   net::Timer share_timer_{context_.timers, [this] { give_share(); }};
   std::array<std::uint16_t, keys> keys_{};
 };

@@ -106,4 +106,18 @@ TEST_CASE("the end of an event stream's request whose client has left is no time
   CHECK(rig.metrics.app_timeouts.value() == 0);
 }
 
+TEST_CASE("the cancellation of a gRPC call reaches the app at once, and frees its slot") {
+  Rig rig(with_one_slot);
+  rig.send({.path = "/shop.Cart/Watch", .fields = {{"Content-Type", "application/grpc"}}}).exchange.leave();
+  CHECK(rig.tries[0].aborted);
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("uploads that fill their share keep no event stream out") {
+  Rig rig([](Config& config) { config.app.max_concurrency = 2; });
+  rig.send({.path = "/upload", .missing = limits::replay_bytes + 1});
+  rig.send({.method = "GET", .path = "/e", .fields = {{"Accept", "text/event-stream"}}});
+  CHECK(rig.sent() == "app/upload app/e");
+}
+
 }  // namespace app_slot_test

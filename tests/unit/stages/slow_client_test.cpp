@@ -49,7 +49,10 @@ TEST_CASE("a client may be silent only in a call of a gRPC method, after its fir
   };
   CHECK(may_be_silent("/shop.Cart/Add", 5));
   CHECK_FALSE(may_be_silent("/shop.Cart/Add", 1));
+  CHECK(may_be_silent("/chat/Send", 5));
+  CHECK(may_be_silent("/api/shop.Cart/add", 5));
   CHECK_FALSE(may_be_silent("/carts/7", 5));
+  CHECK_FALSE(may_be_silent("/carts?a.b/C", 5));
 }
 
 }  // namespace slow_client_test
