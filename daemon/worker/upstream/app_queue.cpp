@@ -31,7 +31,7 @@ AppQueue::Entry AppQueue::enter(Request& request, std::optional<std::uint32_t> k
   slots_->missed(Clock::now());
   if (std::ssize(queue_) >= context_.config.app.queue) return Entry::queue_full;
   queue_.push_back(request);
-  context_.metrics.app_queue.set(std::ssize(queue_));
+  count_waiting();
   if (slots_->wait(worker_)) slot_came_back();
   return Entry::wait;
 }
@@ -43,6 +43,7 @@ bool AppQueue::enter_share(Request& request, bool for_events) {
   request.share_ = slots_->enter_share(for_events) ? Share::entered : Share::awaited;
   if (request.share_ == Share::entered) return true;
   share_queues_[for_events].push_back(request);
+  count_waiting();
   if (!share_timer_.pending()) share_timer_.after({});
   return false;
 }
@@ -58,7 +59,10 @@ void AppQueue::leave_share(Request& request) {
   auto& queue = share_queues_[request.for_events_];
   switch (std::exchange(request.share_, Share::none)) {
     case Share::none: break;
-    case Share::awaited: queue.erase(queue.iterator_to(request)); break;
+    case Share::awaited:
+      queue.erase(queue.iterator_to(request));
+      count_waiting();
+      break;
     case Share::unread: slots_->remove_unread(); break;
     case Share::entered:
       slots_->leave_share(request.for_events_);
@@ -72,6 +76,7 @@ void AppQueue::give_share() {
     while (!queue.empty() && slots_->enter_share(queue.front().for_events_)) {
       Request& request = queue.front();
       queue.pop_front();
+      count_waiting();
       request.share_ = Share::entered;
       request.on_share();
     }
@@ -97,9 +102,14 @@ void AppQueue::give_slot(Request& request) {
   context_.metrics.at_app.add(1);
 }
 
+void AppQueue::count_waiting() {
+  context_.metrics.app_queue.set(std::ssize(queue_) + std::ssize(share_queues_[0]) +
+                                 std::ssize(share_queues_[1]));
+}
+
 void AppQueue::unlink(Request& request) {
   queue_.erase(queue_.iterator_to(request));
-  context_.metrics.app_queue.set(std::ssize(queue_));
+  count_waiting();
 }
 
 // Keeps a returned slot until flush() gives it to a queued request. The slot is not reused at once, because

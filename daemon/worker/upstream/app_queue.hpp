@@ -76,10 +76,10 @@ class AppSlots {
   }
 
   // Counts a request that has a slot or waits for one. Returns false if the share is full. A single slot cannot
-  // be reserved, so any request may have it. Uploads can last for hours, so one request for events always enters.
+  // be reserved, so it limits no uploads. Uploads can last for hours, so one request for events always enters.
   [[nodiscard]] bool enter_share(bool for_events) noexcept {
     const bool is_first = for_events && for_events_.fetch_add(1) == 0;
-    if (in_share_.fetch_add(1) < std::max(1, share_) || is_first) return true;
+    if (in_share_.fetch_add(1) < share_ || is_first || (slots_ == 1 && !for_events)) return true;
     leave_share(for_events);
     return false;
   }
@@ -194,6 +194,7 @@ class AppQueue final : public net::Flushable {
   void unlink(Request&);
   void slot_came_back();
   void give_share();
+  void count_waiting();
 
   Context& context_;
   std::shared_ptr<AppSlots> slots_;

@@ -79,6 +79,7 @@ TEST_CASE("a burst of requests for event streams waits for its share, and leaves
   rig.send(events).exchange.leave();
   rig.send({.path = "/short"});
   CHECK(rig.sent() == "app/e app/short");
+  CHECK(rig.metrics.app_queue.value() == 3);
   Caller& impatient = rig.send();
   rig.run_until([&] { return impatient.ended; });
   rig.at(0).respond();
