@@ -129,9 +129,13 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
 // If the memory is used up, an incomplete body gives way that is old or holds twice as much. The latter matters
 // because HPACK lets a client fill the memory with heads that cost it almost nothing.
 bool ClientRequest::reserve_for_search(std::size_t bytes) {
+  // A large body begins small, and must not displace its equals.
+  const http::Framing& framing = search_->head.get().framing;
+  const std::uint64_t needed = std::max<std::uint64_t>(
+      search_->bytes() + bytes, framing.kind == http::BodyKind::length ? framing.length : 0);
   const auto gives_way = [&](const SearchHook& hook) {
     const auto& other = static_cast<const BodySearch&>(hook);
-    return other.bytes() > 2 * (search_->bytes() + bytes) ||
+    return other.bytes() / 2 > needed ||
            (other.began < search_->began && Clock::now() - other.began >= limits::stall_time);
   };
   while (!search_->reserve(bytes)) {
