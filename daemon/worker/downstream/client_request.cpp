@@ -95,14 +95,19 @@ void ClientRequest::begin_search(const http::RequestHead& head, const Client& cl
 
 // Decides again whenever the body has doubled, so that a body in tiny pieces is not searched for each of them.
 void ClientRequest::search(std::string_view data) {
-  if (!reserve_for_search(data.size())) return refuse_search();
-  std::string& text = search_->text;
-  const std::size_t before = text.size();
-  text += data;
+  std::vector<char>& text = search_->text;
+  const std::size_t before = text.size(), after = before + data.size();
+  if (after > text.capacity()) {
+    // The limit counts the capacity. That is a power of two, so that other bodies can use the blocks that are freed.
+    const std::size_t capacity = after > limits::key_body_bytes ? after : std::bit_ceil(after);
+    if (!reserve_for_search(capacity - text.capacity())) return refuse_search();
+    text.reserve(capacity);
+  }
+  text.insert(text.end(), data.begin(), data.end());
   if (text.size() <= limits::key_body_bytes) {
     if (std::bit_width(before) == std::bit_width(text.size())) return;
     route_of(search_->head.get(), search_->client, context_.config, search_->table, context_.route,
-             {text, false});
+             {{text.data(), text.size()}, false});
     if (context_.route.kind == Route::Kind::needs_body) return;
   }
   search_->is_enough = true;
@@ -112,7 +117,8 @@ void ClientRequest::search(std::string_view data) {
 // `kind_` changes last, so that the connection passes nothing on before the exchange has what was read.
 void ClientRequest::end_search(const http::Trailers& trailers) {
   auto search = std::move(search_);
-  const std::string text = std::move(search->text);
+  const std::vector<char> bytes = std::move(search->text);
+  const std::string_view text(bytes.data(), bytes.size());
   Route& wanted = context_.route;
   route_of(search->head.get(), search->client, context_.config, search->table, wanted, {text, body_ended_});
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);

@@ -74,7 +74,7 @@ class BodySearch : public SearchHook {
   const Client& client;        // belongs to the connection
   const routes::Table& table;  // a reload does not change the routes of a request that has begun
   OwnedHead head;
-  std::string text;
+  std::vector<char> text;  // a string would choose its capacity itself
   bool is_enough = false;  // the key can be decided without the rest
 
  private:
