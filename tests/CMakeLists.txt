@@ -26,6 +26,7 @@ add_subdirectory(bench)
 add_subdirectory(fuzz)
 ringside_test(test_fuzz DIRS fuzz LINK fuzz_targets)
 add_subdirectory(sim)
+add_subdirectory(simulator)
 
 # What CTest runs. scripts/test chooses by label.
 set(RINGSIDE_FUZZ_SECONDS 30 CACHE STRING "For how long CTest runs each fuzz target")

@@ -59,9 +59,9 @@ std::string status_line(const api::View& view) {
 }
 
 // Returns the store's location. `state.store: file` means one file for this cluster's nodes on this machine.
-std::string store_of(const config::Config& config) {
+std::string store_of(const config::Config& config, const config::Environment& environment) {
   if (config.state.store != "file") return config.state.store;
-  const auto folder = run::group_folder(config::environment(::environ), config.cluster);
+  const auto folder = run::group_folder(environment, config.cluster);
   return "file:" + (folder ? *folder : "/var/lib/ringside/" + config.cluster) + "/state.db";
 }
 
@@ -88,14 +88,14 @@ std::string addresses(const std::vector<net::ListeningSocket>& listeners) {
   return joined(listeners, ",", [](const auto& listener) { return listener.address().to_string(); });
 }
 
-class Agent final : public control::Workers, public worker::Control, public ConfigUser {
+class Agent final : public Daemon, public control::Workers, public worker::Control, public ConfigUser {
  public:
-  Agent(RunningConfig::Sources sources, config::Loaded loaded)
-      : settings_(io_, std::move(sources), std::move(loaded), *this),
+  Agent(boost::asio::io_context& io, Surroundings around, config::Loaded loaded)
+      : io_(io),
+        around_(std::move(around)),
+        settings_(io_, {around_.arguments, around_.environment, around_.read_file}, std::move(loaded), *this),
         config_(settings_.in_force()),
-        signals_(io_, SIGTERM, SIGINT, SIGHUP),
         service_manager_(io_) {
-    signals_.add(SIGQUIT);
     for (std::size_t i = 0; i < worker_count(config_); ++i)
       metrics_.workers.push_back(std::make_unique<obs::WorkerMetrics>());
     shared_.emplace(config_, metrics_, control::random_bits());
@@ -110,13 +110,13 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
 
   // Stops the threads first: the store's threads call the control plane and workers, which are freed next.
-  ~Agent() { stop_threads(); }
+  ~Agent() override { stop_threads(); }
 
   // Opens the data folder, the secrets, the store and the listeners. The error is one sentence.
-  Result<void, std::string> open(net::FileStamps config_file) {
+  Result<void, std::string> open() {
     if (const auto& folder = config_.node.data_dir; !folder.empty())
       if (auto opened = data_folder_.open(folder); !opened) return opened;
-    if (auto read = settings_.open_secrets(std::move(config_file)); !read) return read;
+    if (auto read = settings_.open_secrets(around_.config_file); !read) return read;
     if (config_.security.insecure) {
       metrics_.control.insecure.set(1);
       obs::log(obs::Level::warn, "insecure",
@@ -136,8 +136,7 @@ class Agent final : public control::Workers, public worker::Control, public Conf
       if (auto opened = open_all(*listed, option, *into); !opened) return opened;
     auto peer = control_->listen();
     if (!peer) return std::move(peer).error();
-    exporter_ =
-        control::SpanExporter::start(config::environment(::environ), config_.node.name, metrics_.control);
+    exporter_ = control::SpanExporter::start(around_.environment, config_.node.name, metrics_.control);
     if (exporter_) shared_->spans = &exporter_->queue();
     std::vector<std::string> names;
     for (const auto& listener : api_listeners_) names.push_back(listener.address().to_string());
@@ -166,9 +165,11 @@ class Agent final : public control::Workers, public worker::Control, public Conf
     return {};
   }
 
-  // Runs until the node has left. Returns false if it could not join.
-  bool serve() {
-    wait_for_signal();
+  bool serve() override {
+    if (const auto opened = open(); !opened) {
+      obs::log(obs::Level::error, "cannot_start", {{"cause", opened.error()}});
+      return false;
+    }
     control_->start();  // publishes the first view; publish() then starts the workers
     service_manager_.ready();
     net::run_until_stopped(io_, "ringside");
@@ -205,14 +206,15 @@ class Agent final : public control::Workers, public worker::Control, public Conf
 
   Result<void, std::string> open_state() {
     if (config_.state.store.empty()) return {};
-    const store::Options options{.where = store_of(config_),
+    const store::Options options{.where = store_of(config_, around_.environment),
                                  .app = config_.app.id,
                                  .fsync = config_.state.fsync,
                                  .password = store_password_};
     const auto on_health = [this](const keys::StoreHealth::Report& report) {
       control_->set_store(report.id, report.trouble, report.lacks_connections);
     };
-    return shared_->store.emplace(shared_->key_service, store::connector(options), metrics_.state, on_health)
+    return shared_->store
+        .emplace(shared_->key_service, around_.connect_store(options), metrics_.state, on_health)
         .start();
   }
 
@@ -397,15 +399,9 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   }
   // --- signals and shutdown
 
-  void wait_for_signal() {
-    signals_.async_wait([this](boost::system::error_code error, int number) {
-      if (error) return;
-      if (number == SIGHUP)
-        settings_.reload("SIGHUP", [](const api::Response&) {});
-      else
-        leave(number);
-      wait_for_signal();
-    });
+  void on_signal(int number) override {
+    if (number != SIGHUP) return leave(number);
+    settings_.reload("SIGHUP", [](const api::Response&) {});
   }
 
   // A second SIGTERM has no effect, because drain.timeout already limits the time to leave. A second SIGINT
@@ -427,15 +423,14 @@ class Agent final : public control::Workers, public worker::Control, public Conf
                {{"cause", error},
                 {"remedy", "start the others, correct join.seeds, or set join.timeout: 0 to go on trying"}});
     service_manager_.stop();
-    signals_.cancel();
     io_.stop();
     obs::log(obs::Level::info, "stopped", {{"node", config_.node.name}});
   }
 
-  boost::asio::io_context io_{1};
+  boost::asio::io_context& io_;
+  const Surroundings around_;
   RunningConfig settings_;
   const config::Config config_;  // a copy from startup; constant because all threads read it
-  boost::asio::signal_set signals_;
   ServiceManager service_manager_;
   obs::Metrics metrics_;
   DataFolder data_folder_;
@@ -455,12 +450,24 @@ class Agent final : public control::Workers, public worker::Control, public Conf
   bool told_to_leave_ = false, interrupted_ = false, gave_up_ = false;
 };
 
+void pass_signals(boost::asio::signal_set& signals, Daemon& daemon) {
+  signals.async_wait([&](boost::system::error_code error, int number) {
+    if (error) return;
+    daemon.on_signal(number);
+    pass_signals(signals, daemon);
+  });
+}
+
 }  // namespace
 
+std::unique_ptr<Daemon> make_daemon(boost::asio::io_context& io, Surroundings around, config::Loaded loaded) {
+  return std::make_unique<Agent>(io, std::move(around), std::move(loaded));
+}
+
 int run_agent(std::span<const char* const> args) {
-  const std::vector<std::string> arguments(args.begin(), args.end());
-  const auto config_file = net::stamps_of(std::array{config::file_of(arguments)});
-  auto loaded = config::load(arguments, config::environment(::environ), config::read_file);
+  Surroundings around{{args.begin(), args.end()}, config::environment(::environ)};
+  around.config_file = net::stamps_of(std::array{config::file_of(around.arguments)});
+  auto loaded = config::load(around.arguments, around.environment, around.read_file);
   if (!loaded) {
     std::fputs(config::render_problems(loaded.error()).c_str(), stderr);
     return 2;
@@ -477,13 +484,12 @@ int run_agent(std::span<const char* const> args) {
     obs::log(obs::Level::error, "cannot_start", {{"cause", started.error()}});
     exit_code = 1;
   } else {
-    Agent agent({arguments, config::environment(::environ), config::read_file}, std::move(*loaded));
-    if (auto opened = agent.open(config_file); !opened) {
-      obs::log(obs::Level::error, "cannot_start", {{"cause", opened.error()}});
-      exit_code = 1;
-    } else if (!agent.serve()) {
-      exit_code = 1;
-    }
+    boost::asio::io_context io(1);
+    boost::asio::signal_set signals(io, SIGTERM, SIGINT, SIGHUP);
+    signals.add(SIGQUIT);
+    const auto daemon = make_daemon(io, std::move(around), std::move(*loaded));
+    pass_signals(signals, *daemon);
+    if (!daemon->serve()) exit_code = 1;
   }
   obs::stop_access_log();
   obs::stop_log();

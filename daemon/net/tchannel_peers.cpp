@@ -44,14 +44,21 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return opening;
   }
 
+  // The order of `links` is by address, and so differs between runs.
+  [[nodiscard]] std::vector<LinkPtr> by_age() const {
+    std::vector<LinkPtr> all;
+    for (const auto& [link, entry] : links) all.push_back(entry.link);
+    std::ranges::sort(all, {}, [this](const LinkPtr& link) { return links.at(link.get()).number; });
+    return all;
+  }
+
   // Drains the dialled connection that has been idle longest. In a large cluster most connections are idle
   // for minutes between pings. Returns false if all are in use.
   [[nodiscard]] bool make_room() const {
     TchannelLink* idlest = nullptr;
-    for (const auto& [link, entry] : links) {
+    for (const LinkPtr& link : by_age()) {
       const bool idle = !link->dialled().empty() && link->is_open() && link->unused();
-      if (idle && (idlest == nullptr || link->last_active() < idlest->last_active()))
-        idlest = entry.link.get();
+      if (idle && (idlest == nullptr || link->last_active() < idlest->last_active())) idlest = link.get();
     }
     if (idlest == nullptr) return false;
     idlest->drain("another member is to be called");
@@ -310,7 +317,7 @@ void TchannelPeers::introduce(const std::string& host_port, const ClusterId& clu
   options.host_port = host_port;
   options.cluster = cluster;
   state_->options = std::make_shared<const TchannelOptions>(std::move(options));
-  for (const auto& [key, entry] : state_->links) entry.link->drain("this member has introduced itself anew");
+  for (const auto& link : state_->by_age()) link->drain("this member has introduced itself anew");
 }
 
 // Dials a separate connection, and closes it as soon as the handshake has shown the peer's identity.
@@ -326,7 +333,7 @@ void TchannelPeers::identify(const std::string& address, const Identified& done)
 
 std::vector<std::string> TchannelPeers::reached_at() const {
   std::vector<std::string> hosts;
-  for (const auto& [link, entry] : state_->links) {
+  for (const auto& link : state_->by_age()) {
     const bool from_peer = link->dialled().empty() && !link->identity().host_port.empty();
     if (!from_peer || !link->takes_calls()) continue;
     auto host = link->local_host();
@@ -342,7 +349,7 @@ std::string TchannelPeers::local_host_towards(const std::string& address) const 
 
 void TchannelPeers::set_security(security::PeerSecurity security) {
   state_->security = std::move(security);
-  for (const auto& [key, entry] : state_->links) state_->retire_plain(*entry.link);
+  for (const auto& link : state_->by_age()) state_->retire_plain(*link);
 }
 
 void TchannelPeers::adopt(Stream::Released accepted, const std::string& remote) {
@@ -354,8 +361,7 @@ void TchannelPeers::adopt(Stream::Released accepted, const std::string& remote) 
 
 void TchannelPeers::close() {
   state_->closed = true;
-  std::vector<LinkPtr> all;
-  for (const auto& [key, entry] : state_->links) all.push_back(entry.link);
+  auto all = state_->by_age();
   if (state_->identifying) all.push_back(state_->identifying);
   for (const auto& link : all) link->close({Errc::cancelled, "shutting down"});
 }

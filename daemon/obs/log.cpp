@@ -190,6 +190,7 @@ struct Log {
 
 // These pointers need no lock: they change only before the other threads start and after they have ended.
 std::unique_ptr<Log> the_log;
+std::function<void(std::string_view)> diversion;
 std::unique_ptr<AsyncWriter> access_log;
 std::shared_ptr<FileSink> access_file;  // null: the access log is off or goes to standard output
 // Writes dropped by logs that have since been stopped. Kept so that the reported totals never restart at 0.
@@ -210,6 +211,11 @@ void stop_log() {
   own_level.store(off, std::memory_order_relaxed);
   dropped_before += the_log->writer.dropped();
   the_log.reset();
+}
+
+void divert_log(Level level, std::function<void(std::string_view)> output) {
+  diversion = std::move(output);
+  set_log_level(level);
 }
 
 void set_log_level(Level level) {
@@ -234,9 +240,10 @@ std::uint64_t log_lines_dropped() noexcept {
 }
 
 void log(Level level, std::string_view event, std::initializer_list<KeyValue> pairs) {
-  if (!log_enabled(level) || !the_log) return;
+  if (!log_enabled(level)) return;
   const auto now = std::chrono::floor<Millis>(std::chrono::system_clock::now());
-  the_log->writer.write(level, format_line(the_log->format, now, level, event, pairs));
+  if (diversion) diversion(format_line(LineFormat::text, now, level, event, pairs));
+  if (the_log) the_log->writer.write(level, format_line(the_log->format, now, level, event, pairs));
 }
 
 LogTap::LogTap(Level from, std::function<void()> wake) {

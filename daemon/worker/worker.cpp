@@ -4,13 +4,13 @@
 #include <unistd.h>
 
 #include <boost/asio/post.hpp>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/net/connect.hpp"
 #include "daemon/net/io_thread.hpp"
+#include "daemon/net/owned.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/client_session.hpp"
 #include "daemon/worker/downstream/http2_server.hpp"
@@ -107,26 +107,24 @@ struct Worker::State {
           room.add(serve_http2(http2_clients, std::move(stream), std::move(from)), listener);
         });
     room.add(*session, listener);
-    clients.emplace(session.get(), std::move(session));
+    clients.add(std::move(session));
   }
 
-  using Servers = std::unordered_map<Http2Server*, std::unique_ptr<Http2Server>>;
   template <class... Connection>
-  Http2Server& serve_http2(Servers& servers, Connection&&... connection) {
+  Http2Server& serve_http2(net::Owned<Http2Server>& servers, Connection&&... connection) {
     auto server = std::make_unique<Http2Server>(
         context, std::forward<Connection>(connection)...,
         [this, &servers](Http2Server& closed) { delete_later(servers, closed); });
     if (context.draining) server->drain();
-    return *servers.emplace(server.get(), std::move(server)).first->second;
+    return servers.add(std::move(server));
   }
 
   template <class Session>
-  void delete_later(std::unordered_map<Session*, std::unique_ptr<Session>>& sessions, Session& closed) {
-    const auto found = sessions.find(&closed);
-    if (found == sessions.end()) return;
+  void delete_later(net::Owned<Session>& sessions, Session& closed) {
+    auto taken = sessions.take(closed);
+    if (!taken) return;
     room.remove(closed);
-    context.batch.delete_later(std::move(found->second), &closed);
-    sessions.erase(found);
+    context.batch.delete_later(std::move(taken), &closed);
     finish_draining();
   }
 
@@ -161,9 +159,7 @@ struct Worker::State {
     if (app_moved || self_moved) connections.leave_app();
     connections.on_view();
     relay.on_view();
-    std::vector<Http2Server*> accepted;  // a copy, because on_view() may remove a connection from `peers`
-    for (const auto& entry : peers) accepted.push_back(entry.first);
-    for (Http2Server* server : accepted) server->on_view();
+    for (Http2Server* server : peers.snapshot()) server->on_view();
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (ring_moved) leases.ring_changed();
@@ -187,11 +183,9 @@ struct Worker::State {
     connections.app.close_idle();
     watches.end_all();
     readers.drain();
-    std::vector<ClientSession*> open;
-    for (const auto& entry : clients) open.push_back(entry.first);
-    for (ClientSession* session : open) session->drain();
-    for (const auto& entry : http2_clients) entry.first->drain();
-    for (const auto& entry : peers) entry.first->drain();
+    for (ClientSession* session : clients.snapshot()) session->drain();
+    for (const auto& server : http2_clients) server->drain();
+    for (const auto& server : peers) server->drain();
     relay.drain();
     end_open_ended(&OpenEndedStage::depart);
     finish_draining();
@@ -218,16 +212,14 @@ struct Worker::State {
   void end_plain() {
     if (!context.security.dials_plain) connections.peers.retire_plain();
     relay.end_plain(context.security);
-    for (const auto& entry : peers)
-      if (entry.first->plain() && !context.security.takes_plain) entry.first->drain();
+    for (const auto& server : peers)
+      if (server->plain() && !context.security.takes_plain) server->drain();
   }
 
   void cut(Cut what) {
-    std::vector<ClientSession*> sessions;
-    for (const auto& entry : clients) sessions.push_back(entry.first);
-    for (ClientSession* session : sessions) session->cut(what);
+    for (ClientSession* session : clients.snapshot()) session->cut(what);
     for (const auto* servers : {&http2_clients, &peers})
-      for (const auto& entry : *servers) entry.first->cut(what);
+      for (const auto& server : *servers) server->cut(what);
     detached.cut(what);
     if (scheduler) scheduler->cut(what);
   }
@@ -257,8 +249,8 @@ struct Worker::State {
   std::vector<std::unique_ptr<const WebGuard>> guards;  // for the API's and the adapter's listeners
   std::vector<std::unique_ptr<ApiAccess>> accesses;     // one for each API listener
   std::vector<std::unique_ptr<net::Acceptor>> acceptors;
-  std::unordered_map<ClientSession*, std::unique_ptr<ClientSession>> clients;
-  Servers http2_clients, peers;
+  net::Owned<ClientSession> clients;
+  net::Owned<Http2Server> http2_clients, peers;
   ConnectionRoom room{context};  // refers to `clients` and `http2_clients`, so it is destroyed before them
   RingpopServer proxied;
   DetachedRequests detached;

@@ -39,6 +39,7 @@ if(LLHTTP_SOURCE_DIR)
 endif()
 
 if(RINGSIDE_TESTS)
+  find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS context)
   find_package(Catch2 REQUIRED)
   if(Catch2_VERSION VERSION_GREATER_EQUAL 3) # the tests use the header and the names of version 2, which Debian 12 has
     target_include_directories(Catch2::Catch2WithMain INTERFACE ${CMAKE_SOURCE_DIR}/tests/support/catch3)

@@ -23,16 +23,14 @@ void ExchangeHandle::send_body(std::string_view& rest) {
 }
 
 void DetachedRequests::ended(HttpExchange& exchange) {
-  auto found = all_.extract(&exchange);
+  auto found = all_.take(exchange);
   if (!found) return;
-  context_.batch.delete_later(std::move(found.mapped()), nullptr);
+  context_.batch.delete_later(std::move(found), nullptr);
   if (idle()) on_idle_();
 }
 
 void DetachedRequests::cut(Cut what) {
-  std::vector<HttpExchange*> open;
-  for (const auto& entry : all_) open.push_back(entry.first);
-  for (HttpExchange* exchange : open) exchange->cut(what);
+  for (HttpExchange* exchange : all_.snapshot()) exchange->cut(what);
 }
 
 }  // namespace ringside::worker

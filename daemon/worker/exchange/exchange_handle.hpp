@@ -5,8 +5,7 @@
 // passes such an exchange to DetachedRequests and replaces it with an idle one.
 #pragma once
 
-#include <unordered_map>
-
+#include "daemon/net/owned.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 
 namespace ringside::worker {
@@ -44,9 +43,9 @@ class DetachedRequests final : public Downstream {
   // `on_idle` is called when the last request has ended.
   DetachedRequests(Context& context, std::function<void()> on_idle)
       : context_(context), on_idle_(std::move(on_idle)) {}
-  ~DetachedRequests() { std::exchange(all_, {}).clear(); }  // empties all_ first, for calls of ended()
+  ~DetachedRequests() { std::exchange(all_, {}); }  // empties all_ first, for calls of ended()
 
-  void take(std::unique_ptr<HttpExchange> exchange) { all_.emplace(exchange.get(), std::move(exchange)); }
+  void take(std::unique_ptr<HttpExchange> exchange) { all_.add(std::move(exchange)); }
   void ended(HttpExchange&);  // destroys the exchange at the end of the event loop's iteration
   void cut(Cut);
   [[nodiscard]] bool idle() const { return all_.empty(); }
@@ -54,7 +53,7 @@ class DetachedRequests final : public Downstream {
  private:
   Context& context_;
   std::function<void()> on_idle_;
-  std::unordered_map<HttpExchange*, std::unique_ptr<HttpExchange>> all_;
+  net::Owned<HttpExchange> all_;
 };
 
 }  // namespace ringside::worker

@@ -63,22 +63,21 @@ Relay::Relay(Context& context, OnIdle on_idle) : context_(context), on_idle_(std
 
 // Each call refers to two connections, so all calls must end before any connection is destroyed.
 Relay::~Relay() {
-  for (const auto& entry : sessions_) entry.first->drop_calls();
+  for (const auto& session : sessions_) session->drop_calls();
   for (const auto& entry : tunnels_) entry.second->drop_calls();
 }
 
 TchannelSession& Relay::add(Side side) {
   auto made = std::make_unique<TchannelSession>(context_, side,
                                                 [this](TchannelSession& closed) { on_closed(closed); });
-  TchannelSession& session = *made;
-  sessions_.emplace(&session, std::move(made));
+  TchannelSession& session = sessions_.add(std::move(made));
   count(side, 1);
   return session;
 }
 
 void Relay::on_closed(TchannelSession& session) {
-  const auto found = sessions_.find(&session);
-  if (found == sessions_.end()) return;
+  auto taken = sessions_.take(session);
+  if (!taken) return;
   const auto to_peer = std::ranges::find(to_peers_, &session, [](const auto& entry) { return entry.second; });
   if (to_peer != to_peers_.end()) {
     if (!session.ended_in_order()) context_.control->peer_lost(to_peer->first.first);
@@ -86,8 +85,7 @@ void Relay::on_closed(TchannelSession& session) {
   }
   std::erase(to_app_, &session);
   count(session.side(), -1);
-  context_.batch.delete_later(std::move(found->second), &session);
-  sessions_.erase(found);
+  context_.batch.delete_later(std::move(taken), &session);
   on_idle_();
 }
 
@@ -164,8 +162,8 @@ void Relay::leave_app() {
 void Relay::on_view() {
   using ringpop::Status;
   std::vector<TchannelSession*> dialled;  // a copy: the calls of a session that ends may open new sessions
-  for (const auto& entry : sessions_)
-    if (entry.first->side() == Side::owner) dialled.push_back(entry.first);
+  for (const auto& session : sessions_)
+    if (session->side() == Side::owner) dialled.push_back(session.get());
   for (TchannelSession* session : dialled) {
     const api::MemberView* member = api::member_at(*context_.view, session->target());
     const Liveness liveness = session->is_stale() ? Liveness::dead : liveness_of(member);
@@ -176,8 +174,8 @@ void Relay::on_view() {
 
 void Relay::end_plain(const security::PeerSecurity& security) {
   std::vector<TchannelSession*> plain;
-  for (const auto& entry : sessions_)
-    if (entry.first->plain()) plain.push_back(entry.first);
+  for (const auto& session : sessions_)
+    if (session->plain()) plain.push_back(session.get());
   for (TchannelSession* session : plain) {
     if (session->side() == Side::owner && !security.dials_plain) session->retire();
     if (session->side() == Side::peer && !security.takes_plain) session->drain();
@@ -185,8 +183,8 @@ void Relay::end_plain(const security::PeerSecurity& security) {
 }
 
 void Relay::drain() {
-  for (const auto& entry : sessions_)
-    if (entry.first->side() == Side::client || entry.first->side() == Side::peer) entry.first->drain();
+  for (const auto& session : sessions_)
+    if (session->side() == Side::client || session->side() == Side::peer) session->drain();
 }
 
 }  // namespace ringside::worker

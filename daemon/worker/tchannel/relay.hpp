@@ -9,10 +9,10 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "daemon/net/owned.hpp"
 #include "daemon/net/tchannel_tunnel.hpp"
 #include "daemon/security/tls.hpp"
 #include "daemon/worker/tchannel/relay_call.hpp"
@@ -79,7 +79,7 @@ class Relay {
 
   Context& context_;
   OnIdle on_idle_;
-  std::unordered_map<TchannelSession*, std::unique_ptr<TchannelSession>> sessions_;
+  net::Owned<TchannelSession> sessions_;
   std::map<std::pair<std::string, int>, TchannelSession*> to_peers_;  // by address and hop count
   std::vector<TchannelSession*> to_app_;
   std::map<std::uint64_t, std::unique_ptr<Tunnel>> tunnels_;  // by TunnelNews::connection

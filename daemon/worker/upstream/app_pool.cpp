@@ -36,9 +36,7 @@ void AppPool::start(HttpExchange& exchange, bool end, bool fresh) {
     count();
     return connection->start(exchange, end, exchange.request().to_head());
   }
-  auto made = std::make_unique<AppConnection>(context_, *this, moves_);
-  AppConnection* connection = made.get();
-  connections_.emplace(connection, std::move(made));
+  AppConnection* connection = &connections_.add(std::make_unique<AppConnection>(context_, *this, moves_));
   context_.metrics.app_connections.set(static_cast<std::int64_t>(connections_.size()));
   count();
   connection->connect(context_.view->app_at);
@@ -48,9 +46,8 @@ void AppPool::start(HttpExchange& exchange, bool end, bool fresh) {
 
 const HttpExchange* AppPool::first_exchange() const {
   const AppConnection* first = nullptr;
-  for (const auto& entry : connections_)
-    if (entry.first->awaits_answer() && (first == nullptr || entry.first->number() < first->number()))
-      first = entry.first;
+  for (const auto& each : connections_)
+    if (each->awaits_answer() && (first == nullptr || each->number() < first->number())) first = each.get();
   return first == nullptr ? nullptr : first->exchange();
 }
 
@@ -65,11 +62,10 @@ bool AppPool::keep(AppConnection& connection) {
 }
 
 void AppPool::discard(AppConnection& connection) {
-  const auto found = connections_.find(&connection);
-  if (found == connections_.end()) return;
+  auto taken = connections_.take(connection);
+  if (!taken) return;
   std::erase(idle_, &connection);
-  context_.batch.delete_later(std::move(found->second), &connection);
-  connections_.erase(found);
+  context_.batch.delete_later(std::move(taken), &connection);
   context_.metrics.app_connections.set(static_cast<std::int64_t>(connections_.size()));
   count();
 }

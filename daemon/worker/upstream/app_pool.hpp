@@ -11,7 +11,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "daemon/base/limits.hpp"
@@ -19,6 +18,7 @@
 #include "daemon/forward/keep_alive.hpp"
 #include "daemon/forward/write_reuse.hpp"
 #include "daemon/net/connect.hpp"
+#include "daemon/net/owned.hpp"
 #include "daemon/net/peer_sockets.hpp"
 #include "daemon/net/stream.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
@@ -158,7 +158,7 @@ class AppPool {
   std::size_t worker_;
   forward::KeepAlive keep_alive_;
   net::PeerSockets app_sockets_;
-  std::unordered_map<AppConnection*, std::unique_ptr<AppConnection>> connections_;
+  net::Owned<AppConnection> connections_;
   std::vector<AppConnection*> idle_;
   std::uint64_t requests_ = 0;  // counts started requests; gives each its AppConnection::number()
   unsigned measured_ = 0;

@@ -478,28 +478,23 @@ void PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end
 Http2Link& PeerLinks::open(const std::string& address) {
   auto made = std::make_unique<Http2Link>(context_, Http2Link::To::peer, address, dialled(address),
                                           [this](Http2Link& closed) { discard(closed); });
-  Http2Link& link = *made;
-  links_.emplace(&link, std::move(made));
+  Http2Link& link = links_.add(std::move(made));
   open_[address] = &link;
   context_.metrics.peer_links.add(1);
   return link;
 }
 
 void PeerLinks::discard(Http2Link& link) {
-  const auto found = links_.find(&link);
-  if (found == links_.end()) return;
+  auto taken = links_.take(link);
+  if (!taken) return;
   std::erase_if(open_, [&link](const auto& entry) { return entry.second == &link; });
-  context_.batch.delete_later(std::move(found->second), &link);
-  links_.erase(found);
+  context_.batch.delete_later(std::move(taken), &link);
   context_.metrics.peer_links.add(-1);
 }
 
 void PeerLinks::on_view() {
   using ringpop::Status;
-  std::vector<Http2Link*> links;  // a copy: the requests of a link that ends may open new links
-  links.reserve(links_.size());
-  for (const auto& entry : links_) links.push_back(entry.first);
-  for (Http2Link* link : links) {
+  for (Http2Link* link : links_.snapshot()) {  // the requests of a link that ends may open new links
     const api::MemberView* member = api::member_at(*context_.view, link->target());
     const Liveness liveness = link->is_stale() ? Liveness::dead : liveness_of(member);
     const bool away = liveness == Liveness::dead || member->status == Status::leave;
@@ -513,8 +508,8 @@ void PeerLinks::on_view() {
 }
 
 void PeerLinks::retire_plain() {
-  for (const auto& entry : links_)
-    if (entry.first->plain()) entry.first->retire();
+  for (const auto& link : links_)
+    if (link->plain()) link->retire();
 }
 
 bool AppLinks::takes(const http::RequestHead& head) const {

@@ -22,6 +22,7 @@
 
 #include "daemon/base/text_hash.hpp"
 #include "daemon/net/connect.hpp"
+#include "daemon/net/owned.hpp"
 #include "daemon/net/stream.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 #include "daemon/worker/upstream/peer_watch.hpp"
@@ -194,7 +195,7 @@ class PeerLinks {
   Context& context_;
   std::unordered_map<std::string, Http2Link*, TextHash, std::equal_to<>>
       open_;  // the link that takes new streams, by the peer's address
-  std::unordered_map<Http2Link*, std::unique_ptr<Http2Link>> links_;
+  net::Owned<Http2Link> links_;
 };
 
 // HTTP/2 connections of one worker to one server, usually this node's app (app.protocol: h2c). All requests

@@ -1,0 +1,114 @@
+#include "tests/simulator/app.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+using std::to_string;
+
+// One run of the handler.
+class Handler {
+ public:
+  Handler(History& history, Operation& operation, const HttpMessage& request)
+      : history_(history),
+        operation_(operation),
+        chain_(request.field("ringside-call-chain")),
+        run_(history.add(Run{operation.id, process_.host.name, id_in(request.field("ringside-state")),
+                             request.field("ringside-message-id")})) {}
+
+  HttpMessage respond() {
+    Script& script = operation_.script;
+    const Duration before_calls = between(process_.chance, 0s, script.takes);
+    sleep(before_calls);
+    const bool calls_worked = make_calls();
+    sleep(script.takes - before_calls);
+
+    // A failure names a value and an alarm too, which ringside must not store.
+    HttpMessage response{.body = to_string(script.writes == Script::Writes::nothing ? run_.saw : run_.id),
+                         .status = !calls_worked || script.failing_runs-- > 0 ? 503 : script.status};
+    if (script.writes == Script::Writes::by_header) response.fields["ringside-state"] = to_string(run_.id);
+    if (script.alarm > 0s) response.fields["ringside-alarm"] = to_string(script.alarm / 1ms) + "ms";
+    if (script.sends_late && response.status >= 500)
+      spawn([self = *this]() mutable {
+        sleep(50ms);
+        self.send_to(self.operation_.key);
+      });
+    run_.status = response.status;
+    run_.span.end = now();
+    return response;
+  }
+
+ private:
+  // Returns whether all calls that are part of the turn have joined it.
+  bool make_calls() {
+    const Script& script = operation_.script;
+    const std::string &key = operation_.key, id = to_string(run_.id);
+    if (!script.calls.empty()) call_key(script.calls);
+    for (const std::string& receiver : script.sends_to)
+      if (!send_to(receiver)) return false;
+    if (script.appends &&
+        !joins({"POST", "/v1/stream/" + key, {{"content-type", "text/plain"}}, "r" + id + ";"}))
+      return false;
+    return script.writes != Script::Writes::by_call || joins({"PUT", "/v1/state/" + key, {}, id});
+  }
+
+  // A call changes another key, which may read its caller's key in turn.
+  void call_key(const std::string& key) {
+    const bool comes_back = key == operation_.key || operation_.parent != 0;
+    Operation& called = history_.add({.kind = comes_back ? Operation::Kind::get : Operation::Kind::post,
+                                      .key = key,
+                                      .parent = run_.id,
+                                      .has_turn = !comes_back});
+    if (comes_back)
+      called.script.writes = Script::Writes::nothing;
+    else if (process_.chance.chance(1, 2))
+      called.script.calls = operation_.key;
+    call({key, called.id}, {comes_back ? "GET" : "POST", "/v1/route/" + key + "/" + to_string(called.id)});
+  }
+
+  bool send_to(const std::string& receiver) {
+    const Script script{.takes = between(process_.chance, 0s, 10ms),
+                        .failing_runs = process_.chance.chance(1, 10) ? 1 : 0};
+    const Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
+    return joins({"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
+  }
+
+  bool joins(HttpMessage request) {
+    return call({operation_.key}, std::move(request)).response.status == 202;
+  }
+
+  const Call& call(Call about, HttpMessage request) {
+    about.entry = run_.host;
+    about.caller = run_.id;
+    request.fields["ringside-call-chain"] = chain_;
+    return history_.call(std::move(about), {loopback_ip, api_port}, request);
+  }
+
+  Process& process_ = Scheduler::current()->process;
+  History& history_;
+  Operation& operation_;
+  std::string chain_;
+  Run& run_;
+};
+
+HttpMessage handle(History& history, const HttpMessage& request) {
+  const std::string& target = request.target;
+  const std::string key = request.field("ringside-key"), last = target.substr(target.rfind('/') + 1);
+  if (target == "/") return {.status = 200};
+  if (target.starts_with("/learn/new/"))
+    return {.fields = {{"location", "/learn/keys/" + last}},
+            .body = Scheduler::current()->process.host.name,
+            .status = 201};
+  Operation& operation =
+      target == "/alarm" ? history.add({Operation::Kind::alarm, key}) : history.operation(id_in(last));
+  if (operation.key != key)
+    history.violations.push_back({"wrong_key", operation.key, now(), target + " came for " + key});
+  return Handler(history, operation, request).respond();
+}
+
+}  // namespace
+
+void run_app(History& history) {
+  serve_http(app_port, std::bind_front(handle, std::ref(history)));
+}
+
+}  // namespace ringside::simulator

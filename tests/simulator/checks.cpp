@@ -1,0 +1,248 @@
+#include "tests/simulator/checks.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "daemon/base/text.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+class Judge {
+ public:
+  Judge(History& history, bool has_settled) : history_(history), has_settled_(has_settled) {
+    for (const Operation& operation : history.operations) keys_[operation.key];
+    for (const Run& run : history.runs) keys_[operation_of(run).key].runs.push_back(&run);
+    for (const Call& call : history.calls)
+      if (call.operation != 0) keys_[call.key].calls.push_back(&call);
+  }
+
+  void check(const std::function<std::string(const std::string&)>& stored_value) {
+    for (auto& [name, key] : keys_) find_commits(name, key, id_in(stored_value(name)));
+    for (const auto& [name, key] : keys_) {
+      check_effects(key);
+      check_linearizable(key);
+      check_turns(key);
+      check_message_order(key);
+      check_alarms(key);
+    }
+    for (const Operation& operation : history_.operations)
+      if (operation.kind == Operation::Kind::message) check_message(operation);
+    for (const auto& [name, stream] : history_.streams)
+      if (stream.contents) check_stream(name, stream);
+    for (const Call& call : history_.calls) check_served(call);
+  }
+
+ private:
+  struct Key {
+    std::vector<const Run*> runs, commits;  // by their beginning; in the order of their values
+    std::vector<const Call*> calls;         // by their beginning
+  };
+
+  const Operation& operation_of(const Run& run) { return history_.operation(run.operation); }
+  static std::string name_of(const Run& run) { return "run " + std::to_string(run.id); }
+  static std::string name_of(const Call& call) { return call.request + " at " + call.entry; }
+  [[nodiscard]] bool is_committed(Id run) const { return positions_.contains(run); }
+
+  void report(std::string check, const Run& run, const std::string& text) {
+    history_.violations.push_back(
+        {std::move(check), operation_of(run).key, run.span.begin, name_of(run) + text});
+  }
+  void report(std::string check, const Call& call, const std::string& text) {
+    history_.violations.push_back({std::move(check), call.key, call.span.end, name_of(call) + text});
+  }
+
+  void find_commits(const std::string& name, Key& key, Id last) {
+    for (Id id = last; id != 0; id = history_.run(id).saw) {
+      const Run& run = history_.run(id);
+      if (operation_of(run).key != name) return report("wrong_key", run, " has written a value of " + name);
+      key.commits.push_back(&run);
+    }
+    std::ranges::reverse(key.commits);
+    for (std::size_t i = 0; i < key.commits.size(); ++i) positions_[key.commits[i]->id] = i + 1;
+  }
+
+  // An operation has at most one effect, and none if it has failed for certain.
+  void check_effects(const Key& key) {
+    std::set<Id> refused, perhaps_done;
+    for (const Call* call : key.calls)
+      (call->had_no_effect() ? refused : perhaps_done).insert(call->operation);
+    std::set<std::string> repetitions;
+    for (const Run* run : key.commits) {
+      const bool is_first = effects_.emplace(run->operation, run).second;
+      if (operation_of(*run).period > 0s ? !repetitions.insert(run->message_id).second : !is_first)
+        report("double_effect", *run, " is stored, and so is an earlier run of its operation");
+      if (run->status != 200) report("failed_turn_stored", *run, " has failed, and its value is stored");
+      if (refused.contains(run->operation) && !perhaps_done.contains(run->operation))
+        report("refused_request_stored", *run, " is stored, and its client was told `executed: no`");
+    }
+  }
+
+  // Each result is a committed value, and none is older than one that was returned before its operation began.
+  void check_linearizable(const Key& key) {
+    std::vector<std::pair<const Call*, std::size_t>> results;  // with the position of the value
+    for (const Call* call : key.calls) {
+      const Operation& operation = history_.operation(call->operation);
+      const bool writes = operation.script.writes != Script::Writes::nothing;
+      const bool is_empty = operation.kind == Operation::Kind::state_get && call->response.status == 404;
+      if (!call->response.is_success() && !is_empty) continue;
+      const Id value = id_in(call->response.body);
+      if (value != 0 && !is_committed(value)) {
+        report(writes ? "lost_write" : "dirty_read", *call,
+               " returned " + call->response.body + ", which was never stored");
+        continue;
+      }
+      const std::size_t position = value == 0 ? 0 : positions_[value];
+      const Call* newest = nullptr;
+      std::size_t least = position;
+      for (const auto& [earlier, its_position] : results)
+        if (earlier->span.end < operation.began && its_position > least)
+          std::tie(newest, least) = std::tie(earlier, its_position);
+      results.emplace_back(call, position);
+      if (newest == nullptr) continue;
+      // A write cannot get here: a later value has seen it, and so was returned after it had begun.
+      const Run& missed = *key.commits.at(least - 1);
+      report_outdated(history_, *call, {missed.span.begin, newest->span.end}, name_of(missed));
+    }
+  }
+
+  void check_turns(const Key& key) {
+    std::vector<const Run*> running;
+    for (const Run* run : key.runs) {
+      if (run->host.empty() || !operation_of(*run).has_turn) continue;
+      std::erase_if(running, [&](const Run* other) { return other->span.end <= run->span.begin; });
+      for (const Run* other : running) {
+        const Span both{other->span.begin, run->span.begin};
+        const auto is_read = [&](const Run* each) {
+          return operation_of(*each).kind == Operation::Kind::get;
+        };
+        if ((is_read(run) && is_read(other)) || history_.has_failure(both)) continue;
+        const bool is_move =
+            run->host != other->host && history_.has_move(both) && both.end - both.begin > handover_wait;
+        report(is_move ? "long_turn_overlaps_in_move" : "turns_overlap", *run,
+               " began during " + name_of(*other));
+      }
+      running.push_back(run);
+    }
+  }
+
+  void check_message(const Operation& message) {
+    using enum Operation::Promise;
+    const auto promise = message.parent == 0            ? message.promise
+                         : is_committed(message.parent) ? arrives
+                                                        : never_arrives;
+    const auto effect = effects_.find(message.id);
+    if (effect == effects_.end()) {
+      if (promise == arrives && has_settled_)
+        history_.violations.push_back({"lost_message", message.key, message.began,
+                                       "message " + std::to_string(message.id) + " has had no effect"});
+      return;
+    }
+    const Run& run = *effect->second;
+    if (promise == never_arrives)
+      report("unsent_message_arrived", run, " is of a message that was not sent, or withdrawn");
+    if (run.span.begin < message.began + message.delay - clock_error(history_, run.span))
+      report("early_delivery", run, " began before its message was due");
+  }
+
+  void check_message_order(const Key& key) {
+    std::map<std::string, std::pair<std::size_t, Id>>
+        last;  // by sender: the position of its turn, and the message
+    for (const Run* run : key.commits) {
+      const Operation& message = operation_of(*run);
+      if (message.kind != Operation::Kind::message || !is_committed(message.parent)) continue;
+      const std::string& sender = operation_of(history_.run(message.parent)).key;
+      const std::pair sent(positions_[message.parent], message.id);
+      if (std::exchange(last[sender], sent) > sent)
+        report("message_overtaken", *run, " follows a later message of " + sender);
+    }
+  }
+
+  void check_alarms(const Key& key) {
+    const Run* setter = nullptr;
+    for (const Run* run : key.commits) {
+      if (operation_of(*run).script.alarm > 0s) setter = run;
+      if (operation_of(*run).kind != Operation::Kind::alarm) continue;
+      if (setter == nullptr)
+        report("double_effect", *run, " is of an alarm that was not set");
+      else if (run->span.begin <
+               setter->span.end + operation_of(*setter).script.alarm - clock_error(history_, run->span))
+        report("early_delivery", *run, " began before the alarm of " + name_of(*setter) + " was due");
+      setter = nullptr;
+    }
+    if (setter != nullptr && has_settled_) report("lost_alarm", *setter, " has set an alarm that never came");
+  }
+
+  // A record is "r" and a run, or "p" and the producer's number.
+  void check_stream(const std::string& name, const History::Stream& stream) {
+    const auto broken = [&](const char* check, const std::string& text) {
+      history_.violations.push_back({check, name, Plan::load_ends, text});
+    };
+    std::vector<Id> appended, committed;
+    std::size_t produced = 0;
+    for (std::string_view rest = *stream.contents; !rest.empty();) {
+      std::string_view record = take_until(rest, ';');
+      if (take_prefix(record, "r"))
+        appended.push_back(id_in(record));
+      else if (!take_prefix(record, "p") || id_in(record) != produced++)
+        return broken("wrong_stream", "the producer's records are not 0, 1, 2 and so on");
+    }
+    if (produced < stream.produced) broken("wrong_stream", "a confirmed append is missing");
+    for (const Run* run : keys_[name].commits)
+      if (operation_of(*run).script.appends) committed.push_back(run->id);
+    if (appended != committed)
+      broken("wrong_stream", "the appends of turns are not those of the committed turns");
+    for (const std::string& read : stream.read)
+      if (read != *stream.contents) broken("reader_missed_data", "a reader's text differs from the stream");
+  }
+
+  // Without a failure every request is served, also during planned changes.
+  void check_served(const Call& call) {
+    const std::string error = call.response.field("ringside-error");
+    const bool is_late = call.caller != 0 && call.span.begin > history_.run(call.caller).span.end;
+    if (!call.has_failed() || call.client_left || is_late || call.span.end == forever ||
+        history_.has_failure(call.span))
+      return;
+    if (error == "deadlock" && call.caller != 0) return;  // the scripts of two keys may call each other
+    const bool is_conflict = error == "state_changed" && history_.has_move(call.span);
+    report(is_conflict ? "conflict_in_move" : "request_failed", call,
+           ": " + call.response.outcome() + " " + call.response.body);
+  }
+
+  static constexpr Duration handover_wait =
+      200ms;  // a new owner waits 250 ms from its own change of the ring
+
+  History& history_;
+  bool has_settled_;
+  std::map<std::string, Key> keys_;
+  std::map<Id, std::size_t> positions_;  // of each committed run among those of its key, from 1
+  std::map<Id, const Run*> effects_;     // the first committed run of each operation
+};
+
+}  // namespace
+
+void check_history(History& history, const std::function<std::string(const std::string&)>& stored_value,
+                   bool has_settled) {
+  Judge(history, has_settled).check(stored_value);
+}
+
+void report_outdated(History& history, const Call& read, Span write, const std::string& what) {
+  const std::string owner = read.response.field("ringside-owner");
+  for (const auto& [fault, span] : history.faults)
+    for (std::size_t i = 0; i < most_members; ++i)
+      // A statement that has begun during the fault fails up to 3 s later, and the next try follows a pause.
+      if (fault.is_of_store() && fault.members[i] && member_name(i) == owner &&
+          read.span.overlaps({span.begin, span.end + 5s}))
+        return;
+  const char* const check = history.has_fault(write, &Fault::is_silence) ? "outdated_read_in_split"
+                            : history.has_move(write)                    ? "outdated_read_after_handover"
+                                                                         : "outdated_read";
+  history.violations.push_back(
+      {check, read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});
+}
+
+Duration clock_error(const History& history, Span span) {
+  return history.has_failure(span) ? 2000ms : 50ms;
+}
+
+}  // namespace ringside::simulator

@@ -1,0 +1,255 @@
+#include "tests/simulator/clients.hpp"
+
+#include "daemon/base/text.hpp"
+#include "tests/simulator/app.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+using Kind = Operation::Kind;
+using std::to_string;
+
+constexpr int tasks_per_key = 3;  // so that no queue is long enough to excuse a failure
+constexpr std::size_t keys_with_stream = 3;
+constexpr Time last_try = Plan::load_ends + 2 * healing_time;
+
+// Adds the data of each complete pair of events to `text`. Returns whether the stream is closed.
+bool take_events(std::string_view events, std::string& text, std::string& offset) {
+  bool is_closed = false;
+  std::string data;
+  for (events = events.substr(0, events.rfind('\n') + 1); !events.empty();) {
+    std::string_view line = take_until(events, '\n');
+    if (take_prefix(line, R"(data:{"streamNextOffset":")")) {
+      offset = take_until(line, '"');
+      text += std::exchange(data, {});
+      is_closed = line.find(R"("streamClosed":true)") != line.npos;
+    } else if (take_prefix(line, "data:")) {
+      data += line;
+    }
+  }
+  return is_closed;
+}
+
+}  // namespace
+
+Clients::Clients(const Plan& plan, History& history, Cluster& cluster)
+    : plan_(plan), history_(history), cluster_(cluster) {
+  for (std::size_t i = 0; i < plan.keys; ++i)
+    keys_.push_back("key" + to_string(i) + "-" + to_string(rng_.below(100)));
+}
+
+void Clients::make_load() {
+  for (const std::string& key : std::span(keys_).first(plan_.has(Work::streams) ? keys_with_stream : 0)) {
+    call({key}, {"PUT", "/v1/stream/" + key, {{"content-type", "text/plain"}}});
+    history_.streams[key];
+    start([this, key] { produce(key); });
+    for (int i = 0; i < 2; ++i) readers_.push_back(&spawn([this, key] { follow(key); }));
+  }
+
+  struct Choice {
+    Task task;
+    bool is_story;
+  };
+  std::vector<Choice> choices;
+  const auto offer = [&](bool is_planned, std::size_t weight, Choice choice) {
+    if (is_planned) choices.insert(choices.end(), weight, choice);
+  };
+  offer(true, 40, {&Clients::post, false});
+  offer(true, 40, {&Clients::get, false});
+  offer(plan_.has(Work::repeats), 15, {&Clients::repeat, false});
+  offer(plan_.has(Work::state_calls), 15, {&Clients::read_and_put, false});
+  offer(plan_.has(Work::messages), 10, {&Clients::send_message, false});
+  offer(plan_.has(Work::erasure), 2, {&Clients::erase, true});
+  offer(plan_.has(Work::expiry), 2, {&Clients::expire, true});
+  offer(plan_.has(Work::stay), 4, {&Clients::stay, true});
+  offer(plan_.has(Work::learn), 4, {&Clients::learn, true});
+  for (const Task task : {&Clients::withdraw_message, &Clients::repeat_message, &Clients::refuse_message})
+    offer(plan_.has(Work::timed_messages), 1, {task, true});
+
+  for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.requests_a_second))) {
+    const Choice choice = choices[rng_.below(choices.size())];
+    const std::string key = choice.is_story ? "story" + to_string(tasks_.size()) : any_key();
+    if (busy_[key] == tasks_per_key) continue;
+    ++busy_[key];
+    start([this, choice, key] {
+      (this->*choice.task)(key);
+      --busy_[key];
+    });
+  }
+}
+
+void Clients::start(std::function<void()> task) {
+  tasks_.push_back(&spawn(std::move(task)));
+}
+
+void Clients::await_work() {
+  for (std::size_t i = 0; i < tasks_.size(); ++i)
+    Scheduler::get().join(*tasks_[i]);  // a task may start others
+}
+
+const Call* Clients::try_all_keys() {
+  for (const std::string& key : keys_)
+    for (const Kind kind : {Kind::get, Kind::post, Kind::get}) {
+      const Script script{.writes = kind == Kind::get ? Script::Writes::nothing : Script::Writes::by_header};
+      if (const Call& tried = route(history_.add({kind, key, script}), "", {}, 20s);
+          !tried.response.is_success())
+        return &tried;
+    }
+  return nullptr;
+}
+
+void Clients::finish_streams() {
+  for (auto& [key, stream] : history_.streams) {
+    insist({key}, {"POST", "/v1/stream/" + key, {{"stream-closed", "true"}}});
+    stream.contents = insist({key}, {"GET", "/v1/stream/" + key}).response.body;
+  }
+  const Time deadline = now() + 30s;
+  for (Thread* reader : readers_)
+    if (!Scheduler::get().join(*reader, deadline))
+      report("reader_stuck", "", "a reader has not seen its stream's end");
+}
+
+void Clients::report(std::string check, const std::string& key, std::string text) {
+  history_.violations.push_back({std::move(check), key, now(), std::move(text)});
+}
+
+// --- requests
+
+Call& Clients::call(Call about, const HttpMessage& request, Duration patience) {
+  const Host& entry = cluster_.entry();
+  about.entry = entry.name;
+  const std::uint16_t port = request.target.starts_with("/v1/") ? api_port : ingress_port;
+  return history_.call(std::move(about), {entry.ip, port}, request, patience);
+}
+
+Call& Clients::insist(const Call& about, const HttpMessage& request) {
+  for (;; sleep(500ms))
+    if (Call& tried = call(about, request); !tried.has_failed() || now() > last_try) return tried;
+}
+
+Call& Clients::route(const Operation& operation, std::string prefix, Fields fields, Duration patience) {
+  if (prefix.empty()) prefix = operation.id % 2 == 0 ? "/v1/route/" : "/keys/";
+  return call({operation.key, operation.id},
+              {operation.kind == Kind::get ? "GET" : "POST",
+               prefix + operation.key + "/" + to_string(operation.id), std::move(fields)},
+              patience);
+}
+
+Call& Clients::send(Operation& message, Fields fields) {
+  if (message.delay > 0s) fields["ringside-delay"] = to_string(message.delay / 1ms) + "ms";
+  if (message.period > 0s) fields["ringside-every"] = to_string(message.period / 1ms) + "ms";
+  const HttpMessage request{"POST", "/v1/send/" + message.key + "/" + to_string(message.id), fields};
+  const bool repeats = fields.contains("idempotency-key");
+  Call& sent = repeats ? insist({message.key}, request) : call({message.key}, request);
+  if (sent.response.is_success()) message.promise = Operation::Promise::arrives;
+  if (sent.had_no_effect() && !repeats) message.promise = Operation::Promise::never_arrives;
+  return sent;
+}
+
+Script Clients::draw_script() {
+  const Duration longest = sometimes(Work::long_turns, 10) ? 3000ms : 20ms;
+  Script script{.takes = between(rng_, 0s, longest)};
+  if (sometimes(Work::state_calls, 5)) script.writes = Script::Writes::by_call;
+  if (sometimes(Work::failing_turns, 5)) script.status = 500;
+  if (sometimes(Work::calls_among_keys, 5)) script.calls = any_key();
+  if (sometimes(Work::alarms, 5)) script.alarm = Millis(1 + rng_.below(4000));
+  while (sometimes(Work::messages, 4)) {
+    const std::string& receiver = any_key();
+    script.sends_to.insert(script.sends_to.end(), 1 + rng_.below(2), receiver);
+  }
+  script.sends_late = sometimes(Work::messages, 2);
+  return script;
+}
+
+// --- work for the plan's keys
+
+void Clients::post(const std::string& key) {
+  Operation& operation = history_.add({Kind::post, key, draw_script()});
+  operation.script.appends = history_.streams.contains(key) && rng_.chance(1, 2);
+  if (sometimes(Work::leaving_clients, 10))
+    route(operation, "", {}, between(rng_, 0s, 50ms)).client_left = true;
+  else
+    route(operation);
+}
+
+void Clients::get(const std::string& key) {
+  const Duration longest = sometimes(Work::long_turns, 20) ? 1000ms : 20ms;
+  route(history_.add({Kind::get, key, {between(rng_, 0s, longest), Script::Writes::nothing}}));
+}
+
+// One repeat meets the first request, and one comes much later.
+void Clients::repeat(const std::string& key) {
+  const Operation& operation = history_.add({Kind::post, key, draw_script()});
+  const auto send_once = [this, &operation] {
+    route(operation, "", {{"idempotency-key", to_string(operation.id)}});
+  };
+  for (const Duration latest : {30ms, 8000ms})
+    if (rng_.chance(1, 2))
+      start([=, this] {
+        sleep(between(rng_, 0s, latest));
+        send_once();
+      });
+  send_once();
+}
+
+// A change from outside would void a running turn, so the PUT has keys of its own.
+void Clients::read_and_put(const std::string& key_with_turns) {
+  const bool puts = rng_.chance(1, 2);
+  const std::string key = puts ? "put-" + key_with_turns : key_with_turns, target = "/v1/state/" + key;
+  const Id read = history_.add({Kind::state_get, key, {.writes = Script::Writes::nothing}}).id;
+  const Call& got = call({key, read}, {"GET", target});
+  if (!puts || got.has_failed()) return;
+
+  const Id put = history_.add({Kind::state_put, key}).id;
+  Run& run = history_.add(Run{put, "", id_in(got.response.body)});
+  run.span.end = now();
+  run.status = 200;
+  const Fields condition =
+      run.saw == 0 ? Fields{{"if-none-match", "*"}} : Fields{{"if-match", got.response.field("etag")}};
+  HttpMessage& response = call({key, put}, {"PUT", target, condition, to_string(run.id)}).response;
+  if (response.is_success()) response.body = to_string(run.id);  // as the app would respond
+}
+
+void Clients::send_message(const std::string& key) {
+  Operation& message = history_.add({Kind::message, key, {between(rng_, 0s, 20ms)}});
+  if (sometimes(Work::timed_messages, 3)) message.delay = Millis(1 + rng_.below(5000));
+  send(message, sometimes(Work::repeats, 2) ? Fields{{"idempotency-key", to_string(message.id)}} : Fields{});
+}
+
+// Some records are longer than the window of a connection.
+void Clients::produce(const std::string& key) {
+  for (std::size_t& confirmed = history_.streams[key].produced; now() < Plan::load_ends; ++confirmed) {
+    const std::string number = to_string(confirmed), padding(rng_.chance(1, 20) ? 20'000 : 0, '.');
+    const HttpMessage append{"POST",
+                             "/v1/stream/" + key,
+                             {{"content-type", "text/plain"},
+                              {"producer-id", "p"},
+                              {"producer-epoch", "0"},
+                              {"producer-seq", number}},
+                             "p" + number + padding + ";"};
+    if (!insist({key}, append).response.is_success()) return;
+    if (rng_.chance(1, 5)) call({key}, append);
+    sleep(between(rng_, 0s, 1500ms));
+  }
+}
+
+void Clients::follow(const std::string& key) {
+  std::string &text = history_.streams[key].read.emplace_back(), offset = "-1";
+  sleep(between(rng_, 0s, 20s));
+  for (bool is_closed = false; !is_closed; sleep(between(rng_, 0s, 500ms))) {
+    const bool by_events = rng_.chance(1, 3);
+    const HttpMessage request{
+        "GET", "/v1/stream/" + key + "?offset=" + offset + (by_events ? "&live=sse" : "&live=long-poll")};
+    Call& read =
+        call({.key = key, .client_left = by_events}, request, by_events ? between(rng_, 1s, 15s) : 20s);
+    if (by_events && read.response.status == 200) {
+      is_closed = take_events(read.response.body, text, offset);
+    } else if (read.response.is_success()) {
+      text += read.response.body;
+      offset = read.response.field("stream-next-offset");
+      is_closed = read.response.field("stream-closed") == "true";
+    }
+  }
+}
+
+}  // namespace ringside::simulator

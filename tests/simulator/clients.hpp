@@ -1,0 +1,63 @@
+// The scripted clients. Most work is for the plan's keys, and is judged after the run (checks.hpp). Work that needs a key
+// of its own is a short story, which judges its own steps.
+#pragma once
+
+#include "tests/simulator/cluster.hpp"
+
+namespace ringside::simulator {
+
+class Clients {
+ public:
+  Clients(const Plan&, History&, Cluster&);
+
+  // Starts work at the plan's rate until Plan::load_ends. Blocks until then.
+  void make_load();
+  void await_work();
+  // Reads each key, changes it, and reads it again. Returns the first call that has failed, or null.
+  const Call* try_all_keys();
+  // Closes the streams, waits for their readers, and records what each stream contains.
+  void finish_streams();
+
+ private:
+  using Task = void (Clients::*)(const std::string& key);
+  void start(std::function<void()>);
+  Call& call(Call, const HttpMessage&, Duration patience = 70s);
+  // Repeats the request until the response is no failure of the cluster, or until that should have healed.
+  Call& insist(const Call&, const HttpMessage&);
+  // Sends the operation to the app, by the API or by one of the ingress's routes.
+  Call& route(const Operation&, std::string prefix = "", Fields = {}, Duration patience = 70s);
+  Call& send(Operation& message, Fields = {});
+  Script draw_script();
+  const std::string& any_key() { return keys_[rng_.below(keys_.size())]; }
+  bool sometimes(Work work, std::uint64_t one_in) { return plan_.has(work) && rng_.chance(1, one_in); }
+  void report(std::string check, const std::string& key, std::string text);
+
+  // Work for one of the plan's keys (clients.cpp).
+  void post(const std::string& key);
+  void get(const std::string& key);
+  void repeat(const std::string& key);
+  void read_and_put(const std::string& key);
+  void send_message(const std::string& key);
+  void produce(const std::string& key);
+  void follow(const std::string& key);
+
+  // Stories, each for a new key (stories.cpp).
+  void erase(const std::string& key);
+  void expire(const std::string& key);
+  void stay(const std::string& key);
+  void learn(const std::string& key);
+  void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);
+  void withdraw_message(const std::string& key);
+  void repeat_message(const std::string& key);
+  void refuse_message(const std::string& key);
+
+  const Plan& plan_;
+  History& history_;
+  Cluster& cluster_;
+  Rng rng_ = Scheduler::current()->process.chance.fork();
+  std::vector<std::string> keys_;
+  std::map<std::string, int> busy_;  // tasks of each key
+  std::vector<Thread*> tasks_, readers_;
+};
+
+}  // namespace ringside::simulator

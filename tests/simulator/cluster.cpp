@@ -1,0 +1,265 @@
+#include "tests/simulator/cluster.hpp"
+
+#include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <csignal>
+#include <stdexcept>
+
+#include "daemon/app/agent.hpp"
+#include "daemon/config/show.hpp"
+#include "tests/simulator/app.hpp"
+#include "tests/simulator/remote_store.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+constexpr std::uint32_t first_ip = 0x0a000001;  // 10.0.0.1
+constexpr Duration exit_time = 35s;  // drain.timeout, and the 5 s that the guide asks of a supervisor
+
+// All timeouts have their defaults.
+constexpr std::string_view configuration = R"(
+listen: {api: ["0.0.0.0:7600"], ingress: ["0.0.0.0:8080"]}
+app: {address: "127.0.0.1:5000"}
+net: {io: epoll}
+security: {insecure: true}
+routes:
+  - {match: "/keys/{key}/**", key: "{key}"}
+  - {match: "/stay/{key}/**", key: "{key}", stay: 3s}
+  - match: "/learn/**"
+    key: "{path ~ ^/learn/keys/([^/]+)}"
+    learn: "{header:Location ~ /learn/keys/([^/]+)}"
+    stay: 3s
+)";
+
+std::string peer_address(std::size_t member) {
+  return "10.0.0." + std::to_string(member + 1) + ":" + std::to_string(peer_port);
+}
+
+template <class T>
+T checked(store::Answer<T> answer) {
+  if (!answer) throw std::runtime_error(answer.error().text);
+  return std::move(*answer);
+}
+
+}  // namespace
+
+struct Cluster::Member {
+  std::size_t index;
+  Host& host;
+  StoreLink store;
+  Process* app = nullptr;
+  Thread* daemon = nullptr;                // its main thread; null: never started
+  std::function<void(int)> send_signal{};  // null: the daemon does not serve
+  bool is_ready = false;                   // for the load balancer
+  bool is_out = true;  // it has not joined, or a fault has stopped or drained it or its app
+
+  [[nodiscard]] bool runs() const {
+    return daemon != nullptr && daemon->process.state != Process::State::ended;
+  }
+};
+
+// The store is on the caller's host.
+Cluster::Cluster(const Plan& plan, History& history, const std::string& folder)
+    : plan_(plan),
+      history_(history),
+      store_file_("file:" + folder + "/state.db"),
+      store_(checked(store::open({.where = store_file_}))) {
+  const Host& own = Scheduler::current()->process.host;
+  for (std::uint32_t i = 0; i < most_members; ++i) {
+    Host& host = Network::get().add_host({member_name(i), first_ip + i, between(rng_, 1h, 1000h),
+                                          own.wall_offset + between(rng_, 0s, plan.clock_error)});
+    members_.push_back({i, host, {own, plan.store_latency}});
+  }
+  for (Member& member : std::span(members_).first(plan.members))
+    begin(member, {Fault::Kind::join, {}, {}, {}});
+}
+
+Cluster::~Cluster() = default;
+
+void Cluster::start_app(Member& member) {
+  member.app = &scheduler_.add_process(member.host);
+  scheduler_.spawn(*member.app, [this] { run_app(history_); });
+}
+
+void Cluster::start_daemon(Member& member) {
+  member.send_signal = nullptr;
+  member.daemon = &scheduler_.spawn(scheduler_.add_process(member.host), [this, &member] {
+    run_daemon(member);
+    Process& process = member.daemon->process;
+    if (!process.files.empty())
+      history_.violations.push_back({"leak", "", now(), member.host.name + " has left descriptors open"});
+    scheduler_.kill(process);
+  });
+}
+
+void Cluster::run_daemon(Member& member) {
+  app::Surroundings surroundings{.arguments = {"-c", "simulated.yaml", "--name", member.host.name,
+                                               "--listen-peer", peer_address(member.index), "--workers",
+                                               std::to_string(plan_.workers), "--state-store", store_file_},
+                                 .read_file = [](const std::string&) { return std::string(configuration); },
+                                 .connect_store = std::bind_front(remote_store, std::cref(member.store))};
+  for (const Member& seed : members_)
+    surroundings.arguments.insert(surroundings.arguments.end(), {"--join", peer_address(seed.index)});
+  auto loaded = config::load(surroundings.arguments, {}, surroundings.read_file);
+  if (!loaded) throw std::runtime_error(config::render_problems(loaded.error()));
+
+  boost::asio::io_context io(1);
+  const auto daemon = app::make_daemon(io, std::move(surroundings), std::move(*loaded));
+  member.send_signal = [&](int number) {
+    scheduler_.spawn(member.daemon->process,
+                     [&, number] { boost::asio::post(io, [&, number] { daemon->on_signal(number); }); });
+  };
+  if (!daemon->serve())
+    history_.violations.push_back({"daemon_failed", "", now(), member.host.name + " has failed"});
+  member.send_signal = nullptr;
+}
+
+void Cluster::await_exit(Member& member) {
+  const Time told = now();
+  if (scheduler_.join(*member.daemon, told + exit_time)) return;
+  if (member.runs() && !history_.has_failure({told, now()}))
+    history_.violations.push_back({"slow_exit", "", now(), member.host.name + " still runs after SIGTERM"});
+  scheduler_.kill(member.daemon->process);
+}
+
+void Cluster::stop() {
+  for (Member& member : members_)
+    if (member.runs()) member.send_signal(SIGTERM);
+  for (Member& member : members_)
+    if (member.runs()) await_exit(member);
+}
+
+// --- the load balancer
+
+void Cluster::check_readiness(Member& member) {
+  for (;; sleep(1s))
+    member.is_ready = fetch({member.host.ip, api_port}, {"GET", "/v1/readyz"}, 1s).is_success();
+}
+
+const Host& Cluster::entry() {
+  std::vector<const Host*> ready;
+  for (const Member& member : members_)
+    if (member.is_ready) ready.push_back(&member.host);
+  return ready.empty() ? members_[rng_.below(most_members)].host : *ready[rng_.below(ready.size())];
+}
+
+std::vector<const Host*> Cluster::running() const {
+  std::vector<const Host*> hosts;
+  for (const Member& member : members_)
+    if (member.runs()) hosts.push_back(&member.host);
+  return hosts;
+}
+
+// --- faults
+
+void Cluster::play(Fault fault) {
+  History::Played played{fault, {now()}};
+  for (Member& member : members_) {
+    if (!fault.members[member.index]) continue;
+    if (is_spared(member, fault))
+      played.fault.members.reset(member.index);
+    else
+      begin(member, fault);
+  }
+  const Members hit = played.fault.members;
+  if (hit.none()) return;
+  Span& span = history_.faults.emplace_back(played).span;
+  for (Member& member : members_)
+    if (hit[member.index] && fault.kind == Fault::Kind::restart) await_exit(member);
+  if (fault.lasts != forever) {
+    sleep(fault.lasts);
+    for (Member& member : members_)
+      if (hit[member.index]) end(member, fault);
+  }
+  span.end = now();
+}
+
+bool Cluster::is_spared(const Member& member, const Fault& fault) const {
+  if (fault.kind == Fault::Kind::pause) return !member.runs();
+  if (fault.kind == Fault::Kind::join || fault.is_silence() || fault.is_of_store()) return false;
+  const auto remains = [&](const Member& other) {
+    return &other != &member && !other.is_out && other.is_ready;
+  };
+  return member.is_out || !member.send_signal || std::ranges::none_of(members_, remains);
+}
+
+void Cluster::begin(Member& member, const Fault& fault) {
+  using enum Fault::Kind;
+  if (!fault.is_silence() && !fault.is_of_store()) member.is_out = fault.kind != join;
+  switch (fault.kind) {
+    case join:
+      spawn([this, &member] { check_readiness(member); });
+      start_app(member);
+      return start_daemon(member);
+    case restart: return member.send_signal(SIGTERM);
+    case drain: return order_drain(member, "POST");
+    case kill: return scheduler_.kill(member.daemon->process);
+    case power_loss:
+      member.host.has_power = false;
+      scheduler_.kill(member.daemon->process);
+      [[fallthrough]];
+    case app_crash: return scheduler_.kill(*member.app);
+    case app_hang: return scheduler_.pause(*member.app);
+    case pause: return scheduler_.pause(member.daemon->process);
+    case split:
+    case one_way_cut: return change_links(member, fault, &Network::cut);
+    case slow_store: ++member.store.slow; return;
+    case lost_replies: ++member.store.loses_replies; return;
+    case no_store: ++member.store.cut; return;
+  }
+}
+
+void Cluster::end(Member& member, const Fault& fault) {
+  using enum Fault::Kind;
+  switch (fault.kind) {
+    case join: break;
+    case power_loss:
+      member.host.has_power = true;
+      start_app(member);
+      [[fallthrough]];
+    case restart:
+    case kill: start_daemon(member); break;
+    case drain: order_drain(member, "DELETE"); break;
+    case app_crash: start_app(member); break;
+    case app_hang: scheduler_.resume(*member.app); break;
+    case pause: return scheduler_.resume(member.daemon->process);
+    case split:
+    case one_way_cut: return change_links(member, fault, &Network::mend);
+    case slow_store: --member.store.slow; return;
+    case lost_replies: --member.store.loses_replies; return;
+    case no_store: --member.store.cut; return;
+  }
+  member.is_out = false;
+}
+
+// A daemon that has just started does not listen yet.
+void Cluster::order_drain(const Member& member, const std::string& method) {
+  while (!fetch({member.host.ip, api_port}, {method, "/v1/drain"}, 5min).is_complete) sleep(100ms);
+}
+
+// Clients and the store reach both sides.
+void Cluster::change_links(const Member& member, const Fault& fault,
+                           void (Network::*change)(const Host&, const Host&)) {
+  for (const Member& other : members_) {
+    if (fault.members[other.index]) continue;
+    (Network::get().*change)(member.host, other.host);
+    if (fault.kind == Fault::Kind::split) (Network::get().*change)(other.host, member.host);
+  }
+}
+
+// --- the store
+
+std::string Cluster::stored_value(std::string_view key) {
+  const keys::Row row = checked(store_->read(std::span(&key, 1))).front();
+  return row.value ? std::string(row.value->bytes()) : std::string();
+}
+
+std::string Cluster::key_with_delivery() {
+  for (const auto& each : checked(store_->list_messages("", 0, false, 100'000)))
+    if (!each.message->is_dead()) return each.key;
+  const auto alarms = checked(store_->alarms({}, WallTime::max(), 1));
+  return alarms.empty() ? std::string() : alarms.front().key;
+}
+
+}  // namespace ringside::simulator

@@ -1,0 +1,55 @@
+// The hosts of a run, each with a daemon and an app, their store, and a load balancer. It plays the faults.
+#pragma once
+
+#include "tests/simulator/history.hpp"
+
+namespace ringside::store {
+class Store;
+}
+
+namespace ringside::simulator {
+
+class Cluster {
+ public:
+  // Starts the first members. Call on a simulated thread. `folder` is an empty real one, for the store.
+  Cluster(const Plan&, History&, const std::string& folder);
+  ~Cluster();
+
+  // Blocks from the beginning of the fault to its end. A member is spared if an earlier fault has stopped it, or if it
+  // is the last one.
+  void play(Fault);
+  // Stops all daemons with SIGTERM, and waits for their exit.
+  void stop();
+
+  // A host that the load balancer takes for ready, or any if it has none.
+  [[nodiscard]] const Host& entry();
+  [[nodiscard]] std::vector<const Host*> running() const;
+
+  // These read the store directly.
+  [[nodiscard]] std::string stored_value(std::string_view key);
+  [[nodiscard]] std::string
+  key_with_delivery();  // one that has an alarm or a message that is not dead; empty: none
+
+ private:
+  struct Member;
+  void start_app(Member&);
+  void start_daemon(Member&);
+  void run_daemon(Member&);
+  void await_exit(Member&);
+  void check_readiness(Member&);
+  [[nodiscard]] bool is_spared(const Member&, const Fault&) const;
+  void begin(Member&, const Fault&);
+  void end(Member&, const Fault&);
+  static void order_drain(const Member&, const std::string& method);
+  void change_links(const Member&, const Fault&, void (Network::*)(const Host&, const Host&));
+
+  const Plan& plan_;
+  History& history_;
+  Scheduler& scheduler_ = Scheduler::get();
+  Rng rng_ = Scheduler::current()->process.chance.fork();
+  std::string store_file_;
+  std::unique_ptr<store::Store> store_;
+  std::vector<Member> members_;  // never resized
+};
+
+}  // namespace ringside::simulator

@@ -1,0 +1,126 @@
+// What clients and apps have seen in a run, and which promises were broken.
+//
+// The value of a key is the id of the run of a handler that has written it, and each run records the value that it has
+// seen. So the stored value leads back through all committed runs of its key, in their order. That order is the only
+// possible linearization, and no search is needed (as with lists in Kingsbury and Alvaro, "Elle", 2020).
+#pragma once
+
+#include "tests/simulator/http.hpp"
+#include "tests/simulator/plan.hpp"
+
+namespace ringside::simulator {
+
+using Id = std::size_t;                    // of an Operation or a Run, from 1; 0: none
+[[nodiscard]] Id id_in(std::string_view);  // the number that a text begins with
+
+struct Span {
+  Time begin{}, end = forever;
+  [[nodiscard]] bool overlaps(Span other) const { return begin < other.end && other.begin < end; }
+};
+
+// What the app's handler does for an operation.
+struct Script {
+  Duration takes{};
+  enum class Writes : std::uint8_t { nothing, by_header, by_call } writes = Writes::by_header;
+  int status = 200;
+  int failing_runs = 0;  // so many further runs respond with 503 instead
+  std::vector<std::string> sends_to{};
+  std::string calls{};  // a key; empty: none
+  bool appends = false;
+  bool sends_late = false;  // a turn that has failed sends a message after its response
+  Duration alarm{};         // zero: sets none
+};
+
+// One intent, however often it is sent or run.
+struct Operation {
+  enum class Kind : std::uint8_t { post, get, state_get, state_put, message, alarm };
+  Kind kind;
+  std::string key;
+  Script script{};
+  Id parent = 0;               // the run that has sent this message or made this call
+  bool has_turn = true;        // false: a call that comes back to its caller's key
+  Duration delay{}, period{};  // of a message
+  // What the sender of a message has been told. For the message of a turn, the turn decides.
+  enum class Promise : std::uint8_t { none, arrives, never_arrives } promise = Promise::none;
+  Id id = 0;
+  Time began{};
+};
+
+// One request of a client or an app to ringside.
+struct Call {
+  std::string key;
+  Id operation = 0;
+  std::string entry{}, request{};  // the member's name; method and target
+  Span span{};
+  HttpMessage response{};
+  bool client_left = false;  // on purpose, before the response
+  Id caller = 0;             // the run that has made it; 0: a client
+
+  // No response, or an error of ringside that is no answer to the request as 404 and 412 are.
+  [[nodiscard]] bool has_failed() const {
+    return !response.is_complete ||
+           (response.fields.contains("ringside-error") && response.status != 404 && response.status != 412);
+  }
+  [[nodiscard]] bool had_no_effect() const { return response.field("ringside-executed") == "no"; }
+};
+
+// One run of the app's handler. A conditional PUT counts as a run at its client.
+struct Run {
+  Id operation;
+  std::string host;  // empty: a client
+  Id saw;
+  std::string message_id{};
+  Span span{};
+  int status = 0;  // 0: it has not responded
+  Id id = 0;
+};
+
+struct Violation {
+  std::string check;  // a name, as in known_failures.txt
+  std::string key;    // empty: it is about no key
+  Time at;
+  std::string text;
+};
+
+struct History {
+  struct Played {
+    Fault fault;
+    Span span;
+  };
+
+  struct Stream {
+    std::size_t produced = 0;             // confirmed appends of its producer
+    std::deque<std::string> read;         // what each reader has got
+    std::optional<std::string> contents;  // at the end; missing if the cluster has not healed
+  };
+
+  Operation& add(Operation);
+  Run& add(Run);
+  [[nodiscard]] Operation& operation(Id id) { return operations.at(id - 1); }
+  [[nodiscard]] const Run& run(Id id) const { return runs.at(id - 1); }
+  // Sends a request, and records it.
+  Call& call(Call, Endpoint, const HttpMessage& request, Duration patience = 70s);
+
+  // Whether such a fault was in effect during the span, or so shortly before that the cluster may not have healed.
+  [[nodiscard]] bool has_fault(Span, const std::function<bool(const Fault&)>&) const;
+  [[nodiscard]] bool has_failure(Span) const;  // any fault but a planned change
+  [[nodiscard]] bool is_calm(Span) const;      // no fault at all
+  // Whether some member has changed its ring during the span, or within a second of it.
+  [[nodiscard]] bool has_move(Span) const;
+
+  // The calls and runs of the violation's key, and all faults, from some seconds before it. One line each.
+  [[nodiscard]] std::string story_of(const Violation&) const;
+
+  std::deque<Operation> operations;
+  std::deque<Call> calls;
+  std::deque<Run> runs;
+  std::map<std::string, Stream> streams;  // by key
+  std::deque<Played> faults;
+  std::vector<std::pair<Time, std::string>> ring_changes;  // with the member's name
+  std::vector<Violation> violations;
+};
+
+// How long after its last fault a cluster may take to serve all keys again.
+inline constexpr Duration healing_time = 60s;
+
+}  // namespace ringside::simulator

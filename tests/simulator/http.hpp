@@ -1,0 +1,31 @@
+// HTTP/1.1 for scripted apps and clients. Calls block their simulated thread. The parser is llhttp, not ringside's.
+#pragma once
+
+#include <optional>
+
+#include "tests/simulator/kernel/network.hpp"
+
+namespace ringside::simulator {
+
+using Fields = std::map<std::string, std::string>;  // names are in lower case
+
+// A request has a method and a target. A response has a status, which is 0 if no head has come.
+struct HttpMessage {
+  std::string method{}, target{};
+  Fields fields{};
+  std::string body{};
+  int status = 0;
+  bool is_complete = false;
+
+  [[nodiscard]] std::string field(const std::string& name) const;  // empty: missing
+  [[nodiscard]] bool is_success() const { return is_complete && status / 100 == 2; }
+  [[nodiscard]] std::string outcome() const;  // such as "409 state_changed" or "no response"
+};
+
+// Sends a request on a new connection. Returns as much of the response as has come within `patience`.
+HttpMessage fetch(Endpoint, const HttpMessage& request, Duration patience);
+
+// Serves each connection with a thread of its own. Never returns.
+void serve_http(std::uint16_t port, const std::function<HttpMessage(const HttpMessage&)>& handler);
+
+}  // namespace ringside::simulator

@@ -1,0 +1,129 @@
+// ringside_simulator: whole daemons with a simulated kernel, under work and faults that a seed decides (README.md).
+#include <algorithm>
+#include <boost/program_options.hpp>
+#include <fstream>
+#include <iostream>
+#include <set>
+#include <sstream>
+
+#include "daemon/base/hex.hpp"
+#include "tests/simulator/run.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+struct Options {
+  std::uint64_t seed = 1, count = 0, seconds = 0;
+  std::string find;
+  bool log = false, traces = false, goes_on = false, brief = false, speed = false;
+};
+
+std::set<std::string> known_failures() {
+  std::ifstream file("tests/simulator/known_failures.txt");
+  if (!file)
+    throw std::runtime_error(
+        "tests/simulator/known_failures.txt cannot be read; run this in the checkout's root");
+  std::set<std::string> names;
+  for (std::string line; std::getline(file, line);)
+    if (!line.empty() && !line.starts_with('#') && !line.starts_with(' ')) names.insert(line);
+  return names;
+}
+
+// Leaves out each fault without which the check still fails, and prints the run that remains.
+void print_shortened(Plan plan, const std::string& check, std::string report) {
+  const std::size_t drawn = plan.faults.size();
+  for (std::size_t i = drawn; i-- > 0;) {
+    Plan shorter = plan;
+    shorter.faults.erase(shorter.faults.begin() + static_cast<std::ptrdiff_t>(i));
+    Outcome outcome = run_plan(shorter);
+    if (!outcome.violations.contains(check)) continue;
+    plan = std::move(shorter);
+    report = outcome.violations[check];
+  }
+  std::cout << "with " << plan.faults.size() << " of its " << drawn << " faults:\n"
+            << describe(plan) << '\n'
+            << report;
+}
+
+void measure_speed() {
+  std::vector<Duration> times;
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    const Plan plan{seed, 5, 2, 30, 50, {1ms, 1 << 20}, 1ms, 0s, ~0ULL};
+    times.push_back(run_plan(plan).real_for_load);
+  }
+  std::ranges::sort(times);
+  std::cout << "5 members, 50 requests a second, all kinds of work: "
+            << (Plan::load_ends - Plan::load_begins) / times[2] << " x faster than real time (median of 5)\n";
+}
+
+// Returns whether all seeds have passed.
+bool run_seeds(const Options& options) {
+  const std::set<std::string> known = known_failures();
+  const Instant began = Clock::now();
+  const auto is_over = [&](std::uint64_t done) {
+    if (options.seconds > 0 && Clock::now() - began >= std::chrono::seconds(options.seconds)) return true;
+    return options.count > 0 ? done == options.count : options.seconds == 0 && done == 1;
+  };
+  std::map<std::string, std::vector<std::uint64_t>> seeds_of;  // by check
+  Outcome sum;
+  bool has_passed = true;
+  std::uint64_t done = 0;
+  for (; !is_over(done) && (has_passed || options.goes_on); ++done) {
+    const Plan plan = draw_plan(options.seed + done);
+    const Outcome outcome = run_plan(plan, options.log);
+    sum.simulated += outcome.simulated;
+    sum.requests += outcome.requests;
+    if (options.traces) std::cout << "trace of seed " << plan.seed << ": " << hex(outcome.trace, 16) << '\n';
+    for (const auto& [check, report] : outcome.violations) {
+      seeds_of[check].push_back(plan.seed);
+      if (options.find.empty() ? known.contains(check) : check != options.find) continue;
+      std::cout << "seed " << plan.seed << " violates " << check << ' ' << report.substr(0, report.find('\n'))
+                << '\n';
+      if (options.log)
+        std::cout << describe(plan) << '\n' << report;
+      else if (!options.brief)
+        print_shortened(plan, check, report);
+      has_passed = false;
+    }
+  }
+  std::cout << done << " seeds, " << sum.requests << " requests, " << sum.simulated / 1s
+            << " simulated seconds in " << (Clock::now() - began) / 1s << " s\n";
+  for (const auto& [check, seeds] : seeds_of)
+    std::cout << (known.contains(check) ? "known to fail: " : "FAILED: ") << check << " in " << seeds.size()
+              << " seeds, first in " << seeds.front() << '\n';
+  return has_passed;
+}
+
+}  // namespace
+}  // namespace ringside::simulator
+
+int main(int argc, char** argv) try {
+  namespace po = boost::program_options;
+  ringside::simulator::Options options;
+  po::options_description flags(
+      "Runs whole daemons in virtual time. The exit code is 1 if a check fails.\nOptions");
+  auto add = flags.add_options();
+  add("help", "print this text");
+  add("seed", po::value(&options.seed), "the first seed (1)");
+  add("count", po::value(&options.count), "run at most this many seeds (1, or no limit with --seconds)");
+  add("seconds", po::value(&options.seconds), "begin no seed after this time");
+  add("find", po::value(&options.find), "stop only at this check, even if it is known to fail");
+  add("go-on", po::bool_switch(&options.goes_on), "go on after a seed that has failed");
+  add("brief", po::bool_switch(&options.brief), "print only one line for a failure");
+  add("log", po::bool_switch(&options.log), "print the members' logs, and a failure with all its faults");
+  add("traces", po::bool_switch(&options.traces), "print the hash of each run");
+  add("speed", po::bool_switch(&options.speed), "only measure how much faster than real time a cluster runs");
+  po::variables_map given;
+  po::store(po::command_line_parser(argc, argv).options(flags).positional({}).run(), given);
+  po::notify(given);
+  if (given.contains("help"))
+    std::cout << flags;
+  else if (options.speed)
+    ringside::simulator::measure_speed();
+  else if (!ringside::simulator::run_seeds(options))
+    return 1;
+  return 0;
+} catch (const std::exception& error) {
+  std::cerr << "ringside_simulator: " << error.what() << '\n';
+  return 2;
+}

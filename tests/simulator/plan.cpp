@@ -1,0 +1,105 @@
+#include "tests/simulator/plan.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "daemon/base/text.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+constexpr std::array<const char*, Fault::kinds> fault_names = {
+    "join",     "restart", "drain", "kill",        "power loss", "app crash",
+    "app hang", "pause",   "split", "one-way cut", "slow store", "lost replies of the store",
+    "no store"};
+constexpr std::array<const char*, kinds_of_work> work_names = {
+    "long turns", "failing turns",  "leaving clients", "state calls", "calls among keys", "repeats", "alarms",
+    "messages",   "timed messages", "streams",         "erasure",     "expiry",           "stay",    "learn"};
+
+template <class T>
+T one_of(Rng& rng, std::initializer_list<T> choices) {
+  return choices.begin()[rng.below(choices.size())];
+}
+
+// `members` counts those that join.
+Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
+  using enum Fault::Kind;
+  if (kind == join && members == most_members) kind = restart;
+  const auto longest = one_of<Duration>(rng, {1s, 5s, 30s});
+  Fault fault{
+      kind, {}, between(rng, Plan::load_begins + 2s, Plan::load_ends - 5s), between(rng, 100ms, longest)};
+  const std::uint64_t all = (1U << members) - 1;
+  if (kind == join)
+    fault.members.set(members++);
+  else if (kind == power_loss || kind == split || kind == one_way_cut)
+    fault.members = 1 + rng.below(all - 1);
+  else if (fault.is_of_store() && rng.chance(1, 3))
+    fault.members = all;
+  else
+    fault.members.set(rng.below(members));
+  if (kind == join || ((kind == restart || kind == kill || kind == power_loss) && rng.chance(1, 4)))
+    fault.lasts = forever;
+  return fault;
+}
+
+}  // namespace
+
+std::string member_name(std::size_t index) {
+  return {static_cast<char>('a' + index)};
+}
+
+std::string seconds(Duration time) {
+  return std::to_string(time / 1s) + "." + std::to_string(1000 + time / 1ms % 1000).substr(1);
+}
+
+Plan draw_plan(std::uint64_t seed) {
+  Rng rng(seed);
+  Plan plan{.seed = seed,
+            .members = one_of<std::size_t>(rng, {2, 3, 3, 4, 5}),
+            .workers = one_of<std::size_t>(rng, {1, 2}),
+            .keys = one_of<std::size_t>(rng, {3, 10, 30}),
+            .requests_a_second = one_of(rng, {10, 25, 50}),
+            .network = {one_of<Duration>(rng, {100us, 1ms, 10ms}), one_of<std::size_t>(rng, {4096, 1 << 20})},
+            .store_latency = one_of<Duration>(rng, {50us, 1ms, 10ms}),
+            .clock_error = one_of<Duration>(rng, {0s, 200ms, 10min}),
+            .work = rng.next()};
+
+  // A third of the seeds have only planned changes, because most is promised for those.
+  std::vector<Fault::Kind> kinds;
+  const std::size_t choices =
+      rng.chance(1, 3) ? static_cast<std::size_t>(Fault::Kind::drain) + 1 : Fault::kinds;
+  for (auto left = 1 + rng.below(4); left > 0; --left)
+    kinds.push_back(static_cast<Fault::Kind>(rng.below(choices)));
+  std::size_t members = plan.members;
+  for (auto left = rng.below(9); left > 0; --left) {
+    const Fault::Kind kind = kinds[rng.below(kinds.size())];
+    Fault fault = draw_fault(rng, kind, members);
+    // The second of two faults often meets what the first has begun.
+    if (!plan.faults.empty() && rng.chance(1, 3)) fault.at = plan.faults.back().at + between(rng, 0s, 1s);
+    plan.faults.push_back(fault);
+  }
+  std::ranges::sort(plan.faults, {}, &Fault::at);
+  return plan;
+}
+
+std::string describe(const Fault& fault) {
+  std::string text = std::string(fault_names[static_cast<std::size_t>(fault.kind)]) + ":";
+  for (std::size_t i = 0; i < most_members; ++i)
+    if (fault.members[i]) text += " " + member_name(i);
+  return text + (fault.lasts == forever ? ", for good" : ", for " + seconds(fault.lasts) + " s");
+}
+
+std::string describe(const Plan& plan) {
+  using std::to_string;
+  std::string text = "members " + to_string(plan.members) + ", workers " + to_string(plan.workers) +
+                     ", keys " + to_string(plan.keys) + ", requests a second " +
+                     to_string(plan.requests_a_second) + ", network " + print_measured(plan.network.latency) +
+                     ", store " + print_measured(plan.store_latency) + ", clocks within " +
+                     seconds(plan.clock_error) + " s\nwork: turns, reads";
+  for (std::size_t i = 0; i < kinds_of_work; ++i)
+    if (plan.work[i]) text += std::string(", ") + work_names[i];
+  for (const Fault& fault : plan.faults) text += "\n" + seconds(fault.at) + " " + describe(fault);
+  return text + "\n";
+}
+
+}  // namespace ringside::simulator

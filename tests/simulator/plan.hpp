@@ -1,0 +1,86 @@
+// What a seed decides before a run: the cluster, the kinds of work, and the faults. Each seed has only some kinds of
+// work and of faults, because one kind can hide what another would show (Groce et al., "Swarm Testing", 2012).
+#pragma once
+
+#include <bitset>
+
+#include "tests/simulator/kernel/network.hpp"
+
+namespace ringside::simulator {
+
+inline constexpr std::size_t most_members = 6;
+using Members = std::bitset<most_members>;
+[[nodiscard]] std::string member_name(std::size_t index);  // "a", "b" and so on
+[[nodiscard]] std::string seconds(Duration);               // "12.345"
+
+struct Fault {
+  enum class Kind : std::uint8_t {
+    // Planned changes
+    join,
+    restart,  // SIGTERM, and a new process
+    drain,    // and its cancellation
+    // Failures of hosts
+    kill,
+    power_loss,
+    app_crash,
+    app_hang,
+    // The members live, but others do not hear them
+    pause,
+    split,
+    one_way_cut,
+    // The members' connections to the store
+    slow_store,
+    lost_replies,
+    no_store,
+  };
+  static constexpr std::size_t kinds = 13;
+
+  Kind kind;
+  Members members;
+  Time at;
+  Duration lasts;  // may be `forever`
+
+  [[nodiscard]] bool is_planned() const { return kind <= Kind::drain; }
+  [[nodiscard]] bool is_silence() const { return kind >= Kind::pause && kind <= Kind::one_way_cut; }
+  [[nodiscard]] bool is_of_store() const { return kind >= Kind::slow_store; }
+};
+
+// Each run has short turns and reads.
+enum class Work : std::uint8_t {
+  long_turns,
+  failing_turns,
+  leaving_clients,
+  state_calls,
+  calls_among_keys,
+  repeats,
+  alarms,
+  messages,
+  timed_messages,
+  streams,
+  erasure,
+  expiry,
+  stay,
+  learn,
+};
+inline constexpr std::size_t kinds_of_work = 14;
+
+struct Plan {
+  static constexpr Time load_begins = 10s, load_ends = 50s;
+
+  std::uint64_t seed;
+  std::size_t members{}, workers{}, keys{};  // `members`: at the start
+  int requests_a_second{};
+  Network::Settings network{};
+  Duration store_latency{};  // one way
+  Duration clock_error{};    // a host's wall clock is up to this much ahead of the store's
+  std::bitset<kinds_of_work> work{};
+  std::vector<Fault> faults{};  // by time
+
+  [[nodiscard]] bool has(Work kind) const { return work[static_cast<std::size_t>(kind)]; }
+};
+
+[[nodiscard]] Plan draw_plan(std::uint64_t seed);
+[[nodiscard]] std::string describe(const Fault&);
+[[nodiscard]] std::string describe(const Plan&);  // several lines
+
+}  // namespace ringside::simulator

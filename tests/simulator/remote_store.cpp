@@ -1,0 +1,112 @@
+#include "tests/simulator/remote_store.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+using store::Answer;
+
+template <class Statement>
+std::invoke_result_t<Statement> over(const StoreLink& link, const Statement& statement) {
+  Rng& rng = Scheduler::current()->process.chance;
+  const auto travel = [&] {
+    const Duration most = link.slow > 0 ? (rng.chance(1, 5) ? 1500ms : 200ms) : 2 * link.latency;
+    sleep(between(rng, link.latency, most));
+  };
+  const auto fail = [&] {
+    sleep(rng.chance(1, 2) ? 0s : 3s);  // a reset, or a timeout
+    return store::Failure{"the simulated store has not answered"};
+  };
+  travel();
+  if (link.cut > 0) return fail();
+  auto answer = Scheduler::get().at_host(link.server, statement);
+  travel();
+  if (link.cut > 0 || (link.loses_replies > 0 && rng.chance(1, 4))) return fail();
+  return answer;
+}
+
+class RemoteStore final : public store::Store {
+  // Calls a function of the engine over the link.
+  auto ask(auto function, const auto&... arguments) {
+    auto answer = over(link_, [&] { return (*engine_.*function)(arguments...); });
+    is_connected_ = answer.has_value();
+    return answer;
+  }
+
+ public:
+  RemoteStore(const StoreLink& link, std::unique_ptr<Store> engine)
+      : link_(link), engine_(std::move(engine)) {}
+
+  Answer<void> connect() override { return is_connected_ ? Answer<void>() : ask(&Store::connect); }
+  Answer<store::Status> status() override {
+    const Instant asked = Clock::now();
+    auto found = ask(&Store::status);
+    if (!found) return found;
+    found->asked = asked;
+    found->answered = Clock::now();
+    return found;
+  }
+  Answer<std::vector<keys::Row>> read(std::span<const std::string_view> keys) override {
+    return ask(&Store::read, keys);
+  }
+  Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
+    return ask(&Store::load, keys);
+  }
+  Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
+    return ask(&Store::response_ids, key, most);
+  }
+  Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse> wanted,
+                                                       WallTime time) override {
+    return ask(&Store::answers, wanted, time);
+  }
+  Answer<std::vector<keys::Written>> write(std::span<const keys::Write> writes, WallTime time) override {
+    return ask(&Store::write, writes, time);
+  }
+  Answer<std::vector<store::Listed>> list(std::string_view prefix, std::string_view after, int most,
+                                          WallTime time) override {
+    return ask(&Store::list, prefix, after, most, time);
+  }
+  Answer<std::vector<std::string>> list_answered(std::string_view first, std::string_view after,
+                                                 int most) override {
+    return ask(&Store::list_answered, first, after, most);
+  }
+  Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) override {
+    return ask(&Store::alarms, after, until, most);
+  }
+  Answer<std::vector<store::KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
+                                                         bool only_failing, int most) override {
+    return ask(&Store::list_messages, key, number, only_failing, most);
+  }
+  Answer<std::vector<store::KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
+                                                       WallTime time) override {
+    return ask(&Store::list_streams, key, name, most, time);
+  }
+  Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream& stream,
+                                               std::int64_t from) override {
+    return ask(&Store::read_chunks, key, stream, from);
+  }
+  Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
+    return ask(&Store::scan_alarms, scan, most);
+  }
+  Answer<Millis> maintain(WallTime time, const keys::Slices& slices) override {
+    return ask(&Store::maintain, time, slices);
+  }
+  [[nodiscard]] const std::string& id() const override { return engine_->id(); }
+
+ private:
+  const StoreLink& link_;
+  std::unique_ptr<Store> engine_;
+  bool is_connected_ = true;
+};
+
+}  // namespace
+
+store::Connector remote_store(const StoreLink& link, const store::Options& options) {
+  return [&link,
+          open = store::connector(options)](keys::ServerId server) -> Answer<std::unique_ptr<store::Store>> {
+    auto engine = over(link, [&] { return open(server); });
+    if (!engine) return engine;
+    return std::unique_ptr<store::Store>(std::make_unique<RemoteStore>(link, std::move(*engine)));
+  };
+}
+
+}  // namespace ringside::simulator

@@ -1,0 +1,184 @@
+#include "tests/simulator/run.hpp"
+
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <iomanip>
+#include <iostream>
+
+#include "daemon/obs/log_tap.hpp"
+#include "tests/simulator/app.hpp"
+#include "tests/simulator/checks.hpp"
+#include "tests/simulator/clients.hpp"
+#include "tests/simulator/kernel/sanitizer.hpp"
+
+namespace ringside::simulator {
+namespace {
+
+constexpr Duration delivery_time = 330s;   // the longest pause between two attempts is 300 s
+constexpr Duration idle_time = 150s;       // an owner learns within a minute that a stay has ended
+constexpr rlim_t processor_seconds = 300;  // a run that needs more is in an endless loop
+
+// These gauges are 0 in an idle member.
+constexpr std::array idle_gauges = {"requests_in_flight", "request_streams", "app_requests_open",
+                                    "app_streams",        "app_queue",       "app_waiting",
+                                    "turn_waiting",       "owner_waiting",   "state_unstored",
+                                    "stream_readers",     "keys_held",       "keys_placed"};
+
+class Director {
+ public:
+  Director(const Plan& plan, History& history, const std::string& folder)
+      : plan_(plan), history_(history), cluster_(plan, history, folder), clients_(plan, history, cluster_) {}
+
+  void run() {
+    std::vector<Thread*> faults;
+    for (const Fault& fault : plan_.faults)
+      faults.push_back(&spawn([this, fault] {
+        sleep(fault.at - now());
+        cluster_.play(fault);
+      }));
+    sleep(Plan::load_begins - now());
+    clients_.make_load();
+    for (Thread* fault : faults) Scheduler::get().join(*fault);
+
+    bool has_settled = false;
+    if (within(healing_time, &Director::unhealed)) {
+      clients_.await_work();
+      has_settled = within(delivery_time, &Director::undelivered);
+      clients_.finish_streams();
+      if (has_settled) within(idle_time, &Director::leak);
+    }
+    cluster_.stop();
+    check_history(
+        history_, [this](const std::string& key) { return cluster_.stored_value(key); }, has_settled);
+  }
+
+ private:
+  using Trouble = std::optional<Violation>;
+
+  // Looks for the trouble until it is gone. If it lasts, it is reported, and the result is false.
+  bool within(Duration limit, Trouble (Director::*find)()) {
+    for (const Time deadline = now() + limit;; sleep(limit / 60)) {
+      const bool is_last = now() >= deadline;
+      const Trouble trouble = (this->*find)();
+      if (trouble && is_last) history_.violations.push_back(*trouble);
+      if (!trouble || is_last) return !trouble;
+    }
+  }
+
+  static std::string metrics_of(const Host& host) {
+    return fetch({host.ip, api_port}, {"GET", "/metrics"}, 5s).body;
+  }
+  static bool shows(const std::string& metrics, const std::string& gauge, std::size_t value) {
+    return metrics.find("\nringside_" + gauge + " " + std::to_string(value) + "\n") != metrics.npos;
+  }
+
+  Trouble unhealed() {
+    const auto running = cluster_.running();
+    const char* const check = running.size() == 1 ? "lone_survivor_not_healed" : "not_healed";
+    for (const Host* host : running)
+      if (const auto metrics = metrics_of(*host);
+          !shows(metrics, "ready", 1) || !shows(metrics, "ring_servers", running.size()))
+        return Violation{check, "", now(), host->name + " is not ready with a ring of the running members"};
+    const Call* const failed = clients_.try_all_keys();
+    if (failed == nullptr) return {};
+    return Violation{check, failed->key, now(), failed->request + ": " + failed->response.outcome()};
+  }
+
+  Trouble undelivered() {
+    const std::string key = cluster_.key_with_delivery();
+    return key.empty() ? Trouble()
+                       : Violation{"not_delivered", key, now(), "an alarm or a message is still stored"};
+  }
+
+  Trouble leak() {
+    for (const Host* host : cluster_.running()) {
+      const std::string metrics = metrics_of(*host);
+      for (const std::string gauge : idle_gauges)
+        if (!shows(metrics, gauge, 0))
+          return Violation{"leak", "", now(), gauge + " is not 0 at " + host->name};
+    }
+    return {};
+  }
+
+  const Plan& plan_;
+  History& history_;
+  Cluster cluster_;
+  Clients clients_;
+};
+
+// Writes the outcome into the folder. Nothing is destroyed, because suspended threads still refer to it.
+[[noreturn]] void run_as_child(const Plan& plan, bool prints_log, const std::string& folder) noexcept {
+  const rlimit limit{processor_seconds, processor_seconds + 1};
+  ::setrlimit(RLIMIT_CPU, &limit);
+  Rng rng(~plan.seed);
+  Scheduler& scheduler = Scheduler::create(rng.next());
+  constexpr Duration since_1970 = 1'800'000'000s;
+  Host& host = Network::create(rng.fork(), plan.network).add_host({"clients", 0x0a000064, 1h, since_1970});
+
+  History history;
+  obs::divert_log(prints_log ? obs::Level::debug : obs::Level::info, [&](std::string_view line) {
+    const std::string& member = Scheduler::current()->process.host.name;
+    if (line.find(" ring_changed ") != line.npos) history.ring_changes.emplace_back(now(), member);
+    if (prints_log || line.find(" unexpected_exception ") != line.npos)
+      std::cout << seconds(now()) << ' ' << member << line.substr(line.find(' ')) << std::endl;
+  });
+  Instant load_began, load_ended;  // outside a simulated thread the clock is real
+  scheduler.at(Plan::load_begins, [&] { load_began = Clock::now(); });
+  scheduler.at(Plan::load_ends, [&] { load_ended = Clock::now(); });
+  std::optional<Director> director;
+  scheduler.run_until_end_of(
+      scheduler.spawn(scheduler.add_process(host), [&] { director.emplace(plan, history, folder).run(); }));
+  if (sanitizer::finds_leaks())
+    history.violations.push_back({"leak", "", now(), "see LeakSanitizer's report"});
+
+  std::ofstream out(folder + "/outcome");
+  out << scheduler.trace() << ' ' << now().count() << ' ' << (load_ended - load_began).count() << ' '
+      << history.calls.size();
+  std::map<std::string, const Violation*> first;
+  for (const Violation& each : history.violations)
+    if (auto& known = first[each.check]; known == nullptr || each.at < known->at) known = &each;
+  for (const auto& [check, each] : first)
+    out << ' ' << check << ' '
+        << std::quoted("at " + seconds(each->at) + (each->key.empty() ? "" : ", key " + each->key) + ": " +
+                       each->text + "\n" + history.story_of(*each));
+  out.close();
+  ::_exit(out ? 0 : 1);
+}
+
+Outcome read_outcome(const std::string& folder) {
+  Outcome outcome;
+  std::ifstream in(folder + "/outcome");
+  Duration::rep simulated = 0, real = 0;
+  in >> outcome.trace >> simulated >> real >> outcome.requests;
+  outcome.simulated = Duration(simulated);
+  outcome.real_for_load = Duration(real);
+  for (std::string check; in >> check;) in >> std::quoted(outcome.violations[check]);
+  return outcome;
+}
+
+}  // namespace
+
+Outcome run_plan(const Plan& plan, bool prints_log) {
+  std::string folder = "/dev/shm/ringside-simulator-XXXXXX";  // in memory, so that fsync(2) takes no time
+  if (::mkdtemp(folder.data()) == nullptr) throw std::system_error(errno, std::system_category(), folder);
+  std::cout.flush();
+  const pid_t child = ::fork();
+  if (child == 0) run_as_child(plan, prints_log, folder);
+  int status = 0;
+  if (child < 0 || ::waitpid(child, &status, 0) < 0)
+    throw std::system_error(errno, std::system_category(), "fork");
+  Outcome outcome = read_outcome(folder);
+  if (status != 0)
+    outcome.violations["crash"] = (WIFSIGNALED(status) ? ::strsignal(WTERMSIG(status))
+                                                       : "exit code " + std::to_string(WEXITSTATUS(status))) +
+                                  "\n";
+  std::filesystem::remove_all(folder);
+  return outcome;
+}
+
+}  // namespace ringside::simulator
