@@ -204,7 +204,9 @@ class Judge {
         history_.has_failure(call.span))
       return;
     if (error == "deadlock" && call.caller != 0) return;  // the scripts of two keys may call each other
-    const bool is_conflict = error == "state_changed" && history_.has_move(call.span);
+    // A repeat that meets a second conflict gets 502 with these words.
+    const bool is_conflict = call.response.body.find("the key's state had changed") != std::string::npos &&
+                             history_.has_move(call.span);
     report(is_conflict ? "conflict_in_move" : "request_failed", call,
            ": " + call.response.outcome() + " " + call.response.body);
   }
@@ -234,9 +236,13 @@ void report_outdated(History& history, const Call& read, Span write, const std::
       if (fault.is_of_store() && fault.members[i] && member_name(i) == owner &&
           read.span.overlaps({span.begin, span.end + 5s}))
         return;
-  const char* const check = history.has_fault(write, &Fault::is_silence) ? "outdated_read_in_split"
-                            : history.has_move(write)                    ? "outdated_read_after_handover"
-                                                                         : "outdated_read";
+  // After a long pause the others have declared the member faulty, as in a split.
+  const auto splits = [](const Fault& fault) {
+    return fault.is_silence() && (fault.kind != Fault::Kind::pause || fault.lasts > 5s);
+  };
+  const char* const check = history.has_fault(write, splits) ? "outdated_read_in_split"
+                            : history.has_move(write)        ? "outdated_read_after_handover"
+                                                             : "outdated_read";
   history.violations.push_back(
       {check, read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});
 }

@@ -55,7 +55,7 @@ void Clients::make_load() {
     if (is_planned) choices.insert(choices.end(), weight, choice);
   };
   offer(true, 40, {&Clients::post, false});
-  offer(true, 40, {&Clients::get, false});
+  offer(true, plan_.has(Work::few_writes) ? 200 : 40, {&Clients::get, false});
   offer(plan_.has(Work::repeats), 15, {&Clients::repeat, false});
   offer(plan_.has(Work::state_calls), 15, {&Clients::read_and_put, false});
   offer(plan_.has(Work::messages), 10, {&Clients::send_message, false});
@@ -66,7 +66,7 @@ void Clients::make_load() {
   for (const Task task : {&Clients::withdraw_message, &Clients::repeat_message, &Clients::refuse_message})
     offer(plan_.has(Work::timed_messages), 1, {task, true});
 
-  for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.requests_a_second))) {
+  for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.tasks_a_second))) {
     const Choice choice = choices[rng_.below(choices.size())];
     const std::string key = choice.is_story ? "story" + to_string(tasks_.size()) : any_key();
     if (busy_[key] == tasks_per_key) continue;
@@ -147,7 +147,7 @@ Call& Clients::send(Operation& message, Fields fields) {
 }
 
 Script Clients::draw_script() {
-  const Duration longest = sometimes(Work::long_turns, 10) ? 3000ms : 20ms;
+  const Duration longest = sometimes(Work::long_turns, plan_.has(Work::few_writes) ? 2 : 10) ? 3000ms : 20ms;
   Script script{.takes = between(rng_, 0s, longest)};
   if (sometimes(Work::state_calls, 5)) script.writes = Script::Writes::by_call;
   if (sometimes(Work::failing_turns, 5)) script.status = 500;

@@ -19,7 +19,7 @@ constexpr Duration exit_time = 35s;  // drain.timeout, and the 5 s that the guid
 
 // All timeouts have their defaults.
 constexpr std::string_view configuration = R"(
-listen: {api: ["0.0.0.0:7600"], ingress: ["0.0.0.0:8080"]}
+listen: {api: ["0.0.0.0:7600"], ingress: ["0.0.0.0:8080"], telemetry: ["0.0.0.0:9100"]}
 app: {address: "127.0.0.1:5000"}
 net: {io: epoll}
 security: {insecure: true}

@@ -46,14 +46,22 @@ void print_shortened(Plan plan, const std::string& check, std::string report) {
 }
 
 void measure_speed() {
-  std::vector<Duration> times;
-  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
-    const Plan plan{seed, 5, 2, 30, 50, {1ms, 1 << 20}, 1ms, 0s, ~0ULL};
-    times.push_back(run_plan(plan).real_for_load);
-  }
-  std::ranges::sort(times);
-  std::cout << "5 members, 50 requests a second, all kinds of work: "
-            << (Plan::load_ends - Plan::load_begins) / times[2] << " x faster than real time (median of 5)\n";
+  constexpr Duration load = Plan::load_ends - Plan::load_begins;
+  std::vector<Outcome> runs;
+  for (std::uint64_t seed = 1; seed <= 5; ++seed)
+    runs.push_back(run_plan({.seed = seed,
+                             .members = 5,
+                             .workers = 2,
+                             .keys = 30,
+                             .tasks_a_second = 22,
+                             .network = {1ms, 1 << 20},
+                             .store_latency = 1ms,
+                             .work = ~0ULL}));
+  std::ranges::sort(runs, {}, &Outcome::real_for_load);
+  const Outcome& median = runs[runs.size() / 2];
+  std::cout << "5 members, " << median.requests / (load / 1s)
+            << " requests a second, all kinds of work: " << load / median.real_for_load
+            << " x faster than real time (median of 5)\n";
 }
 
 // Returns whether all seeds have passed.

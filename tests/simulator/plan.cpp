@@ -13,8 +13,9 @@ constexpr std::array<const char*, Fault::kinds> fault_names = {
     "app hang", "pause",   "split", "one-way cut", "slow store", "lost replies of the store",
     "no store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns", "failing turns",  "leaving clients", "state calls", "calls among keys", "repeats", "alarms",
-    "messages",   "timed messages", "streams",         "erasure",     "expiry",           "stay",    "learn"};
+    "long turns", "few writes", "failing turns", "leaving clients", "state calls", "calls among keys",
+    "repeats",    "alarms",     "messages",      "timed messages",  "streams",     "erasure",
+    "expiry",     "stay",       "learn"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -58,7 +59,7 @@ Plan draw_plan(std::uint64_t seed) {
             .members = one_of<std::size_t>(rng, {2, 3, 3, 4, 5}),
             .workers = one_of<std::size_t>(rng, {1, 2}),
             .keys = one_of<std::size_t>(rng, {3, 10, 30}),
-            .requests_a_second = one_of(rng, {10, 25, 50}),
+            .tasks_a_second = one_of(rng, {10, 25, 50}),
             .network = {one_of<Duration>(rng, {100us, 1ms, 10ms}), one_of<std::size_t>(rng, {4096, 1 << 20})},
             .store_latency = one_of<Duration>(rng, {50us, 1ms, 10ms}),
             .clock_error = one_of<Duration>(rng, {0s, 200ms, 10min}),
@@ -75,7 +76,11 @@ Plan draw_plan(std::uint64_t seed) {
     const Fault::Kind kind = kinds[rng.below(kinds.size())];
     Fault fault = draw_fault(rng, kind, members);
     // The second of two faults often meets what the first has begun.
-    if (!plan.faults.empty() && rng.chance(1, 3)) fault.at = plan.faults.back().at + between(rng, 0s, 1s);
+    if (!plan.faults.empty() && rng.chance(1, 2)) {
+      const Fault& first = plan.faults.back();
+      fault.at = first.at + between(rng, 0s, 1s);
+      if (fault.is_silence() || fault.is_of_store()) fault.members = first.members;
+    }
     plan.faults.push_back(fault);
   }
   std::ranges::sort(plan.faults, {}, &Fault::at);
@@ -92,10 +97,10 @@ std::string describe(const Fault& fault) {
 std::string describe(const Plan& plan) {
   using std::to_string;
   std::string text = "members " + to_string(plan.members) + ", workers " + to_string(plan.workers) +
-                     ", keys " + to_string(plan.keys) + ", requests a second " +
-                     to_string(plan.requests_a_second) + ", network " + print_measured(plan.network.latency) +
-                     ", store " + print_measured(plan.store_latency) + ", clocks within " +
-                     seconds(plan.clock_error) + " s\nwork: turns, reads";
+                     ", keys " + to_string(plan.keys) + ", tasks a second " + to_string(plan.tasks_a_second) +
+                     ", network " + print_measured(plan.network.latency) + ", store " +
+                     print_measured(plan.store_latency) + ", clocks within " + seconds(plan.clock_error) +
+                     " s\nwork: turns, reads";
   for (std::size_t i = 0; i < kinds_of_work; ++i)
     if (plan.work[i]) text += std::string(", ") + work_names[i];
   for (const Fault& fault : plan.faults) text += "\n" + seconds(fault.at) + " " + describe(fault);

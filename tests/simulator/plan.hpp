@@ -48,6 +48,7 @@ struct Fault {
 // Each run has short turns and reads.
 enum class Work : std::uint8_t {
   long_turns,
+  few_writes,  // a write would correct an outdated value before a read shows it
   failing_turns,
   leaving_clients,
   state_calls,
@@ -62,14 +63,14 @@ enum class Work : std::uint8_t {
   stay,
   learn,
 };
-inline constexpr std::size_t kinds_of_work = 14;
+inline constexpr std::size_t kinds_of_work = 15;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
 
   std::uint64_t seed;
   std::size_t members{}, workers{}, keys{};  // `members`: at the start
-  int requests_a_second{};
+  int tasks_a_second{};                      // of clients; a task has one request or several
   Network::Settings network{};
   Duration store_latency{};  // one way
   Duration clock_error{};    // a host's wall clock is up to this much ahead of the store's

@@ -11,7 +11,6 @@
 #include <iostream>
 
 #include "daemon/obs/log_tap.hpp"
-#include "tests/simulator/app.hpp"
 #include "tests/simulator/checks.hpp"
 #include "tests/simulator/clients.hpp"
 #include "tests/simulator/kernel/sanitizer.hpp"
@@ -51,6 +50,9 @@ class Director {
       has_settled = within(delivery_time, &Director::undelivered);
       clients_.finish_streams();
       if (has_settled) within(idle_time, &Director::leak);
+    } else {
+      for (History::Played& each : history_.faults)
+        each.span.end = forever;  // later failures say nothing new
     }
     cluster_.stop();
     check_history(
@@ -71,7 +73,7 @@ class Director {
   }
 
   static std::string metrics_of(const Host& host) {
-    return fetch({host.ip, api_port}, {"GET", "/metrics"}, 5s).body;
+    return fetch({host.ip, untraced_port}, {"GET", "/metrics"}, 5s).body;
   }
   static bool shows(const std::string& metrics, const std::string& gauge, std::size_t value) {
     return metrics.find("\nringside_" + gauge + " " + std::to_string(value) + "\n") != metrics.npos;
@@ -129,7 +131,11 @@ class Director {
   });
   Instant load_began, load_ended;  // outside a simulated thread the clock is real
   scheduler.at(Plan::load_begins, [&] { load_began = Clock::now(); });
-  scheduler.at(Plan::load_ends, [&] { load_ended = Clock::now(); });
+  std::size_t requests = 0;
+  scheduler.at(Plan::load_ends, [&] {
+    load_ended = Clock::now();
+    requests = history.calls.size();
+  });
   std::optional<Director> director;
   scheduler.run_until_end_of(
       scheduler.spawn(scheduler.add_process(host), [&] { director.emplace(plan, history, folder).run(); }));
@@ -138,7 +144,7 @@ class Director {
 
   std::ofstream out(folder + "/outcome");
   out << scheduler.trace() << ' ' << now().count() << ' ' << (load_ended - load_began).count() << ' '
-      << history.calls.size();
+      << requests;
   std::map<std::string, const Violation*> first;
   for (const Violation& each : history.violations)
     if (auto& known = first[each.check]; known == nullptr || each.at < known->at) known = &each;

@@ -9,7 +9,7 @@ struct Outcome {
   std::uint64_t trace = 0;  // see Scheduler::trace()
   Duration simulated{};
   Duration real_for_load{};  // the real time from Plan::load_begins to Plan::load_ends
-  std::size_t requests = 0;
+  std::size_t requests = 0;  // of clients and apps in that time
   // By the name of the check: its first violation, with the history of the key. A daemon's crash has the name "crash".
   std::map<std::string, std::string> violations{};
 };

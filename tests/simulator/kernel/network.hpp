@@ -10,6 +10,9 @@
 namespace ringside::simulator {
 
 inline constexpr std::uint32_t loopback_ip = 0x7f000001;
+// What a server sends from this port is no part of the trace, and its length has no effect on the run. It is for
+// /metrics, which shows the memory of the real process.
+inline constexpr std::uint16_t untraced_port = 9100;
 
 struct Endpoint {
   std::uint32_t ip = 0;  // both in host byte order
