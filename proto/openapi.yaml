@@ -228,8 +228,7 @@ paths:
       summary: Erase the state of a key, its messages, its streams and its stored answers
       description: >-
         Deletes the value, the alarm, the messages, the streams and the answers that are stored for repeated requests, in one transaction. The version
-        remains. A repeat of a request that has run gets 409 `answer_not_kept`, and does not run. An owner of an earlier
-        version answers 405, and deletes nothing.
+        remains. A repeat of a request that has run gets 409 `answer_not_kept`, and does not run.
       parameters:
         - {name: erase, in: query, required: true, schema: {type: boolean, enum: [true]}}
         - {name: If-Match, in: header, schema: {type: string}, description: "an ETag, or * for any value; 412 if the key has another version"}
@@ -2065,17 +2064,16 @@ components:
       type: object
       nullable: true
       description: >-
-        Only in /v1/cluster. null: the member has not answered, or does not run ringside. Members before version 0.2.0
-        do not send slow_keys, longest_wait_ms, traffic.waiting and traffic.app_latency
+        Only in /v1/cluster. null: the member has not answered, or does not run ringside
       additionalProperties: false
-      required: [self, traffic, hot_keys, requests_sampled]
+      required: [self, traffic, hot_keys, requests_sampled, slow_keys, longest_wait_ms]
       properties:
         self: {$ref: "#/components/schemas/Self"}
         traffic:
           type: object
           additionalProperties: false
           description: counted since the start of the member
-          required: [local, forwarded, received, errors, in_flight, latency]
+          required: [local, forwarded, received, errors, in_flight, waiting, latency, app_latency]
           properties:
             local: {type: integer, description: requests that its app has answered}
             forwarded: {type: integer, description: requests sent to other members}

@@ -32,7 +32,6 @@ std::string state_keys(const std::vector<store::Listed>& listed, std::string_vie
   return dump(body) + "\n";
 }
 
-// The list has a name of its own, because an earlier version ignores the parameter and lists the values.
 std::string answered_keys(const std::vector<std::string>& listed, std::string_view prefix, int limit) {
   Json keys = Json::array();
   for (const std::string& key : listed)

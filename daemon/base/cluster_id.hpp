@@ -7,6 +7,10 @@
 
 namespace ringside {
 
+// The version of all that ringsides say to each other beyond Ringpop's protocol. Raise it with any change that a
+// running member would misunderstand. Members with different numbers refuse each other (decision 0100).
+inline constexpr std::string_view member_protocol = "1";
+
 struct ClusterId {
   std::string cluster;  // the cluster's name; here and in the other fields, empty means unknown
   std::string app;
@@ -16,8 +20,8 @@ struct ClusterId {
   friend bool operator==(const ClusterId&, const ClusterId&) = default;
 };
 
-// Whether both ids may name the same cluster. An empty field matches any value: Ringpop nodes and older
-// ringsides send no id, and a member without an app may have no app.id.
+// Whether both ids may name the same cluster. An empty field matches any value: Ringpop nodes
+// send no id, and a member without an app may have no app.id.
 [[nodiscard]] inline bool may_be_one(const ClusterId& a, const ClusterId& b) {
   const auto fits = [](std::string_view x, std::string_view y) { return x.empty() || y.empty() || x == y; };
   return fits(a.cluster, b.cluster) && fits(a.app, b.app) && fits(a.member, b.member);

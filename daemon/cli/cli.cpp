@@ -213,7 +213,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
                               replace actors that it has already
       --password-file FILE    with get, ls, check, copy, restore, renew and import: as state.password_file
       --dapr-app ID           with import: the app, as Dapr knows it (app-id)
-      --write                 with import: write the actors into the store; with check: create or convert its tables first
+      --write                 with import: write the actors into the store; with check: create its tables first
       --incomplete            with import: write what can be taken over although there are problems; it fails all the same
       --no-reminders          with import: the app has no reminders, so no scheduler is named
       --value-max SIZE        with import: state.value_max of the ringsides (default 1MiB)
@@ -422,16 +422,6 @@ print the version
             .common = Common::output},
 };
 
-// Commands of earlier versions, each with the replacement that the error message suggests.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 6> former_commands{{
-    {"dist", "ring --distribution"},
-    {"heal", "partitions --heal"},
-    {"health", "status --ready"},
-    {"ranges", "ring --ranges NODE"},
-    {"reap", "evict --faulty"},
-    {"ui", "top --browser"},
-}};
-
 std::string overview(std::span<const Command> all) {
   std::string out = "ringside COMMAND: sends every request for a key to the app instance that owns it\n";
   for (const Command& command : all) {
@@ -447,8 +437,6 @@ std::string overview(std::span<const Command> all) {
 }
 
 std::string unknown_command(std::string_view word, std::span<const Command> all) {
-  for (const auto& [former, now] : former_commands)
-    if (word == former) return "the command " + quote(word) + " is now `ringside " + std::string(now) + "`";
   std::vector<std::string> names;
   for (const Command& command : all) names.emplace_back(command.name());
   const std::string meant = closest(word, names);

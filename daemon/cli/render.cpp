@@ -144,9 +144,6 @@ std::string render_lookup(const Json& json, std::size_t wanted) {
 }
 
 std::string render_past_owner(const Json& json) {
-  if (!json.contains("changes"))
-    throw Stop(failed,
-               "this member is an earlier version of ringside, which records no owners; ask another one");
   std::string out = printable(text_at(json, "key") + " -> " + text_or(json, "owner", "(none)") + "  (at " +
                               text_at(json, "at") + ", as recorded by " + text_at(json, "node") + ")") +
                     "\n";

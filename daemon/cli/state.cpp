@@ -28,12 +28,7 @@ HttpRequest request_for_key(const std::string& key) {
 }
 
 std::string ask_owner(const Context& cli, const HttpRequest& request) {
-  auto response = fetch(api_address(cli), request);
-  if (response.status == 405)
-    throw Stop(failed,
-               "the key's owner is an earlier version of ringside, which cannot do this; nothing was "
-               "changed. Upgrade it, and try again");
-  return body_of(std::move(response));
+  return body_of(fetch(api_address(cli), request));
 }
 
 void get_value(const Context& cli) {
@@ -52,16 +47,6 @@ void set_value(const Context& cli) {
   if (cli.has("--ttl"))
     request.fields.emplace_back("Ringside-State-TTL", print_duration(cli.duration("--ttl", Millis{})));
   ask_owner(cli, request);
-}
-
-// An earlier version ignores a parameter that it does not know, and answers with another list.
-Json fetch_page(const Context& cli, const std::string& path, const char* field) {
-  Json part = ask(cli, {path});
-  if (!part.contains(field))
-    throw Stop(failed,
-               "this member is an earlier version of ringside, which cannot do this; nothing was changed. "
-               "Upgrade it, and try again");
-  return part;
 }
 
 void print_list(const Context& cli, const Json& all, const char* field, const std::vector<Column>& columns) {
@@ -88,7 +73,7 @@ constexpr KeyList keys_with_state{"keys", ""}, keys_with_answers{"answered", "&a
 // So a list that fails proves nothing.
 bool may_be_listed(const Context& cli, const KeyList& list, const std::string& key) {
   const auto is_listed = attempt([&] {
-    const Json first = fetch_page(cli, list.path(key) + "&limit=1", list.field).at(list.field);
+    const Json first = ask(cli, {list.path(key) + "&limit=1"}).at(list.field);
     return !first.empty() && listed_key(first.front()) == key;
   });
   return !is_listed || *is_listed;
@@ -205,7 +190,7 @@ void expect_words(const Context& cli, std::size_t count, const std::string& form
 Json fetch_all(const Context& cli, std::string path, const char* field) {
   Json all = Json::array();
   while (!path.empty()) {
-    const Json part = fetch_page(cli, path, field);
+    const Json part = ask(cli, {path});
     for (const Json& each : part.at(field)) all.push_back(each);
     path = part.value("next", "");
   }

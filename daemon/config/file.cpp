@@ -66,9 +66,8 @@ class FileParser {
   void entry(const std::string& path, const YAML::Mark& key, const YAML::Node& value, bool dotted) {
     if (dotted) return refuse(key, path, "unknown option", "sections are nested, not written with dots");
     if (const auto* option = find_option(path)) return take(*option, key, value);
-    if (const auto removed = removed_option(path))
-      return refuse(key, path, removed->message, removed->suggestion);
-    if (is_section(path)) {
+    const auto is_below = [&path](const Option& option) { return option.path.starts_with(path + "."); };
+    if (std::ranges::any_of(options(), is_below)) {
       if (value.IsMap()) return section(path, value);
       if (value.IsNull()) return;  // a section whose options are all commented out
       return refuse(value.Mark(), path, "is a section; expected options below it", "");

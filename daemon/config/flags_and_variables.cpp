@@ -21,7 +21,6 @@ void refuse_word(Flags& into, const std::string& word) {
 }
 
 void refuse_unknown(Flags& into, std::span<const Flag> known, const std::string& name) {
-  if (const auto removed = removed_option(name)) return into.findings.problems.push_back(*removed);
   const std::string suggestion = suggest_flag(known, name);
   refuse_flag(into, name, "unknown flag", suggestion.empty() ? "see --help" : suggestion);
 }
@@ -77,7 +76,6 @@ bool is_service_link(std::string_view name, std::string_view value) {
 }
 
 Problem unknown_variable(const std::string& name) {
-  if (const auto removed = removed_option(name)) return *removed;
   std::vector<std::string> known;  // without RINGSIDE_, because a common prefix makes all names look similar
   for (const auto& option : options()) known.push_back(variable_of(option.path).substr(prefix.size()));
   const auto near = closest(name.substr(prefix.size()), known);

@@ -31,12 +31,6 @@ Findings read_environment(const Environment&);
 // Reads the options from `text`, the content of the file `name`.
 Findings read_yaml(const std::string& name, const std::string& text);
 
-// Returns the problem to report if `name` is the path, flag or variable of an option that was removed. The
-// problem's source is `name`. nullopt: there was no such option.
-std::optional<Problem> removed_option(std::string_view name);
-// Whether `path` is a section, such as "gossip". A section that has only removed options counts too.
-bool is_section(const std::string& path);
-
 // Finds conflicts between individually valid options. Skips the options in `failed`: their value was refused.
 std::vector<Problem> find_clashes(const Loaded&, std::span<const std::string_view> failed);
 

@@ -132,8 +132,7 @@ void HolderQuery::on_answer(Member& member, const net::CallResult& result) {
     const bool same = !answer || answer->ring == round_->ring->digest();
     if (answer && same) member.in_use = std::move(answer->in_use);
     if (answer && same && !member.answered && !round_->applied && !answer->keys.empty()) {
-      // An older ringside has no pages, and sends the same keys again.
-      const bool has_more = keys::is_full_page(answer->keys) && answer->keys.back() > member.after;
+      const bool has_more = keys::is_full_page(answer->keys);
       member.after = answer->keys.back();
       round_->held.push_back({member.name, std::move(answer->keys)});
       if (has_more) return ask();

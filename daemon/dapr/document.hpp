@@ -16,8 +16,8 @@
 //   }
 //
 // Times are milliseconds since 1970; 0: never. A member keeps each reminder as a message of the actor to itself,
-// and only its name here (service/service.hpp). Earlier versions and `ringside state import` write whole reminders,
-// and set the alarm of the row to the time of the next one.
+// and only its name here (service/service.hpp). `ringside state import` writes whole reminders,
+// and sets the alarm of the row to the time of the next one.
 #pragma once
 
 #include <cstdint>

@@ -12,7 +12,7 @@ namespace ringside::keys {
 
 // The call's arg2 is `{}`, or `>` and the last key of the previous page. A page is full if is_full_page().
 inline constexpr std::string_view held_keys_endpoint = "/held-keys";
-// A transport header of /held-keys with the asking member's name. Earlier releases neither send nor read it.
+// A transport header of /held-keys with the asking member's name.
 inline constexpr std::string_view member_header = "member";
 // The owner tells a member to release keys that another member also holds. The message is a HeldAnswer.
 inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
@@ -26,7 +26,7 @@ enum class Announced : char {
   known = 'y',    // the owner has recorded the holder
   taken = 't',    // another member holds the key
   full = 'f',     // the owner has reached limits::placed_keys
-  unknown = '?',  // the owner has not answered in time, or is too old for this call
+  unknown = '?',  // the owner has not answered in time
 };
 
 // `ring` in both messages is the digest of the sender's ring. An answer is valid only if the digests match.

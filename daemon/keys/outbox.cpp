@@ -111,7 +111,7 @@ OutboxPtr Outbox::make(std::vector<MessagePtr> ascending) {
   return outbox.release();
 }
 
-// Numbers follow the clock, so that none meets a message whose key's row an earlier version has deleted.
+// Numbers follow the clock, so that none meets a message whose key's row another program has deleted.
 OutboxPtr Outbox::with(const OutboxPtr& before, std::span<const MessageChange> changes, WallTime now) {
   std::vector<MessagePtr> all;
   all.reserve(messages_of(before).size() + changes.size());

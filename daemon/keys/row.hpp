@@ -139,7 +139,7 @@ struct StoredResponse {
 };
 using StoredResponsePtr = std::shared_ptr<const StoredResponse>;
 
-// Stored in place of an erased response. It is not valid HTTP, so earlier releases also refuse to replay it.
+// Stored in place of an erased response. It is not valid HTTP, so no response equals it.
 inline constexpr std::string_view erased_response = "erased";
 // Returns a copy whose content is erased_response. The copy still keeps the request from running again.
 [[nodiscard]] StoredResponsePtr erased(const StoredResponse&);
@@ -189,10 +189,10 @@ struct Alarm {
   friend bool operator==(const Alarm&, const Alarm&) = default;
 };
 
-// A scan of the alarms of some slices. The store reads them by slice, time and key, and includes unknown_slice.
+// A scan of the alarms of some slices. The store reads them by slice, time and key.
 struct AlarmScan {
   struct Position {
-    Slice slice;  // as stored
+    Slice slice;
     Alarm alarm;
   };
 

@@ -18,8 +18,6 @@ inline constexpr int slice_bits = 12;
 inline constexpr std::size_t slice_count = std::size_t{1} << slice_bits;
 using Slices = std::bitset<slice_count>;
 inline const Slices all_slices = Slices().set();
-// The stored slice of a row that an earlier version of ringside has written, or another program.
-inline constexpr Slice unknown_slice = -1;
 
 [[nodiscard]] constexpr Slice slice_of(std::uint32_t hash) {
   return static_cast<Slice>(hash >> (32 - slice_bits));

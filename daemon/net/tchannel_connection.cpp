@@ -72,6 +72,15 @@ void TchannelConnection::on_init(const FrameView& frame) {
                      "expected an init frame, got type " + std::to_string(static_cast<unsigned>(frame.type)));
   auto identity = judge_init(frame.payload);
   if (!identity) return break_off(frame.id, identity.error());
+  // Only connections between members name a cluster. Clients and apps speak plain TChannel.
+  if (identity->has_other_protocol && !events_.introduction().cluster.cluster.empty()) {
+    const std::string why =
+        "the two members are builds of ringside with different protocols; stop all members, and start them "
+        "with the same build";
+    if (accepted) return break_off(frame.id, why);
+    events_.on_misbehaved(why);
+    return close({Errc::turned_away, why});
+  }
   if (accepted) send_init(FrameType::init_res, frame.id);
   stage_ = Stage::open;
   timer_.cancel();

@@ -7,6 +7,7 @@ namespace ringside::net {
 namespace {
 
 constexpr std::uint16_t oldest_version = 2;
+constexpr std::string_view protocol_header = "ringside_protocol";
 constexpr std::string_view hop_header = "ringside_hop";
 constexpr std::string_view cluster_header = "ringside_cluster";
 constexpr std::string_view app_header = "ringside_app";
@@ -37,6 +38,7 @@ tchannel::Init make_init(const TchannelSelf& self) {
   init.headers = {{"host_port", self.host_port},      {"process_name", self.process_name},
                   {"tchannel_language", "cpp"},       {"tchannel_language_version", "20"},
                   {"tchannel_version", self.version}, {"ringside_version", self.version}};
+  init.headers.emplace_back(protocol_header, member_protocol);
   if (self.hop > 0) init.headers.emplace_back(hop_header, std::to_string(self.hop));
   if (!self.cluster.cluster.empty()) init.headers.emplace_back(cluster_header, self.cluster.cluster);
   if (!self.cluster.app.empty()) init.headers.emplace_back(app_header, self.cluster.app);
@@ -57,6 +59,8 @@ Result<TchannelIdentity, std::string> judge_init(std::span<const std::uint8_t> p
   identity.process_name = header("process_name");
   identity.language = header("tchannel_language");
   identity.ringside_version = header("ringside_version");
+  identity.has_other_protocol =
+      !identity.ringside_version.empty() && header(protocol_header) != member_protocol;
   identity.cluster = {header(cluster_header), header(app_header), header(member_header)};
   identity.instance = header(instance_header);
   if (const auto hop = header(hop_header); !hop.empty()) {

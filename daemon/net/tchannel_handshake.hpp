@@ -36,10 +36,11 @@ struct TchannelIdentity {
   std::string ringside_version;  // the peer's version; empty if the peer is not a ringside
   int hop = 0;
   ClusterId cluster{};   // the peer's cluster; only a ringside announces one
-  std::string instance;  // identifies the peer's process; empty: an older ringside, or not a ringside
+  std::string instance;  // identifies the peer's process; empty: not a ringside
   // TchannelLink fills in these two. `dialled`: this node opened the connection. `remote`: peer's address.
   bool dialled = false;
   std::string remote;
+  bool has_other_protocol = false;  // the peer is a ringside whose member_protocol differs
 };
 // Validates an init message and returns the peer's identity, or the error to send before disconnecting.
 [[nodiscard]] Result<TchannelIdentity, std::string> judge_init(std::span<const std::uint8_t> payload);

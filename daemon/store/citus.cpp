@@ -10,7 +10,6 @@ namespace {
 
 // More shards let Citus rebalance more evenly, but each shard of a batch costs a statement in the worker.
 constexpr std::int64_t shards_per_worker = 3;
-constexpr std::int64_t filled_at_once = 5000;
 constexpr auto distribution_time = std::chrono::hours(1);  // copying all rows is one statement
 
 PgSettings at(PgSettings settings, const std::string& host, const std::string& port) {
@@ -58,31 +57,10 @@ keys::ServerId add_worker(CitusShards& shards, const PgEndpoint& coordinator, co
   return static_cast<keys::ServerId>(found - workers.begin());
 }
 
-// Gives the rows of earlier versions their slices. The database cannot compute them.
-bool fill_slices(PgConnection& connection, const std::string& table) {
-  for (std::string last;;) {
-    const PgRows rows = connection.ask(
-        "SELECT DISTINCT key FROM " + table + " WHERE key > $1 AND slice < 0 ORDER BY key LIMIT $2",
-        PgParameters::of(last, filled_at_once));
-    if (!rows || rows.size() == 0) return bool(rows);
-    std::vector<std::string> texts;
-    std::vector<std::int64_t> slices;
-    for (int i = 0; i < rows.size(); ++i)
-      slices.push_back(keys::slice_of(key_of(texts.emplace_back(rows.text(i, 0)))));
-    last = texts.back();
-    if (!connection.ask("UPDATE " + table +
-                            " SET slice = new.slice FROM unnest($1, $2) AS new (key, slice) WHERE " + table +
-                            ".key = new.key",
-                        PgParameters::of(texts, slices)))
-      return false;
-  }
-}
-
 // Citus requires the distribution column in each primary key. It comes last, so that keys stay ordered.
 bool add_slice_to_key(PgConnection& connection, const std::string& table, const std::string& column) {
-  return fill_slices(connection, table) &&
-         connection.ask("ALTER TABLE " + table + " ALTER slice DROP DEFAULT, DROP CONSTRAINT " + table +
-                        "_pkey, ADD PRIMARY KEY (" + column + ", slice)");
+  return bool(connection.ask("ALTER TABLE " + table + " DROP CONSTRAINT " + table +
+                             "_pkey, ADD PRIMARY KEY (" + column + ", slice)"));
 }
 
 bool distribute_tables(PgConnection& connection, const std::string& mark, std::int64_t format,

@@ -38,29 +38,21 @@ const std::vector<TableColumns>& copied_tables() {
   return all;
 }
 
-// The rows of one table on their way to the target. The cells are key, numbers, texts, bytes and slice.
+// The rows of one table on their way to the target. The cells are key, slice, numbers, texts and bytes.
 class RowBatch {
  public:
-  // A column that an earlier version lacks is 0, empty or null.
-  RowBatch(const TableColumns& of, const Contents& source)
-      : numbers_(of.numbers.size()), texts_(of.texts.size()) {
-    query_ = "SELECT key";
-    for (const auto& [names, otherwise] : {std::pair(&of.numbers, "CAST(0 AS bigint)"),
-                                           std::pair(&of.texts, "''"), std::pair(&of.bytes, "NULL")})
-      for (const std::string& name : *names) {
-        names_.push_back(name);
-        query_ += ", " + (source.parts.contains(of.table + "." + name) ? name : otherwise);
-      }
-    query_ += " FROM " + of.table;
-    names_.emplace_back("slice");
+  explicit RowBatch(const TableColumns& of) : numbers_(1 + of.numbers.size()), texts_(of.texts.size()) {
+    for (const auto* names : {&of.numbers, &of.texts, &of.bytes})
+      names_.insert(names_.end(), names->begin(), names->end());
+    query_ = "SELECT " + joined(names_, ", ") + " FROM " + of.table;
     into_ = of.table + " (" + joined(names_, ", ") + ")";
   }
 
   [[nodiscard]] const std::string& query() const { return query_; }
 
-  // Adds a row of query(). The slice is computed, because an earlier version has not stored it.
+  // Adds a row of query().
   void add(const ResultRow& row) {
-    for (int column = 0; std::cmp_less(column + 1, names_.size()); ++column) {
+    for (int column = 0; std::cmp_less(column, names_.size()); ++column) {
       if (column > 0 && std::cmp_less_equal(column, numbers_))
         cells_.emplace_back(row.number(column));
       else if (std::cmp_less_equal(column, numbers_ + texts_))
@@ -68,7 +60,6 @@ class RowBatch {
       else
         cells_.emplace_back(row.is_null(column) ? Bytes{} : Bytes{keep(row.text(column))});
     }
-    cells_.emplace_back(std::int64_t{keys::slice_of(key_of(row.text(0)))});
   }
 
   // --- the last row
@@ -101,7 +92,7 @@ class RowBatch {
   }
 
   const std::size_t numbers_, texts_;
-  std::vector<std::string> names_{"key"};
+  std::vector<std::string> names_{"key", "slice"};
   std::string query_, into_;
   std::vector<Parameter> cells_;
   std::deque<std::string> kept_;
@@ -194,8 +185,7 @@ Answer<Copied> copy_rows(Tables& from, Tables& to, const std::function<void(cons
   Copied sum;
   LiveRows live(from.now);
   for (const TableColumns& each : copied_tables()) {
-    if (!from.has.parts.contains(each.table)) continue;
-    RowBatch batch(each, from.has);
+    RowBatch batch(each);
     auto done = from.run(batch.query(), [&](const ResultRow& row) {
       batch.add(row);
       if (!live.keeps(each.table, batch))

@@ -103,12 +103,11 @@ class Postgres final : public SqlStore {
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     if (auto there = connect(); !there) return std::move(there).error();
     auto parts = by_shard(scan.slices);
-    if (session_.shards() == nullptr) parts[0].insert(parts[0].begin(), keys::unknown_slice);
     const std::string due = scan.of_messages ? "next_message" : "alarm";
     const std::string sql = "SELECT slice, key, " + due + " FROM ringside_state WHERE slice = ANY($1) AND " +
                             due + " >= $2 AND " + due + " < $3 AND " + due + " > 0 AND (slice <> $4 OR (" +
                             due + ", key) > ($5, $6)) ORDER BY slice, " + due + ", key LIMIT $7";
-    const auto [first, after] = scan.after.value_or(keys::AlarmScan::Position{keys::unknown_slice, {}});
+    const auto [first, after] = scan.after.value_or(keys::AlarmScan::Position{});
     if (scan.after) {
       parts.erase(parts.begin(), parts.lower_bound(shard_of(first)));
       if (parts.contains(shard_of(first)))
@@ -175,19 +174,16 @@ class Postgres final : public SqlStore {
 
   // --- slices
 
-  // Begins a WHERE clause whose $1 is an array of slices. Without Citus a row's slice may be unknown.
+  // Begins a WHERE clause whose $1 is an array of slices. Only Citus needs them, to find the shards.
   [[nodiscard]] std::string in_slices() const {
     return session_.shards() == nullptr ? "" : "slice = ANY($1) AND ";
   }
   [[nodiscard]] std::string on_conflict(const std::string& column) const {
     const bool has_slice = session_.identity().format == distributed_format;
-    return " ON CONFLICT (" + column + (has_slice ? ", slice" : "") + ") DO UPDATE SET " +
-           (has_slice ? "" : "slice = excluded.slice, ");
+    return " ON CONFLICT (" + column + (has_slice ? ", slice" : "") + ") DO UPDATE SET ";
   }
   [[nodiscard]] int shard_of(std::int64_t slice) const {
-    return session_.shards() == nullptr || slice < 0
-               ? 0
-               : session_.shards()->shard_of[static_cast<std::size_t>(slice)];
+    return session_.shards() == nullptr ? 0 : session_.shards()->shard_of[static_cast<std::size_t>(slice)];
   }
   // Citus locks rows, and runs a subquery in a DELETE, only within one shard.
   [[nodiscard]] std::map<int, Numbers> by_shard(const keys::Slices& slices) const {

@@ -14,11 +14,10 @@ constexpr int most_pauses = 3;
 constexpr auto direct_retry_pause = std::chrono::minutes(1);
 
 // Whether the last statement failed because another session created the same thing at the same time. Even
-// with IF NOT EXISTS, PostgreSQL then reports a duplicate key, table, type or column.
+// with IF NOT EXISTS, PostgreSQL then reports a duplicate key, table or type.
 bool is_race(const PgConnection& connection) {
   const auto state = connection.sqlstate();
-  return connection.may_repeat() || state == "23505" || state == "42P07" || state == "42710" ||
-         state == "42701";
+  return connection.may_repeat() || state == "23505" || state == "42P07" || state == "42710";
 }
 
 // The server must time out waits for table locks itself. If the store cannot be opened, its connection is
@@ -48,7 +47,7 @@ bool complete_tables(PgConnection& connection, const PgContents& has, const std:
                           PgParameters::of(new_id(), plain_format, app)));
 }
 
-// Reads id, format and app, and the generation if `rows` has that column.
+// Reads id, format and app, and the generation, which another format may lack.
 Identity identity_in(const PgRows& rows, int first) {
   return {std::string(rows.text(0, first)), rows.number(0, first + 1), std::string(rows.text(0, first + 2)),
           first + 3 < rows.width() ? rows.number(0, first + 3) : 0};
@@ -63,22 +62,21 @@ Answer<PgContents> read_contents(PgConnection& connection, const Expected& expec
   if (about && about.size() > 0) has.identity = identity_in(about, 0);
 
   const PgRows parts = connection.ask(
-      R"(SELECT relname, attname, nspname, current_schema(), NULLIF(indisvalid, true)
+      R"(SELECT relname, nspname, current_schema(), NULLIF(indisvalid, true)
          FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
            LEFT JOIN pg_index ON indexrelid = pg_class.oid
-           LEFT JOIN pg_attribute ON attrelid = pg_class.oid AND attnum > 0 AND indexrelid IS NULL
          WHERE (relname LIKE 'ringside\_%' OR relname = 'pg_dist_local_group') AND pg_table_is_visible(pg_class.oid))");
   if (!parts) return connection.failure();
   for (int i = 0; i < parts.size(); ++i) {
-    const std::string name(parts.text(i, 0)), schema(parts.text(i, 2)), first(parts.text(i, 3));
+    const std::string name(parts.text(i, 0)), schema(parts.text(i, 1)), first(parts.text(i, 2));
     if ((name == "ringside_store" || name == "ringside_state") && schema != first)
       return Failure{connection.database() + " has the tables of ringside in the schema '" + schema +
                          "', but the search_path begins with '" + first +
                          "', so they may be another app's; set it to '" + schema +
                          "' alone to use them, or to '" + first + "' alone for a store of its own",
                      true};
-    has.parts.insert({name, name + "." + std::string(parts.text(i, 1))});
-    if (!parts.is_null(i, 4)) has.invalid_indexes.push_back(name);
+    has.parts.insert(name);
+    if (!parts.is_null(i, 3)) has.invalid_indexes.push_back(name);
   }
   has.has_citus = has.parts.contains("pg_dist_local_group");
   if (has.has_citus && !has.identity) {
@@ -182,12 +180,10 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
   for (int tries = 0; tries < most_races; ++tries) {
     auto has = read_contents(connection, {app, identity().id});
     if (!has) return std::move(has).error();
-    if (prepares == Options::Prepares::nothing)
-      if (auto readable = check_readable(*has, has->missing, connection.database()); !readable)
-        return readable;
+    if (prepares == Options::Prepares::nothing && !has->identity)
+      return without_tables(connection.database());
     // A running member works without an index. Building one would stop all writes, and an operator may be doing so.
-    const bool lacks_parts =
-        identity().id.empty() ? !has->missing.empty() : !std::ranges::all_of(has->missing, creates_index);
+    const bool lacks_parts = identity().id.empty() && !has->missing.empty();
     if (prepares != Options::Prepares::nothing &&
         (!has->identity || lacks_parts || is_unclaimed(*has, app))) {
       if (!complete_tables(connection, *has, app) && !retries()) return connection.failure();

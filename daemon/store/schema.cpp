@@ -1,7 +1,5 @@
 #include "daemon/store/schema.hpp"
 
-#include <algorithm>
-
 #include "daemon/base/text.hpp"
 
 namespace ringside::store {
@@ -17,30 +15,25 @@ Part table(const std::string& name, const std::string& columns) {
 Part index(const std::string& name, const std::string& on) {
   return {name, "CREATE INDEX IF NOT EXISTS " + name + " ON " + on};
 }
-// The default is for existing rows, and for members of earlier versions, which keep writing during an upgrade.
-Part column(const std::string& table, const std::string& name, int otherwise) {
-  return {table + "." + name, "ALTER TABLE " + table + " ADD COLUMN " + name + " bigint NOT NULL DEFAULT " +
-                                  std::to_string(otherwise)};
-}
 
-// A new store and a store of an earlier version both get their parts from this list, in this order.
 std::vector<Part> all_parts(const ColumnTypes& types) {
   const std::string of_key = "key " + types.key + " NOT NULL, slice bigint NOT NULL, ";
   return {
       table("ringside_state",
-            "key " + types.key + " PRIMARY KEY, version bigint NOT NULL, was bigint NOT NULL, value " +
-                types.bytes + ", type text NOT NULL, expires bigint NOT NULL, changed bigint NOT NULL"),
-      column("ringside_state", "alarm", 0),
+            of_key + "version bigint NOT NULL, was bigint NOT NULL, value " + types.bytes +
+                ", type text NOT NULL, expires bigint NOT NULL, changed bigint NOT NULL, "
+                "alarm bigint NOT NULL DEFAULT 0, alarm_trace " +
+                types.bytes +
+                ", next_message bigint NOT NULL DEFAULT 0, streams_until bigint NOT NULL DEFAULT 0, "
+                "PRIMARY KEY (key)"),
       index("ringside_state_expires", "ringside_state (expires) WHERE expires > 0"),
       index("ringside_state_alarm", "ringside_state (alarm, key) WHERE alarm > 0"),
+      index("ringside_state_due", "ringside_state (slice, alarm, key) WHERE alarm > 0"),
+      index("ringside_state_next", "ringside_state (" + types.scan_order + ") WHERE next_message > 0"),
       table("ringside_answers", "id " + types.key + " PRIMARY KEY, key text NOT NULL, answer " + types.bytes +
-                                    " NOT NULL, expires bigint NOT NULL"),
+                                    " NOT NULL, expires bigint NOT NULL, slice bigint NOT NULL"),
       index("ringside_answers_expires", "ringside_answers (expires)"),
       index("ringside_answers_key", "ringside_answers (key)"),
-      column("ringside_answers", "slice", keys::unknown_slice),
-      column("ringside_state", "slice", keys::unknown_slice),
-      index("ringside_state_due", "ringside_state (slice, alarm, key) WHERE alarm > 0"),
-      {"ringside_state.alarm_trace", "ALTER TABLE ringside_state ADD COLUMN alarm_trace " + types.bytes},
       table("ringside_messages",
             of_key + "number bigint NOT NULL, id text NOT NULL, name text, receiver " + types.key +
                 " NOT NULL, request " + types.bytes +
@@ -48,22 +41,19 @@ std::vector<Part> all_parts(const ColumnTypes& types) {
                 "failing_since bigint NOT NULL, cause text, PRIMARY KEY (key, slice, number)"),
       index("ringside_messages_id", "ringside_messages (id)"),
       index("ringside_messages_failing", "ringside_messages (key, slice, number) WHERE failures > 0"),
-      column("ringside_state", "next_message", 0),
-      index("ringside_state_next", "ringside_state (" + types.scan_order + ") WHERE next_message > 0"),
       table("ringside_streams",
             of_key + "name " + types.key +
                 " NOT NULL, version bigint NOT NULL, type text NOT NULL, length bigint NOT NULL, "
                 "closed bigint NOT NULL, lifetime bigint NOT NULL, expires bigint NOT NULL, producers " +
-                types.bytes + ", PRIMARY KEY (key, slice, name)"),
+                types.bytes + ", tail " + types.bytes +
+                ", forks text NOT NULL DEFAULT '', PRIMARY KEY (key, slice, name)"),
       table("ringside_chunks", of_key + "name " + types.key + " NOT NULL, start bigint NOT NULL, bytes " +
                                    types.bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
-      {"ringside_streams.tail", "ALTER TABLE ringside_streams ADD COLUMN tail " + types.bytes},
       index("ringside_streams_expires", "ringside_streams (expires) WHERE expires > 0"),
-      column("ringside_state", "streams_until", 0),
-      {"ringside_streams.forks", "ALTER TABLE ringside_streams ADD COLUMN forks text NOT NULL DEFAULT ''"},
       // The primary key lets only one of several starting members insert the row.
-      table("ringside_store", "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL"),
-      column("ringside_store", "generation", 0),
+      table("ringside_store",
+            "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL, generation bigint NOT NULL "
+            "DEFAULT 0"),
   };
 }
 
@@ -77,22 +67,26 @@ std::string objection(const Contents& has, const Expected& expected) {
     return "holds another store than before: its tables were dropped and created again, or its address now "
            "leads "
            "elsewhere; bring back the former tables, or restart all members to use these";
+  const std::string has_format = "has state of format " + std::to_string(has.identity->format);
+  if (has.identity->format < plain_format)
+    return has_format +
+           ", from an earlier build of ringside, and was not changed; use it with that build, "
+           "or name a new store";
   if (has.identity->format > distributed_format)
-    return "has state of format " + std::to_string(has.identity->format) + ", and this ringside knows " +
-           std::to_string(distributed_format) + "; update this ringside";
+    return has_format + ", and this ringside knows " + std::to_string(distributed_format) +
+           "; update this ringside";
   if (is_replaced) return {};
   if (!app.empty() && !has.identity->app.empty() && has.identity->app != app)
     return "has the state of the app '" + has.identity->app + "', and this one is '" + app +
            "'; give each app a store of its own (state.store)";
   if (!has.parts.contains("ringside_state"))
     return "has lost its values: ringside_state was dropped" + restore;
-  if (!has.parts.contains("ringside_answers") && has.parts.contains("ringside_state.slice"))
+  if (!has.parts.contains("ringside_answers"))
     return "has lost its stored answers: ringside_answers was dropped" + restore;
-  if (!has.parts.contains("ringside_messages") && has.parts.contains("ringside_state.next_message"))
+  if (!has.parts.contains("ringside_messages"))
     return "has lost its messages: ringside_messages was dropped" + restore;
   for (const std::string table : {"ringside_streams", "ringside_chunks"})
-    if (!has.parts.contains(table) && has.parts.contains("ringside_state.streams_until"))
-      return "has lost its streams: " + table + " was dropped" + restore;
+    if (!has.parts.contains(table)) return "has lost its streams: " + table + " was dropped" + restore;
   return {};
 }
 
@@ -120,20 +114,6 @@ Failure without_tables(const std::string& where) {
       true};
 }
 
-Answer<void> check_readable(const Contents& has, const std::vector<std::string>& missing,
-                            const std::string& where) {
-  if (!has.identity) return without_tables(where);
-  if (std::ranges::all_of(missing, creates_index)) return {};
-  return Failure{where +
-                     " has a store of an earlier version; read a copy of it (`ringside state copy`), or "
-                     "convert it with `ringside state check STORE --write`",
-                 true};
-}
-
-bool creates_index(const std::string& statement) {
-  return statement.starts_with("CREATE INDEX ");
-}
-
 Finding describe_tables(const Contents& has, const std::vector<std::string>& missing) {
   if (!has.identity) return {Finding::Level::ok, "there are no tables yet; the first member creates them"};
   const std::string store = "the store " + has.identity->id +
@@ -143,11 +123,9 @@ Finding describe_tables(const Contents& has, const std::vector<std::string>& mis
     return {Finding::Level::ok,
             store + " has all its tables" +
                 (copied == 0 ? "" : "; it was copied or restored at " + rfc3339(WallTime(Millis(copied))))};
-  if (std::ranges::all_of(missing, creates_index))
-    return {Finding::Level::warning,
-            store + " lacks an index, which the next member that starts builds while all writes wait: " +
-                missing.front()};
-  return {Finding::Level::ok, store + " is of an earlier version; the first member converts it"};
+  return {Finding::Level::warning,
+          store + " lacks an index, which the next member that starts builds while all writes wait: " +
+              missing.front()};
 }
 
 }  // namespace ringside::store

@@ -10,9 +10,9 @@
 //     changed  bigint  time of the last write
 //     alarm    bigint  when the app gets a request for the key; 0: never
 //     slice    bigint  keys::Slice of the key, as in all tables that have a key
-//     alarm_trace  bytes  the span that has set the alarm; null: none. An earlier version leaves it unchanged
-//     next_message  bigint  keys::next_due() of the key's outbox. An earlier version leaves it unchanged
-//     streams_until bigint  keys::Streams::expires; 0: the key has none. An earlier version leaves it unchanged
+//     alarm_trace  bytes  the span that has set the alarm; null: none
+//     next_message  bigint  keys::next_due() of the key's outbox
+//     streams_until bigint  keys::Streams::expires; 0: the key has none
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
 //   ringside_messages  one keys::Message for each row; `request` is described at MessageRows in engines.hpp
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
@@ -30,14 +30,14 @@
 
 namespace ringside::store {
 
-// The format changes only if earlier versions could not use the tables any more. Added columns do not change it.
-inline constexpr int plain_format = 1;
-inline constexpr int distributed_format = 2;  // each primary key includes the slice, and no slice is unknown
+// Any change of the tables needs two new numbers. A store of another format is refused (decisions/0100).
+inline constexpr int plain_format = 3;
+inline constexpr int distributed_format = 4;  // each primary key includes the slice
 
 // The generation of a store while copy() fills it for the first time, and after that has failed.
 inline constexpr keys::Generation unfinished = -1;
 
-// The row of ringside_store.
+// The row of ringside_store. Only its first three columns are the same in all formats.
 struct Identity {
   std::string id;
   std::int64_t format = plain_format;
@@ -48,7 +48,7 @@ struct Identity {
 // What a store has now.
 struct Contents {
   std::optional<Identity> identity{};  // read it before `parts`: it is written after them
-  std::set<std::string> parts{};       // names of tables and indexes, and of columns as TABLE.COLUMN
+  std::set<std::string> parts{};       // names of tables and indexes
 };
 
 struct ColumnTypes {
@@ -65,18 +65,13 @@ struct Expected {
 };
 
 // Returns the statements that create what the store lacks, except the row of ringside_store. Fails if this
-// ringside must not use the store. `where` describes it for messages.
+// ringside must not use the store. `where` describes it for messages. A store that has the row may lack only
+// indexes, unless it is replaced.
 [[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, const ColumnTypes&,
                                                              const std::string& where, const Expected&);
 
 [[nodiscard]] Failure unfinished_copy(const std::string& where);
 [[nodiscard]] Failure without_tables(const std::string& where);
-// Fails unless a store can be read as it is. `missing` is a result of missing_parts().
-[[nodiscard]] Answer<void> check_readable(const Contents&, const std::vector<std::string>& missing,
-                                          const std::string& where);
-
-// Whether this result of missing_parts() only adds an index.
-[[nodiscard]] bool creates_index(const std::string& statement);
 
 // Whether the store is to be given to `app`: it was created without one, as by `ringside state check --write`.
 [[nodiscard]] inline bool is_unclaimed(const Contents& has, const std::string& app) {

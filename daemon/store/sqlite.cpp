@@ -42,6 +42,8 @@ class File final : public SqlStore, SqliteConnection {
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
     if (auto opened = open_for_writing(path_); !opened) return opened;
+    // The switch to WAL mode writes to the file, and a store that is refused must stay as it is.
+    if (const auto contents = read_contents({options_.app}); !contents) return contents.error();
     const char* const safety =
         options_.fsync == Millis::zero() ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
     for (const char* const each :
@@ -157,9 +159,9 @@ class File final : public SqlStore, SqliteConnection {
                                        WHERE slice = ?1 AND (alarm, key) > (?2, ?3) AND alarm < ?4 AND alarm > 0
                                        ORDER BY alarm, key LIMIT ?5)");
     const keys::Alarm start{{}, scan.from};
-    for (int slice = scan.after ? scan.after->slice : keys::unknown_slice;
+    for (int slice = scan.after ? scan.after->slice : 0;
          is_good && has_any && !page.last && std::cmp_less(slice, keys::slice_count); ++slice) {
-      if (slice != keys::unknown_slice && !scan.slices[static_cast<std::size_t>(slice)]) continue;
+      if (!scan.slices[static_cast<std::size_t>(slice)]) continue;
       const keys::Alarm& after = scan.after && scan.after->slice == slice ? scan.after->alarm : start;
       is_good = execute(
           query,
@@ -259,8 +261,9 @@ class File final : public SqlStore, SqliteConnection {
     if (auto opened = open_for_reading(); !opened) return opened;
     const auto contents = read_contents({options_.app});
     if (!contents) return contents.error();
-    identity_ = contents->first.identity.value_or(Identity());
-    return check_readable(contents->first, contents->second, path_);
+    if (!contents->first.identity) return without_tables(path_);
+    identity_ = *contents->first.identity;
+    return {};
   }
 
   [[nodiscard]] Answer<void> check_place() const {
@@ -332,7 +335,7 @@ class File final : public SqlStore, SqliteConnection {
                                        next_message, streams_until)
            VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)
            ON CONFLICT (key) DO UPDATE
-           SET version = excluded.version, value = excluded.value, slice = excluded.slice, alarm_trace = excluded.alarm_trace,
+           SET version = excluded.version, value = excluded.value, alarm_trace = excluded.alarm_trace,
                type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
                next_message = excluded.next_message, streams_until = excluded.streams_until
            WHERE ringside_state.version = excluded.was)";

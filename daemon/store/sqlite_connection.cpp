@@ -133,16 +133,11 @@ const Statement& SqliteConnection::cached(std::string_view sql) {
 Answer<SqliteConnection::ContentsAndMissing> SqliteConnection::read_contents(const Expected& expected) const {
   Contents has;
   const auto add = [&](const ResultRow& row) { has.parts.emplace(row.text(0)); };
-  if (!execute(compile(R"(SELECT name FROM sqlite_master UNION ALL SELECT m.name || '.' || c.name
-                          FROM sqlite_master AS m, pragma_table_info(m.name) AS c WHERE m.name LIKE 'ringside%')"),
-               {}, add))
-    return failure();
+  if (!execute(compile("SELECT name FROM sqlite_master"), {}, add)) return failure();
   const auto identify = [&](const ResultRow& row) {
     has.identity = {std::string(row.text(0)), row.number(1), std::string(row.text(2)), row.number(3)};
   };
-  const char* const sql = has.parts.contains("ringside_store.generation")
-                              ? "SELECT id, format, app, generation FROM ringside_store LIMIT 1"
-                              : "SELECT id, format, app, 0 FROM ringside_store LIMIT 1";
+  const char* const sql = "SELECT *, 0 FROM ringside_store LIMIT 1";  // another format may have no generation
   if (has.parts.contains("ringside_store") && !execute(compile(sql), {}, identify)) return failure();
   auto missing = missing_parts(has, {"text", "BLOB", "next_message, key, slice"}, path_, expected);
   if (!missing) return std::move(missing).error();

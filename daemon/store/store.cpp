@@ -87,7 +87,7 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
   const keys::Row& row = write.row;
   const Bytes value = row.value ? Bytes{row.value->bytes()} : Bytes{};
   const std::string_view type = row.value ? std::string_view(row.value->type()) : "";
-  // A row without a value lasts as long as its other parts, or an earlier version would delete it.
+  // A row without a value lasts as long as its other parts, or each sweep would read it in vain.
   const WallTime streams_until = row.streams ? row.streams->expires : WallTime{};
   const WallTime expires = row.value    ? row.expires
                            : row.outbox ? WallTime{}
@@ -140,7 +140,6 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
   std::map<keys::RepeatId, keys::StoredResponsePtr> there;
   auto done = select_answers(wanted, [&there](const ResultRow& row) {
     const auto id = keys::parse_repeat_id(row.text(0)).value_or(keys::RepeatId{});
-    if (row.number(2) == 0) return;  // a receipt that an earlier version's restore has cancelled
     there[id] = std::make_shared<const keys::StoredResponse>(
         keys::StoredResponse{id, std::string(row.text(1)), row.time(2)});
   });

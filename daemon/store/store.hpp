@@ -148,13 +148,13 @@ struct Options {
   std::string app{};     // id of the app that owns the state; another app's store is refused. Empty: no check
   Millis fsync{1000};    // SQLite: time between syncs; a power cut may lose unsynced writes. 0: each commit
   Millis lock_wait{10};  // PostgreSQL: how long a write waits for a locked row, delaying all other writes
-  // What opening may do to the tables in PostgreSQL; each includes the former. Earlier versions of ringside cannot
-  // use distributed tables. With `nothing` the store is only read, also a file, and must need no conversion.
+  // What opening may do to the tables in PostgreSQL; each includes the former. With `nothing` the store is only
+  // read, also a file.
   enum class Prepares : std::uint8_t { nothing, tables, distribution } prepares = Prepares::distribution;
   std::shared_ptr<Password> password = std::make_shared<Password>();  // never null
 };
 
-// Opens a Store for a server, on any thread. Server 0 must be opened first: that creates or converts the tables.
+// Opens a Store for a server, on any thread. Server 0 must be opened first: that creates the tables.
 using Connector = std::function<Answer<std::unique_ptr<Store>>(keys::ServerId)>;
 [[nodiscard]] Connector connector(const Options&);
 // Opens a single Store, for server 0.

@@ -62,7 +62,6 @@ Json member_since(const Poll& before, const Json& member, double seconds) {
     row[counter + std::string("_per_s")] = rate(counter);
   row["p99_ms"] = p99_ms(then.at("latency"), now.at("latency"));
   row["in_flight"] = now.at("in_flight");
-  if (!now.contains("waiting")) return row;  // a member of an earlier version
   row["app_p99_ms"] = p99_ms(then.at("app_latency"), now.at("app_latency"));
   row["waiting"] = now.at("waiting");
   return row;
@@ -73,7 +72,7 @@ Json changes_between(const Poll& before, const Poll& now) {
   Json members = Json::array();
   for (const Json& member : now.cluster.at("members"))
     members.push_back(member_since(before, member, seconds));
-  Json keys = now.cluster.value("slow_keys", Json::array());
+  Json keys = now.cluster.at("slow_keys");
   while (keys.size() > top_keys) keys.erase(keys.size() - 1);
   return {{"asked", now.cluster.at("asked")},
           {"answered", now.cluster.at("answered")},

@@ -36,7 +36,7 @@ import measure  # noqa: E402
 import peers  # noqa: E402
 import postgres  # noqa: E402
 from cluster import fetch  # noqa: E402
-from due_alarms import FIRST_VERSION  # noqa: E402
+from due_alarms import FIRST_VERSION, slice_of  # noqa: E402
 from overload import metrics  # noqa: E402
 from processes import free_port, resident_bytes  # noqa: E402
 from proxies import Bench, Scenario  # noqa: E402
@@ -240,8 +240,8 @@ def write_values(file, keys, size):
     """Straight into the file: requests would take much longer."""
     value = b"x" * size
     with contextlib.closing(sqlite3.connect(file)) as store, store:
-        store.executemany("INSERT INTO ringside_state (key, version, was, value, type, expires, changed) VALUES (?, ?, 0, ?, '', 0, 0)",
-                          ((key, FIRST_VERSION, value) for key in keys))
+        store.executemany("INSERT INTO ringside_state (key, version, was, value, type, expires, changed, slice) VALUES (?, ?, 0, ?, '', 0, 0, ?)",
+                          ((key, FIRST_VERSION, value, slice_of(key)) for key in keys))
 
 
 def read_all(host, keys, options):

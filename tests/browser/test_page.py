@@ -237,7 +237,7 @@ class Shared(SharedClusterTest):
         self.assertTrue(page.run("return first === document.querySelector('#members tr')"))
         self.assertRegex(page.member("web-199"), r"1,000\s+0\s")  # requests and errors a second
 
-    def test_slow_keys_of_older_members_cut_keys_and_the_focus(self):
+    def test_slow_keys_that_are_cut_and_the_focus(self):
         page = Page(self, self.a)
         page.shows("#members", "alive")
         page.run("""
@@ -245,14 +245,10 @@ class Shared(SharedClusterTest):
             showCluster = (real => { window.inject = real; return () => {}; })(showCluster);  // no more answers of the daemon
             const entry = (key, bytes) => ({key, bytes, node: "a", requests: 1, waiting: 0, running: 0, waited_ms: 0, app_ms: 5, commit_ms: 0});
             const members = structuredClone(cluster.members);
-            const {report} = members.find(member => member.name === "b");
-            for (const name of ["slow_keys", "longest_wait_ms"]) delete report[name];
-            for (const name of ["waiting", "app_latency"]) delete report.traffic[name];
             members[0].report.longest_wait_ms = 1000;  // of a request without a key
             window.answer = {node: "a", asked: 3, answered: 3, members,
               slow_keys: [entry("k".repeat(128), 500), entry("k".repeat(128), 500), entry("one", 3), entry("two", 3)]};
             inject(answer);""")
-        self.assertIn("without b", page.text("#slow-panel"))
         self.assertEqual(page.text("#notices"), "a: requests have waited up to 1.0 s for their turn, the app or the store.")
         self.assertNotRegex(page.text("main"), "NaN|undefined")
         self.assertEqual(page.run("return [...document.querySelectorAll('#slow button')].map(key => key.disabled)"), [True, False, False])

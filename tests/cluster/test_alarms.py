@@ -122,20 +122,6 @@ class Alarms(ClusterTest):
         wrong = host.get("/v1/state/put", method="PUT", body=b"7", headers={"Ringside-Alarm": "soon"})
         self.assertEqual((wrong.status, "such as 30s" in wrong.json()["detail"]), (400, True))
 
-    def test_a_file_of_an_earlier_version_can_have_alarms(self):
-        store = sqlite3.connect(self.folder / "state.db")
-        store.executescript("""
-            CREATE TABLE ringside_store (id TEXT NOT NULL, format INTEGER NOT NULL, app TEXT NOT NULL);
-            INSERT INTO ringside_store VALUES ('1', 1, '');
-            CREATE TABLE ringside_state (key TEXT PRIMARY KEY, version INTEGER NOT NULL, was INTEGER NOT NULL, value BLOB, type TEXT NOT NULL,
-                                         expires INTEGER NOT NULL, changed INTEGER NOT NULL);
-            INSERT INTO ringside_state VALUES ('k', 16777216, 0, x'35', '', 0, 0);
-        """)
-        store.close()
-        host = self.start(store=f"file:{self.folder}/state.db")
-        self.post(host, "k", Ringside_Alarm="1ms")
-        self.wait_state(host, "k", b"6")
-
     def test_a_copy_of_a_store_has_the_alarms_of_keys_without_a_value(self):
         host = self.start()
         self.post(host, "k", Ringside_Alarm="1h")

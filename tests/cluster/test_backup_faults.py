@@ -100,8 +100,8 @@ class Faults:
         self.command("state", "check", "--write", store)
         value = f"zeroblob({size})" if store.startswith("file:") else f"CAST(repeat('x', {size}) AS bytea)"
         self.query(store, f"""WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < {keys})
-                              INSERT INTO ringside_state (key, version, was, value, type, expires, changed)
-                              SELECT '{prefix}' || n, 16777216, 0, {value}, '', 0, 0 FROM numbers""")
+                              INSERT INTO ringside_state (key, version, was, value, type, expires, changed, slice)
+                              SELECT '{prefix}' || n, 16777216, 0, {value}, '', 0, 0, n % 4096 FROM numbers""")
 
     def met_by_member(self, store):
         """What a member finds: "nothing", "refused", or the number of keys."""

@@ -78,8 +78,8 @@ class WholeStores(Members):
 
     def test_the_rows_about_running_apps_are_neither_copied_nor_replaced(self):
         def write_own(key):
-            self.query(self.store, f"""INSERT INTO ringside_state (key, version, was, value, type, expires, changed)
-                                       VALUES ('{key}', 1, 0, 'process', 'application/vnd.ringside.own', 0, 0)""")
+            self.query(self.store, f"""INSERT INTO ringside_state (key, version, was, value, type, expires, changed, slice)
+                                       VALUES ('{key}', 1, 0, 'process', 'application/vnd.ringside.own', 0, 0, 0)""")
 
         self.command("state", "check", "--write", self.store)
         write_own("before")

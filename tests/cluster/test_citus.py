@@ -83,14 +83,12 @@ class Distribution(OnCitus):
     def test_three_members_that_start_at_once_distribute_the_tables(self):
         self.check_first_start("abc")
 
-    def check_existing_store(self, change=None):
+    def test_an_existing_store_is_distributed_with_its_values_responses_and_alarms(self):
         """The store of a plain server is restored at the coordinator."""
         with Postgres(fsync=False, folder_of_programs=installation()) as plain:
             self.start(plain.store(), "a")
             self.fill()
             self.stop()
-            if change:
-                plain.sql(change)
             dump = subprocess.check_output([plain.programs / "pg_dump", plain.url])
         subprocess.run([installation() / "psql", "-Xq", "-v", "ON_ERROR_STOP=1", self.database.url], input=dump, check=True,
                        stdout=subprocess.DEVNULL)
@@ -99,14 +97,6 @@ class Distribution(OnCitus):
         self.assert_filled()
         self.database.sql("UPDATE ringside_state SET alarm = 1, value = '0', version = version + 16777216")  # as a former owner would
         self.wait_alarms(OTHERS)
-
-    def test_an_existing_store_is_distributed_with_its_values_responses_and_alarms(self):
-        self.check_existing_store()
-
-    def test_a_store_without_slices_is_distributed_with_its_values_responses_and_alarms(self):
-        self.check_existing_store("DROP TABLE ringside_messages, ringside_streams, ringside_chunks; "
-                                  "ALTER TABLE ringside_state DROP slice, DROP next_message, DROP streams_until; "
-                                  "ALTER TABLE ringside_answers DROP slice")
 
     def test_a_url_of_a_worker_is_refused(self):
         code, out, _ = run("state", "check", self.database.workers[0].store(), "--write", timeout=WAIT_SECONDS)

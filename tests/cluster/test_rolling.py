@@ -1,15 +1,12 @@
 """Planned changes lose no request: members are restarted one after the other, added and removed, under an open load of GETs and
 POSTs. Afterwards the sent requests are compared with the apps' journals (tests/support/ledger.py).
 
-With RINGSIDE_OLD_BINARY, a ringside of an earlier version, a cluster is upgraded in the same way (fault B18).
-
 RINGSIDE_LOAD_RATE requests a second (500), RINGSIDE_ROLLING_ROUNDS rounds (1); `scripts/dev nightly rolling` runs twenty. The
 goal is 3,000 a second on an idle machine.
 """
 import os
 import signal
 import sys
-import unittest
 
 import pytest
 
@@ -21,7 +18,6 @@ from open_load import OpenLoad  # noqa: E402
 
 pytestmark = pytest.mark.data_plane
 RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 500))
-OLD = os.environ.get("RINGSIDE_OLD_BINARY")
 ROUNDS = int(os.environ.get("RINGSIDE_ROLLING_ROUNDS", 1))
 
 
@@ -93,19 +89,6 @@ class Rolling(ClusterTest):
             host.start_daemon()
             self.cluster.wait_ready(host)
             self.go_on(load)
-
-    @unittest.skipUnless(OLD, "no RINGSIDE_OLD_BINARY, a ringside of an earlier version")
-    def test_five_members_upgraded_one_by_one_and_taken_back_lose_and_repeat_nothing(self):
-        hosts = [self.add(name) for name in "abcde"]
-        for host in hosts:
-            host.binary = OLD
-        load = self.begin(hosts)
-        for binary in (self.cluster.binary, OLD):
-            for host in hosts:
-                host.binary = binary
-                self.restart([host], load)
-                self.cluster.wait_agreed(hosts=hosts)  # old and new, about members and owners
-        self.settle(load)
 
     def test_from_three_members_to_six_and_back_loses_and_repeats_nothing(self):
         hosts = [self.add(name) for name in "abc"]

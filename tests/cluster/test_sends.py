@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 MESSAGE_BYTES, OUTBOX_MESSAGES, OUTBOX_BYTES = 256 * 1024, 2000, 8 * 1024 * 1024
 OUTBOX_IN_FLIGHT, RECEIVER_IN_FLIGHT, RECEIVER_WAITING = 16, 8, 1000
 LATER = {"Ringside_Delay": "1h"}
-FORGED = {"Ringside-Message-Id": "0123456789abcdef" * 2, "Ringside-Sender": "bank", "Ringside-Message-Key": "other"}
+FORGED = {"Ringside-Message-Id": "0123456789abcdef" * 2, "Ringside-Sender": "bank"}
 
 
 def seconds_of(text):
@@ -55,7 +55,7 @@ class Core:
             tags = [state(self.a, each, "PUT", b"1")["ETag"] for each in (key, receiver)]
             [message] = self.send_from(key, receiver, b"m")
             got = hold.arrived()
-            self.assertEqual((got.host, got.id, got.headers["Ringside-Sender"], got.headers["Ringside-Message-Key"]), (host, message, key, None))
+            self.assertEqual((got.host, got.id, got.headers["Ringside-Sender"]), (host, message, key))
             self.assertEqual([self.listed(key, "id"), self.listed(key, "receiver"), self.listed(receiver)], [[message], [receiver], []])
             self.assertNotEqual(state(self.a, key)["ETag"], tags[0])
             hold.release()

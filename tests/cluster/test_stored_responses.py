@@ -398,27 +398,6 @@ class Erasure(TwoHosts):
         wait_until(lambda: "DELETE" in calls, WAIT_SECONDS, "the actor is deactivated", [host.daemon])
         self.assertEqual(state(host, "dapr/user/1").status, 404)
 
-    def test_an_owner_of_an_earlier_version_makes_the_command_fail(self):
-        class Earlier(http.server.BaseHTTPRequestHandler):
-            """Ignores parameters."""
-
-            def do_DELETE(self):
-                self.send_response(204 if self.command == "DELETE" else 405)
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-            do_POST = do_DELETE
-
-            def do_GET(self):
-                self.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n{"keys": []}')
-
-            def log_message(self, *_):
-                pass
-
-        code, _, text = run("state", "rm", "--all", "k", "--addr", serve(self, Earlier), timeout=WAIT_SECONDS)
-        self.assertEqual(code, 1)
-        self.assertIn("earlier version", text)
-
 
 if __name__ == "__main__":
     unittest.main()

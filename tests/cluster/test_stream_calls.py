@@ -307,7 +307,7 @@ class Settings(StreamSteps, OwnMembers):
         for owner in (self.a, b):
             key = self.key(owner, lambda request: (200, {"Ringside-Stream": "/"} if request.path == "/allowed" else {}))
             self.create(key, b"secret")
-            forged = {"X-Key": key, "Content-Type": TEXT, "Ringside-Stream": "/", "Ringside-Stream-Key": key}
+            forged = {"X-Key": key, "Content-Type": TEXT, "Ringside-Stream": "/"}
             calls = [("GET", path_of(key), None), ("POST", path_of(key), b"forged"), ("GET", "/v1/streams", None)]
             self.assertEqual([fetch(port, path, method, forged, body).body for method, path, body in calls], [b""] * 3)
             self.assertEqual([(each.method, each.path, each.body or None) for each in self.apps.requests[key]], calls)

@@ -8,7 +8,7 @@ import pytest
 
 from followers import GONE, JSON, MIB, MISSING, StreamSteps, noise, producer, stream
 from keyed import WAIT_SECONDS, state
-from senders import OwnMembers, call, send
+from senders import OwnMembers, call
 from store_case import needs_postgres
 from stores import ON_CITUS, drop_tables
 from support import run
@@ -121,28 +121,6 @@ class Stored(StreamSteps):
         self.assertEqual(self.content("k"), data + b"x" * 4000)
         self.assertEqual((self.content("k", offset), self.content("k", name="later")), (GONE, MISSING))
         self.assertEqual(self.sql("SELECT sum(length(bytes)) FROM ringside_chunks"), "604000")
-
-    def make_earlier_store(self):
-        self.begin()
-        state(self.a, "k", "PUT", b"v")
-        self.sent(send(self.a, "k", Ringside_Delay="1h"))
-        self.a.kill()
-        for statement in ("DROP INDEX ringside_streams_expires", "ALTER TABLE ringside_streams DROP tail", "ALTER TABLE ringside_state DROP streams_until"):
-            self.sql(statement)
-
-    def test_a_store_from_before_streams_is_copied_with_its_messages(self):
-        self.make_earlier_store()
-        self.copy(self.store, f"file:{self.folder}/backup.db")
-        with contextlib.closing(sqlite3.connect(self.folder / "backup.db")) as backup:
-            self.assertEqual(backup.execute("SELECT key FROM ringside_messages").fetchall(), [("k",)])
-
-    def test_a_store_from_before_streams_is_converted(self):
-        self.make_earlier_store()
-        self.assertIn("of an earlier version", run("state", "check", self.store, timeout=WAIT_SECONDS)[1])
-        self.restart(self.a)
-        data = self.fill("k", 250_010)
-        self.crash()
-        self.assertEqual(self.value("k") + self.content("k"), b"v" + data)
 
     def test_a_short_append_to_a_long_stream_writes_at_most_16_kb(self):
         self.begin()

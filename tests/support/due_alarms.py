@@ -13,8 +13,7 @@ def slice_of(key):
 
 
 def write_alarms(file, keys, after):
-    """New keys, whose alarms are spread over one second that begins in `after` seconds. Returns that time, as time.time().
-    The rows have their slices, as those that a member writes. Alarms without one are in one place of the index, and so are faster."""
+    """New keys, whose alarms are spread over one second that begins in `after` seconds. Returns that time, as time.time()."""
     slices = [slice_of(key) for key in keys]  # slow for many keys, so it must not count towards `after`
     first = int((time.time() + after) * 1000)
     with contextlib.closing(sqlite3.connect(file, timeout=20)) as store, store:

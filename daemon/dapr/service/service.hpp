@@ -58,7 +58,7 @@ class Service {
 [[nodiscard]] keys::Place place_of_actor(const api::View&, std::string_view key);
 
 // A reminder is a message of its actor to itself. The stored document keeps its name, with a time that never comes.
-// So a member of an earlier version can still replace and unregister it, and the removal of the value ends it.
+// So `ringside state import` can replace it, and the removal of the value ends it.
 
 // Decodes the value of an actor's key, with the reminders of its outbox. nullopt: it is not an actor's document.
 [[nodiscard]] std::optional<Document> document_in(const keys::Seen&);

@@ -13,6 +13,7 @@
 
 #include "daemon/api/api.hpp"
 #include "daemon/api/view.hpp"
+#include "daemon/base/cluster_id.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/rng.hpp"
 #include "daemon/config/config.hpp"
@@ -198,7 +199,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   // Returns the hashes by which two peers check that they share a cluster. `server` names the accepting peer.
   [[nodiscard]] http2::ClusterMark cluster_mark(const std::string& server) const {
     const auto hash = [](const std::string& text) { return text.empty() ? 0 : ring::fingerprint32(text); };
-    return {hash(view->cluster), hash(view->cluster_app), hash(server)};
+    return {hash(view->cluster + " " + std::string(member_protocol)), hash(view->cluster_app), hash(server)};
   }
   [[nodiscard]] http2::Settings peer_settings(const std::string& server) const {
     http2::Settings settings = link_settings;

@@ -26,7 +26,7 @@ api::Problem problem_of(api::Code code, std::string detail) {
 void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
-  from_member = here_only = goes_to_host = begins = spills = is_own_ = ends_message = false;
+  from_member = here_only = begins = spills = is_own_ = ends_message = false;
   offered_to.clear();
   load.clear();
   named_holder.clear();
@@ -120,14 +120,11 @@ void IncomingRequest::take_state_call() {
 void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& from) {
   clear();
   from_member = true;
-  auto text = http::find(from.fields, http::Name::ringside_key);
-  if (!text) text = http::find(from.fields, "ringside-message-key");
-  if (!text) text = http::find(from.fields, "ringside-stream-key");
+  const auto text = http::find(from.fields, http::Name::ringside_key);
   if (!text || !http::percent_decode(*text, key)) key.clear();
   head.assign(from);
   take_metadata(head.get(), true, metadata);
-  here_only = !metadata.node.empty() || (metadata.offer && !metadata.stays);
-  if (metadata.visits) metadata.stays = false;
+  here_only = !metadata.node.empty() || (metadata.offer && !metadata.stays && !metadata.to_holder);
   follow_detour(view);
 }
 

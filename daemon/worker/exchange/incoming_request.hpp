@@ -107,9 +107,6 @@ struct IncomingRequest {
   std::string key;           // empty: the request is for a member, not for a key
   bool from_member = false;  // another ringside has sent the request
   bool here_only = false;    // for this node's app, regardless of the key's owner
-  // The key is placed at a member other than its ring owner (keys::Place::Rule::host). The attempt names that
-  // member in Ringside-Node, because an older ringside would otherwise pass the request on to the ring owner.
-  bool goes_to_host = false;
   // At the entry: the request may begin a session or a key, or its route has `spill` (stages/room.hpp).
   bool begins = false, spills = false;
   std::string offered_to;       // the address to which the request is offered; empty: none

@@ -40,13 +40,7 @@ void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequ
   if (head_.authority.empty() && (!to_app || app_protocol == AppProtocol::h2c))
     head_.authority = context.view->name;
   if (!to_ringside && !metadata.client.empty()) put_forwarded(head_, metadata.client, metadata.secured);
-  // An earlier version refuses a request without Ringside-Key. It would store no receipt for a message, and would
-  // take a call of /v1/messages or /v1/stream for one of /v1/state.
-  if (to_ringside && (request.is_delivery() || request.is_message_call()))
-    add("Ringside-Message-Key", key_);
-  else if (to_ringside && request.is_stream_call())
-    add("Ringside-Stream-Key", key_);
-  else if (!request.key.empty() && (to_ringside || !metadata.keyless))
+  if (!request.key.empty() && (to_ringside || !metadata.keyless))
     fields.push_back({"Ringside-Key", key_, http::Name::ringside_key});
   // The id of an alarm is only its time, which other keys may share.
   if (request.is_delivery() && !http::find(from.fields, http::Name::ringside_alarm))
@@ -100,12 +94,8 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (detour && state.routing().to_holder()) add("Ringside-Holder", state.routing().owner());
   if (!request.offered_to.empty() && !detour && request.offered_to == state.routing().owner_address())
     add("Ringside-Offer", request.offer);
-  // This request is a visit: it goes to the holder without prolonging the stay. Ringside-Visit is a separate
-  // field, so that an older ringside ignores it and still serves the request.
-  if (!request.stays() && to_holder) {
-    add("Ringside-Stay", "held");
-    add("Ringside-Visit", "1");
-  }
+  // This request is a visit: it goes to the holder without prolonging the stay.
+  if (!request.stays() && to_holder) add("Ringside-Stay", "visit");
   if (metadata.secured && !metadata.client.empty()) head_.fields.push_back({"Ringside-Secured", "1"});
   if (metadata.response_timeout) {
     response_timeout_ = print_duration(*metadata.response_timeout);
@@ -114,7 +104,6 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (!request.node.empty()) {
     add("Ringside-Node", request.node);
   } else {
-    if (request.goes_to_host) add("Ringside-Node", state.routing().owner());
     // A holder checks its stay: a refusal for its ring would count as the end of that. `none` is raised for a
     // relaying member, which would otherwise serve the request.
     const bool checks_key = to_holder || (detour && metadata.check == config::ForwardCheck::none);

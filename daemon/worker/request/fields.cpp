@@ -97,7 +97,7 @@ bool take_hex(std::string_view text, std::uint32_t& number) {
   return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
 }
 
-// Reads Ringside-Check: what the entry node wants this node to check. A newer ringside may send other words.
+// Reads Ringside-Check: what the entry node wants this node to check.
 // For an unknown word the default applies: the key's ownership is checked.
 void take_check(std::string_view value, Metadata& metadata) {
   const auto word = take_until(value, ' ');
@@ -127,10 +127,10 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-held")) {
     metadata.held = true;
   } else if (http::equals_ignore_case(name, "ringside-turn")) {
-    metadata.turn = routes::parse_turn(value).value_or(routes::Turn::exclusive);  // a newer ringside's word
+    metadata.turn = routes::parse_turn(value).value_or(routes::Turn::exclusive);
   } else if (http::equals_ignore_case(name, "ringside-stay")) {
-    metadata.stays = true;
-    metadata.to_holder = value == "held";
+    metadata.stays = value != "visit";
+    metadata.to_holder = value == "held" || value == "visit";
   } else if (http::equals_ignore_case(name, "ringside-stay-time")) {
     if (const auto time = parse_duration(value))
       metadata.stay_time = std::min(*time, Millis(limits::stay_max));
@@ -142,8 +142,6 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     metadata.holder = value;
   } else if (http::equals_ignore_case(name, "ringside-offer")) {
     take_offer(value, metadata);
-  } else if (http::equals_ignore_case(name, "ringside-visit")) {
-    metadata.visits = true;
   } else if (http::equals_ignore_case(name, "ringside-state-call")) {
     metadata.of_state = true;
   } else if (http::equals_ignore_case(name, "ringside-node")) {
@@ -283,7 +281,7 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  held = stays = to_holder = visits = learns = of_state = has_send_fields = false;
+  held = stays = to_holder = learns = of_state = has_send_fields = false;
   stay_time = limits::stay_idle;
   offer.reset();
   direct = Direct::no;

@@ -72,7 +72,6 @@ struct Metadata {
   bool held = false;       // waits for events by design: a long poll or an event stream
   bool stays = false;      // the key stays on the member that uses it, even if the ring changes
   bool to_holder = false;  // the sender believes that this member is the key's holder (keys/stay.hpp)
-  bool visits = false;     // goes to the holder without prolonging the stay (keys/stay.hpp)
   bool learns = false;     // the route has `learn`: only a response begins a stay
   Direct direct = Direct::no;
   std::string holder;  // the key's holder, as another member has named it for this request; empty: none

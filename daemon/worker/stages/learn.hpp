@@ -161,7 +161,7 @@ class LearnStage final : public Stage {
       obs::log(obs::Level::warn, "key_not_announced",
                {{"owner", member},
                 {"meaning", "other members may not find a new key until the ring changes"},
-                {"remedy", "check that this member can reach the owner, and that it runs the same version"}});
+                {"remedy", "check that this member can reach the owner"}});
     }
     return Next::go;
   }

@@ -37,7 +37,6 @@ Result<api::Query, std::string> query_of(std::string_view target) {
 
 }  // namespace
 
-// Erasure is a POST, which older ringsides refuse. With DELETE they would ignore the erase parameter.
 Result<StateCall::Method, api::Problem> StateCall::method_of(const http::RequestHead& head) {
   if (head.method == "GET") return Method::get;
   if (head.method == "HEAD") return Method::head;

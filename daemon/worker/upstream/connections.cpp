@@ -59,9 +59,7 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
   const bool is_offer = request.offered_to == owner_address && !request.offer_is_final;  // any member will do
-  // No detour if an actor's host is not the key's owner: a member of an older version would pick the owner.
-  const bool may_go_round = (request.node.empty() || !request.session_host.empty()) &&
-                            !request.goes_to_host && !is_offer &&
+  const bool may_go_round = (request.node.empty() || !request.session_host.empty()) && !is_offer &&
                             request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);
   Attempt& attempt = exchange.attempt();

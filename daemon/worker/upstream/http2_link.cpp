@@ -206,8 +206,7 @@ void Http2Link::start_waiting() {
     if (exchange == nullptr) continue;
     if (!*takes) {
       count_answer(*stream);
-      stream->detach().answer(
-          {api::Code::app_protocol, "the owner's ringside is too old to pass on upgrades"});
+      stream->detach().answer({api::Code::app_protocol, "the owner's HTTP/2 settings allow no upgrades"});
     } else if (const auto id = session_.submit_request(exchange->head(), false)) {
       stream->id_ = *id;
       streams_[*id] = std::move(stream);

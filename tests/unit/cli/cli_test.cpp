@@ -49,21 +49,6 @@ TEST_CASE("an unknown command is exit 2, with what was probably meant") {
   CHECK(run_cli({"ring", "--point"}).exit == 2);
 }
 
-TEST_CASE("a former command is exit 2, and its error names a flag that exists") {
-  const auto& [former, command, flag] =
-      GENERATE(table<std::string, std::string, std::string>({{"dist", "ring", "--distribution"},
-                                                             {"heal", "partitions", "--heal"},
-                                                             {"health", "status", "--ready"},
-                                                             {"ranges", "ring", "--ranges"},
-                                                             {"reap", "evict", "--faulty"},
-                                                             {"ui", "top", "--browser"}}));
-  const auto run = run_cli({former});
-  CHECK(run.exit == 2);
-  CHECK_THAT(run.err,
-             StartsWith("ringside: the command '" + former + "' is now `ringside " + command + " " + flag));
-  CHECK_THAT(run_cli({command, "--help"}).out, Contains("      " + flag + " "));
-}
-
 TEST_CASE("a flag that selects a view is refused beside arguments of another view") {
   const auto words = GENERATE(values<std::vector<std::string>>({{"ring", "--points", "--ranges", "a"},
                                                                 {"ring", "--keys", "f", "--ranges", "a"},

@@ -274,11 +274,12 @@ TEST_CASE("top shows each member with what has happened since it looked last") {
       return R"({"self":{"boot_id":")" + life + R"("},"traffic":{"local":)" + times(20) + R"(,"forwarded":)" +
              times(5) + R"(,"received":)" + times(1) + R"(,"errors":)" + times(4) +
              R"(,"in_flight":7,"latency":{"bounds_us":[500,1000],"counts":[)" + times(98) + "," + times(2) +
-             ",0]}}}";
+             R"(,0]},"waiting":3,"app_latency":{"bounds_us":[500],"counts":[)" + times(20) + ",0]}}}";
     };
     api::Response page;
-    page.body = R"({"node":"a","asked":3,"answered":2,"members":[)" + member("a", traffic("x")) + "," +
-                member("b", traffic(std::to_string(asked))) + "," + member("c", "null") + "]}";
+    page.body = R"({"node":"a","asked":3,"answered":2,"slow_keys":[],"members":[)" +
+                member("a", traffic("x")) + "," + member("b", traffic(std::to_string(asked))) + "," +
+                member("c", "null") + "]}";
     return test::http_answer(page);
   });
   const auto run = run_cli({"top", "--times", "1", "--addr", server.address()});
@@ -287,8 +288,8 @@ TEST_CASE("top shows each member with what has happened since it looked last") {
   CHECK(run.out ==
         "NAME  STATUS  APP  KEYS   LOCAL/S  FORWARDED/S  RECEIVED/S  ERRORS/S  P99 MS  APP P99 MS  IN FLIGHT "
         " WAITING\n"
-        "a     alive   up   50.0%  10.0     2.5          0.5         2.0       1.0     -           7         "
-        " -\n"
+        "a     alive   up   50.0%  10.0     2.5          0.5         2.0       1.0     0.5         7         "
+        " 3\n"
         "b     alive   up   50.0%  -        -            -           -         -       -           -         "
         " -\n"
         "c     alive   up   50.0%  -        -            -           -         -       -           -         "

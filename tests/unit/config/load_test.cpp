@@ -399,21 +399,6 @@ TEST_CASE("conflicts name both options, both sources and the remedy") {
   CHECK(of_flags(arguments) == expected);
 }
 
-TEST_CASE("a removed option names what replaces it: in the file, as a flag and as a variable") {
-  const std::string error =
-      "gossip.lifeguard.buddy: the option was removed; leave it out: its default applies, or Ringpop's "
-      "behaviour with gossip.profile: ringpop";
-  CHECK(of_file("gossip:\n  lifeguard: {buddy: false}\n") == "r.yaml:2:15: " + error);
-  CHECK(of_flags({"--gossip-lifeguard-buddy", "false"}) == "--gossip-lifeguard-buddy: " + error);
-  CHECK(of_variable("RINGSIDE_GOSSIP_LIFEGUARD_BUDDY", "false") ==
-        "RINGSIDE_GOSSIP_LIFEGUARD_BUDDY: " + error);
-  CHECK_THAT(of_flags({"--gossip-damping-reuse=1"}), Catch::Contains("gossip.damping.enabled: false"));
-  CHECK(of_file("state: {only: true}\n") ==
-        "r.yaml:1:9: state.only: the option was removed; leave it out: POSTs use kept connections to the app "
-        "wherever that "
-        "is safe");
-}
-
 TEST_CASE("a route with turn needs keys that have one turn at a time") {
   const auto& [arguments, remedy] = GENERATE(table<Arguments, std::string>({
       {{"--state-store=file"}, ""},

@@ -225,11 +225,17 @@ std::vector<std::string> fields_of_config() {
 
 }  // namespace
 
-TEST_CASE("the table has a row for every field of Config that is no removed option, and for nothing more") {
+TEST_CASE("the table has a row for every field of Config that users may set, and for nothing more") {
   std::vector<std::string> rows;
   for (const auto& option : options()) rows.emplace_back(option.path);
   auto fields = fields_of_config();
-  std::erase_if(fields, [](const std::string& field) { return removed_option(field).has_value(); });
+  // These keep their defaults, or follow gossip.profile.
+  const std::regex internal(
+      "gossip.(ping_timeout_min|ping_req_size|heal.(lonely_period|doubt)|catch_up|death_fanout|"
+      "retransmit_mult|full_sync_pause|lifeguard.(health_max|confirmations|suspect_factor|buddy|oversleep)|"
+      "damping.(suppress|reuse|half_life|max_share)|newcomers|verify_newcomers|label_nonce)|"
+      "forward.(retry.backoff|retry.backoff_max|breaker.open)");
+  std::erase_if(fields, [&](const std::string& field) { return std::regex_match(field, internal); });
   CHECK(rows == fields);
 }
 

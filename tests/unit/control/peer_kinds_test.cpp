@@ -26,7 +26,8 @@ TchannelIdentity node_at(const std::string& host_port) {
 
 void introduce(RawPeer& peer, const tchannel::Headers& more) {
   tchannel::Init init;
-  init.headers = {{"host_port", address}, {"process_name", "peer"}};
+  init.headers = {
+      {"host_port", address}, {"process_name", "peer"}, {"ringside_protocol", std::string(member_protocol)}};
   init.headers.insert(init.headers.end(), more.begin(), more.end());
   std::string bytes;
   tchannel::write_init(bytes, tchannel::FrameType::init_req, 1, init);

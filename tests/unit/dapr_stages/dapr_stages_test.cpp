@@ -108,18 +108,16 @@ TEST_CASE("a call does not reach an instance whose state another member has chan
   CHECK_THAT(rig.save().body, Catch::Matchers::Contains("the actor is activated anew"));
 }
 
-TEST_CASE("each attempt of a call goes to a member whose app has the type, and names it") {
+TEST_CASE("each attempt of a call goes to a member whose app has the type") {
   ActorRig rig("bc");
   rig.set_ring("abc");
   rig.choose_hosted_actor();  // `a` owns its key in all three rings
   rig.set_ring("ab");
   rig.call();
   CHECK(rig.at(0).to == "b");
-  CHECK(rig.at(0)["Ringside-Node"] == "b");
   rig.set_ring("ac");
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}});
   CHECK(rig.at(1).to == "c");
-  CHECK(rig.at(1)["Ringside-Node"] == "c");
 }
 
 TEST_CASE("a request whose last host has left is refused, and a call of /v1/state goes to the owner") {
@@ -144,10 +142,10 @@ TEST_CASE("a member without the adapter does not take a reminder's removal for t
   CHECK(rig.serve_writes() == 0);
 }
 
-TEST_CASE("a former host passes on a call that names it") {
+TEST_CASE("a former host passes on a call") {
   ActorRig rig;
   rig.set_ring("c");
-  rig.ask("PUT", call_path, {{"Dapr-Reentrancy-Id", "1"}, {"Ringside-Node", "a"}});
+  rig.ask("PUT", call_path, {{"Dapr-Reentrancy-Id", "1"}});
   CHECK(rig.at(0).to == "c");
 }
 

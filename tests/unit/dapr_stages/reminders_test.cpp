@@ -28,8 +28,8 @@ struct Actor {
     CHECK(dapr::document_in(seen) == document);
     return made.messages.size();
   }
-  // An earlier version knows only the value and the alarm.
-  void change_as_before(const std::function<void(Document&)>& edit) {
+  // `ringside state import` writes only the value and the alarm.
+  void change_by_import(const std::function<void(Document&)>& edit) {
     Document document = seen.value ? dapr::decode(seen.value->bytes()).value() : Document();
     edit(document);
     seen.value = document.empty() ? nullptr : keys::Value::make(encode(document), dapr::document_type);
@@ -75,7 +75,7 @@ TEST_CASE("each reminder is a message of its actor, and a change touches only th
   CHECK((actor.seen.value == nullptr && actor.seen.outbox == nullptr));
 }
 
-TEST_CASE("what an earlier version does to reminders prevails, and the next change converts it") {
+TEST_CASE("what an import does to reminders prevails, and the next change converts it") {
   const Reminder later = reminder("a", 1h), c = reminder("c", 3s);
   for (const auto& [edit, expected] :
        std::vector<std::pair<std::function<void(Document&)>, std::vector<Reminder>>>{
@@ -87,7 +87,7 @@ TEST_CASE("what an earlier version does to reminders prevails, and the next chan
        }) {
     Actor actor;
     actor.change(set_both);
-    actor.change_as_before(edit);
+    actor.change_by_import(edit);
     CHECK(std::ranges::is_permutation(dapr::document_in(actor.seen)->reminders, expected));
     actor.change([](Document&) {});
     CHECK(actor.in_outbox() == expected);

@@ -43,9 +43,9 @@ TEST_CASE("each alarm of the member's slices is read once, before it is due") {
     Member member;
     std::string expected, found;
     for (char key = 'A'; key <= 'z'; ++key) {
-      const auto slice = static_cast<Slice>(static_cast<int>(rng.below(4)) - 1);
+      const auto slice = static_cast<Slice>(rng.below(3));
       member.add({key}, Millis(500 * rng.below(60)), slice);  // many are due exactly at the end of a scan
-      if (slice == 1 || slice == unknown_slice) expected += key;
+      if (slice == 1) expected += key;
     }
     for (Millis now{}; now < 31s; now += limits::alarm_poll + Millis(500 * rng.below(2))) {
       member.store.remove_due(start + now);

@@ -21,7 +21,7 @@ class StoredAlarms {
     auto row = after ? rows_.upper_bound({after->slice, after->alarm.due, after->alarm.key}) : rows_.begin();
     for (; row != rows_.end() && !page.last; ++row) {
       const auto& [slice, due, key] = *row;
-      const bool is_wanted = slice == keys::unknown_slice || scan.slices[static_cast<std::size_t>(slice)];
+      const bool is_wanted = scan.slices[static_cast<std::size_t>(slice)];
       if (!is_wanted || due < scan.from || due >= scan.until) continue;
       page.alarms.push_back({key, due});
       if (std::ssize(page.alarms) == most) page.last = {slice, page.alarms.back()};

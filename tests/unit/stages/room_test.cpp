@@ -249,7 +249,7 @@ TEST_CASE("the entry sends a stream again to the holder that has named itself, a
   const Caller& caller = rig.send({.key = "", .method = "GET", .path = path, .fields = wants_events});
   CHECK(rig.at(0)["Ringside-Direct"] == "wanted");
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Holder", "c"}});
-  CHECK(rig.at(1)["Ringside-Stay"] == "held");
+  CHECK(rig.at(1)["Ringside-Stay"] == (path.starts_with("/room/") ? "held" : "visit"));
   if (GENERATE(false, true))
     rig.at(1).respond(421, {{"Ringside-Error", "not_owner"}});
   else
@@ -278,8 +278,7 @@ TEST_CASE("a holder keeps its key for a request that it sends back, unless that 
   const std::string key = rig.key_of("b");
   rig.service.use_stay(key, [](keys::Stay& stay) { stay.enter(keys::StayUse::request, Clock::now()); });
   const bool visits = GENERATE(false, true);
-  Fields fields{{"Ringside-Stay", "held"}, {"Ringside-Direct", "wanted"}};
-  if (visits) fields.push_back({"Ringside-Visit", "1"});
+  const Fields fields{{"Ringside-Stay", visits ? "visit" : "held"}, {"Ringside-Direct", "wanted"}};
   const Instant before = Clock::now();
   CHECK(
       rig.send(

@@ -223,17 +223,6 @@ TEST_CASE("a receipt outlives its expiry for as long as its message is stored") 
   CHECK(receipts() == 0);
 }
 
-TEST_CASE("a receipt that expires at the epoch counts as none") {
-  Outboxes at(GENERATE(from_range(test::engines())));
-  const keys::RepeatId id = at.send("k", "a").id;
-  keys::Write write = at.write_of("r", {});
-  write.answers = {keys::receipt_of(id, now)};
-  REQUIRE(test::outcomes(at.store->write(std::array{write}, now)) == "s");
-  CHECK(at.response(id, now + 1h) != nullptr);
-  at.place.run("UPDATE ringside_answers SET expires = 0");
-  CHECK(at.response(id, now + 1h) == nullptr);
-}
-
 TEST_CASE("a receipt is made up only for a message that is late and no longer stored") {
   Outboxes at(GENERATE(from_range(test::engines())));
   const Message stored = at.send("k", "a"), gone = at.message("k", "b");

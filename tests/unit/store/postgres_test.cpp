@@ -92,21 +92,17 @@ TEST_CASE("the retry of a write whose reply was lost still tells that its row wa
   CHECK(again->back().was_missing);
 }
 
-TEST_CASE("the source of a copy is read without creating or converting its tables") {
+TEST_CASE("the source of a copy is read without creating what it lacks") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   const test::TempDir folder;
   const store::Options copy{.where = "file:" + folder.path("copy.db")};
   REQUIRE(test::outcomes(open(schema.url(), "")->write(std::vector<Write>{{"k", row(1, "a"), {}}}, now)) ==
           "s");
-  schema.ask("ALTER TABLE ringside_state DROP slice, DROP alarm, DROP alarm_trace, DROP streams_until");
-  schema.ask("DROP TABLE ringside_streams, ringside_chunks");
-  schema.ask("ALTER TABLE ringside_store DROP generation");
+  schema.ask("DROP INDEX ringside_answers_key");
   REQUIRE(store::copy({.where = schema.url()}, copy, false, {}).has_value());
   CHECK(open(copy.where, "")->list("", "", 10, now)->size() == 1);
-  CHECK(
-      schema.ask("SELECT FROM pg_attribute WHERE attrelid = 'ringside_state'::regclass AND attname = 'slice'")
-          .size() == 0);
+  CHECK(schema.ask("SELECT WHERE to_regclass('ringside_answers_key') IS NOT NULL").size() == 0);
 }
 
 TEST_CASE("a table of a later format is refused") {
@@ -191,13 +187,13 @@ TEST_CASE("a server that does not answer makes a write fail, and the next one co
   CHECK(store->read(k)->front().version == writes.front().row.version);
 }
 
-TEST_CASE("a conversion does not queue behind a long transaction, and works once that has ended") {
+TEST_CASE("the build of an index does not queue behind a long transaction, and works once that has ended") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   open(schema.url(), "");
-  schema.ask("ALTER TABLE ringside_answers DROP slice");
+  schema.ask("DROP INDEX ringside_answers_key");
   schema.ask("BEGIN");
-  schema.ask("SELECT FROM ringside_answers");
+  schema.ask("DELETE FROM ringside_answers");
   const auto failure = refused(schema.url());
   CHECK_FALSE(failure.is_lasting);
   CHECK(has(failure, "end the transaction that holds the lock"));
@@ -207,7 +203,7 @@ TEST_CASE("a conversion does not queue behind a long transaction, and works once
   CHECK(store::open({.where = schema.url()}).has_value());
 }
 
-TEST_CASE("a running member that connects again builds no index, but converts a restored store") {
+TEST_CASE("a running member that connects again builds no index, but a starting one does") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   const store::Connector connect = store::connector({.where = schema.url()});
@@ -223,23 +219,18 @@ TEST_CASE("a running member that connects again builds no index, but converts a 
   CHECK_FALSE((*again)->load(k)->front().responses.has_value());
   CHECK_THAT((*again)->status()->warning, Catch::Contains("ringside_answers_key"));
 
-  schema.ask("ALTER TABLE ringside_answers DROP slice");
-  REQUIRE(connect(0).has_value());
+  open(schema.url(), "");
   CHECK(has_index());
   CHECK((*again)->status()->warning.empty());
 }
 
-TEST_CASE("a store that is too old to be read as it is, is refused with the command that converts it") {
+TEST_CASE("a store that lacks an index can be read") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   open(schema.url(), "");
   const store::Options reading{.where = schema.url(), .prepares = store::Options::Prepares::nothing};
   schema.ask("DROP INDEX ringside_answers_key");
   CHECK(store::open(reading).has_value());
-  schema.ask(GENERATE("ALTER TABLE ringside_state DROP alarm", "ALTER TABLE ringside_streams DROP forks"));
-  const auto opened = store::open(reading);
-  REQUIRE_FALSE(opened.has_value());
-  CHECK(has(opened.error(), "--write"));
 }
 
 TEST_CASE("locked rows are named, and the others of their batch are stored") {
@@ -253,7 +244,7 @@ TEST_CASE("locked rows are named, and the others of their batch are stored") {
   schema.ask("BEGIN");
   schema.ask("SELECT FROM ringside_state WHERE key = 'a' FOR SHARE");
   schema.ask("DELETE FROM ringside_state WHERE key = 'c'");
-  schema.ask("INSERT INTO ringside_state VALUES ('d', 1, 0, NULL, '', 0, 0, 0)");
+  schema.ask("INSERT INTO ringside_state VALUES ('d', 0, 1, 0, NULL, '', 0, 0)");
   schema.ask("SELECT FROM ringside_answers FOR UPDATE");
   const std::vector<Write> writes{{"a", second, first.version},
                                   {"b", second, first.version},

@@ -5,24 +5,21 @@
 namespace ringside::scan_alarms_test {
 namespace {
 
-using namespace std::chrono_literals;
 using Alarms = std::vector<keys::Alarm>;
 
 constexpr WallTime now = test::store_now;
 
-void write(store::Store& store, const Alarms& alarms, std::int64_t count = 1) {
+void write(store::Store& store, const Alarms& alarms) {
   std::vector<keys::Write> writes;
   for (const auto& [key, due] : alarms)
-    writes.push_back({key,
-                      {test::store_row(count, "").version, nullptr, now, due},
-                      test::store_row(count - 1, "").version});
+    writes.push_back(
+        {key, {test::store_row(1, "").version, nullptr, now, due}, test::store_row(0, "").version});
   REQUIRE(test::outcomes(store.write(writes, now)) == std::string(alarms.size(), 's'));
 }
 
 }  // namespace
 
-TEST_CASE(
-    "the pages of a scan have each alarm of its slices and times once, and those of the unknown slice") {
+TEST_CASE("the pages of a scan have each alarm of its slices and times once") {
   const test::StorePlace place(GENERATE(from_range(test::engines())));
   const auto store = test::open_store(place.where());
   Rng rng(1);
@@ -34,11 +31,9 @@ TEST_CASE(
     const std::string key = "a b" + std::to_string(i);
     if (std::ranges::count(used, keys::slice_of(key)) == 0) continue;
     alarms.push_back({key, rng.chance(1, 10) ? WallTime{} : now + Millis(rng.below(4))});
-    if (alarms.back().due != WallTime{})
-      model.add(i % 10 < 2 ? keys::unknown_slice : keys::slice_of(key), alarms.back());
+    if (alarms.back().due != WallTime{}) model.add(keys::slice_of(key), alarms.back());
   }
   write(*store, alarms);
-  place.run("UPDATE ringside_state SET slice = -1 WHERE key LIKE '%0' OR key LIKE '%1'");
 
   std::size_t later_pages = 0;
   for (int round = 0; round < 40; ++round) {
@@ -60,22 +55,6 @@ TEST_CASE(
     } while (scan.after);
   }
   CHECK(later_pages > 40);
-}
-
-TEST_CASE("a write gives a row of the unknown slice its own slice") {
-  const test::StorePlace place(GENERATE(from_range(test::engines())));
-  const auto store = test::open_store(place.where());
-  const Alarms alarms{{"k", now}};
-  const keys::Slices own = keys::Slices().set(static_cast<std::size_t>(keys::slice_of("k")));
-  const auto scan = [&](const keys::Slices& slices) {
-    return store->scan_alarms({slices, now, now + 1s}, 10)->alarms;
-  };
-  write(*store, alarms);
-  place.run("UPDATE ringside_state SET slice = -1");
-  CHECK(scan(~own) == alarms);
-  write(*store, alarms, 2);
-  CHECK(scan(~own).empty());
-  CHECK(scan(own) == alarms);
 }
 
 }  // namespace ringside::scan_alarms_test

@@ -1,4 +1,4 @@
-// Which tables, columns and indexes a store gets, and which stores are refused.
+// Which tables and indexes a store gets, and which stores are refused.
 #include "daemon/store/schema.hpp"
 
 #include <catch2/catch.hpp>
@@ -10,21 +10,13 @@ using Names = std::set<std::string>;
 using Statements = std::vector<std::string>;
 
 const store::Identity shop{"id", store::plain_format, "shop"};
-const Names before_slices{"ringside_state",       "ringside_state.alarm", "ringside_state_expires",
-                          "ringside_state_alarm", "ringside_answers",     "ringside_answers_expires",
-                          "ringside_answers_key", "ringside_store"};
-const Names since_slices{"ringside_answers.slice",    "ringside_state.slice",
-                         "ringside_state_due",        "ringside_messages",
-                         "ringside_messages_id",      "ringside_streams",
-                         "ringside_chunks",           "ringside_state.alarm_trace",
-                         "ringside_messages_failing", "ringside_state.next_message",
-                         "ringside_state_next",       "ringside_streams.tail",
-                         "ringside_streams_expires",  "ringside_state.streams_until",
-                         "ringside_streams.forks",    "ringside_store.generation"};
 
 Names all_but(const std::string& name = {}) {
-  Names names = before_slices;
-  names.insert(since_slices.begin(), since_slices.end());
+  Names names{"ringside_state",           "ringside_state_expires",    "ringside_state_alarm",
+              "ringside_state_due",       "ringside_state_next",       "ringside_answers",
+              "ringside_answers_expires", "ringside_answers_key",      "ringside_messages",
+              "ringside_messages_id",     "ringside_messages_failing", "ringside_streams",
+              "ringside_streams_expires", "ringside_chunks",           "ringside_store"};
   names.erase(name);
   return names;
 }
@@ -48,32 +40,13 @@ TEST_CASE("an empty store gets all parts, and a complete one gets none") {
     }
 }
 
-TEST_CASE("a store of the earlier version gets only additions, with which that version can still write") {
-  const auto added = missing({shop, before_slices});
-  REQUIRE(added.has_value());
-  CHECK(added->size() == since_slices.size());
-  Statements alterations;
-  for (const std::string& sql : *added)
-    if (!sql.starts_with("CREATE ")) alterations.push_back(sql);
-  CHECK(alterations ==
-        Statements{"ALTER TABLE ringside_answers ADD COLUMN slice bigint NOT NULL DEFAULT -1",
-                   "ALTER TABLE ringside_state ADD COLUMN slice bigint NOT NULL DEFAULT -1",
-                   "ALTER TABLE ringside_state ADD COLUMN alarm_trace bytea",
-                   "ALTER TABLE ringside_state ADD COLUMN next_message bigint NOT NULL DEFAULT 0",
-                   "ALTER TABLE ringside_streams ADD COLUMN tail bytea",
-                   "ALTER TABLE ringside_state ADD COLUMN streams_until bigint NOT NULL DEFAULT 0",
-                   "ALTER TABLE ringside_streams ADD COLUMN forks text NOT NULL DEFAULT ''",
-                   "ALTER TABLE ringside_store ADD COLUMN generation bigint NOT NULL DEFAULT 0"});
-}
-
-TEST_CASE("a creation or conversion that was interrupted is completed") {
+TEST_CASE("a creation that was interrupted is completed") {
   for (const std::string& name : all_but()) {
     CAPTURE(name);
     const auto rest = missing({std::nullopt, all_but(name)});
     REQUIRE((rest.has_value() && rest->size() == 1));
-    CHECK_THAT(rest->front(), Catch::Contains(" " + name.substr(name.find('.') + 1) + " "));
+    CHECK_THAT(rest->front(), Catch::Contains(" " + name + " "));
   }
-  CHECK(missing({shop, {"ringside_state", "ringside_store"}}).has_value());  // a version without responses
 }
 
 TEST_CASE("a store that has lost tables, or is not this member's, is refused for good") {
@@ -89,6 +62,7 @@ TEST_CASE("a store that has lost tables, or is not this member's, is refused for
            {{shop, all_but("ringside_messages")}, "", "ringside_messages was dropped"},
            {{shop, all_but("ringside_streams")}, "", "ringside_streams was dropped"},
            {{shop, all_but("ringside_chunks")}, "", "ringside_chunks was dropped"},
+           {{store::Identity{"id", store::plain_format - 1, "shop"}, all_but()}, "", "an earlier build"},
            {{store::Identity{"id", store::distributed_format + 1, "shop"}, all_but()},
             "",
             "update this ringside"},

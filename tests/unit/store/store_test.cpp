@@ -271,18 +271,6 @@ TEST_CASE("erasure removes the stored responses of its key, except those written
         *keys::erased(*answer(1)));
 }
 
-TEST_CASE("a table of answers in PostgreSQL from an earlier version gets the index for erasure") {
-  if (test::is_without_postgres()) return;
-  test::PostgresSchema schema;
-  (void)open(schema.url(), "");
-  schema.ask("DROP INDEX ringside_answers_key");
-  (void)open(schema.url(), "");
-  CHECK(schema
-            .ask("SELECT 1 FROM pg_indexes WHERE indexname = 'ringside_answers_key' AND schemaname = "
-                 "current_schema()")
-            .size() == 1);
-}
-
 TEST_CASE("after a new generation no row is written that was read before, even if the store lacks its key") {
   const StorePlace place(GENERATE(from_range(engines())));
   const auto store = open(place.where(), "");

@@ -479,13 +479,13 @@ TEST_CASE("an open tunnel does not count towards forward.in_flight_per_owner", "
   CHECK_THAT(first.read_all(), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_CASE("an upgrade is not sent to an owner whose ringside does not support upgrades", "[upgrade]") {
-  ScriptedApp older(http2_answering([](Side& side, http2::StreamId id, const Seen&) {
+TEST_CASE("an upgrade is not sent to an owner whose settings allow no upgrades", "[upgrade]") {
+  ScriptedApp owner(http2_answering([](Side& side, http2::StreamId id, const Seen&) {
     side.session.submit_response(id, reply(200), true);
   }));
   Host host("a", "");
   host.open();
-  host.start({{"older", older.address()}});
+  host.start({{"owner", owner.address()}});
   Peer client = Peer::connect(host.port());
   client.send(upgrade_request("k", handshake + "X-Request-Id: seven\r\n"));
   const std::string answer = client.read_until("}\n");
