@@ -142,3 +142,9 @@ def cpu_seconds(pid):
 def resident_bytes(pid):
     with open(f"/proc/{pid}/statm", encoding="ascii") as file:
         return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
+
+def anonymous_bytes(pid):
+    """Resident memory without the pages of files, which the kernel can take back."""
+    with open(f"/proc/{pid}/status", encoding="utf-8") as file:
+        return next(1024 * int(line.split()[1]) for line in file if line.startswith("RssAnon:"))

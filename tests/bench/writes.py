@@ -38,7 +38,7 @@ import postgres  # noqa: E402
 from cluster import fetch  # noqa: E402
 from due_alarms import FIRST_VERSION, slice_of  # noqa: E402
 from overload import metrics  # noqa: E402
-from processes import free_port, resident_bytes  # noqa: E402
+from processes import anonymous_bytes, free_port, resident_bytes  # noqa: E402
 from proxies import Bench, Scenario  # noqa: E402
 from relay import Relay, Weather  # noqa: E402
 from state import verdict  # noqa: E402
@@ -228,12 +228,6 @@ def latency_table(results, options):
         target = "" if name == ROUND_TRIP else verdict(trips, MOST_ROUND_TRIPS, float.__le__)
         print(f"{name:<38}{statistics.median(medians):>11.2f} {f'[{min(medians):.2f} .. {max(medians):.2f}]':<21}"
               f"{sum(r['errors'] for r in rounds):>8}{trips:>19.2f}   {target}".rstrip())
-
-
-def anonymous_bytes(pid):
-    """Resident memory without the pages of files, which the kernel can take back."""
-    status = pathlib.Path(f"/proc/{pid}/status").read_text(encoding="utf-8")
-    return 1024 * int(re.search(r"RssAnon:\s*(\d+)", status)[1])
 
 
 def write_values(file, keys, size):

@@ -1,18 +1,11 @@
 """Starting, stopping and idling of a daemon."""
-import pathlib
-import re
 import signal
 import socket
 import subprocess
 import time
 
-from support import ClusterTest, ECHO, cpu_seconds, fetch, free_port, metric, resident_bytes, route, run, sanitized, wait_until
-
-
-def resident_bytes_of_openssl(pid):
-    """Loading it takes 1.7 MB on Debian 12. On Debian 13 it takes 2.2 MB, with libzstd, which only OpenSSL needs."""
-    mappings = pathlib.Path(f"/proc/{pid}/smaps").read_text(encoding="utf-8")
-    return 1024 * sum(map(int, re.findall(r"/lib(?:crypto|ssl|zstd)\.so.*\n(?:.*\n)*?Rss: +(\d+) kB", mappings)))
+from support import ClusterTest, ECHO, cpu_seconds, fetch, free_port, metric, route, run, sanitized, wait_until
+from processes import anonymous_bytes
 
 
 class Lifecycle(ClusterTest):
@@ -186,7 +179,7 @@ class Lifecycle(ClusterTest):
     def test_an_idle_daemon_is_small_and_quiet(self):
         if sanitized():
             self.skipTest("a sanitizer's memory and time are not the daemon's")
-        a, b = self.two()
+        a, b = self.two(flags=["--workers", "2"])
         for host in (a, b):
             host.get(route("k", "/echo"))
         before = [cpu_seconds(h.daemon.pid) for h in (a, b)]
@@ -195,9 +188,7 @@ class Lifecycle(ClusterTest):
         took = time.monotonic() - started
         for host, cpu in zip((a, b), before):
             share = (cpu_seconds(host.daemon.pid) - cpu) / took
-            memory = resident_bytes(host.daemon.pid) / 1e6
-            openssl = resident_bytes_of_openssl(host.daemon.pid) / 1e6
-            print(f"[idle {host.name}: {memory:.1f} MB, {openssl:.1f} of them OpenSSL, {100 * share:.2f} % of a core] ", end="", flush=True)
-            # The rest is 9.5 MB of code of the program and its libraries, and 1.5 MB of the daemon's data.
-            self.assertLess(memory - openssl, 11.75, "megabytes")
+            memory = anonymous_bytes(host.daemon.pid) / 1e6
+            print(f"[idle {host.name}: {memory:.1f} MB of its own, {100 * share:.2f} % of a core] ", end="", flush=True)
+            self.assertLess(memory, 2.5, "megabytes")  # 1.8 on Debian 12
             self.assertLess(share, 0.005, "share of a core")
