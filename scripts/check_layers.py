@@ -110,6 +110,9 @@ OUTSIDE = [
     ("Asio", r"boost/asio", SHELLS, SHELLS),
 ]
 
+# Folders whose assertions stay on in the release build.
+ALWAYS_ASSERT = ["daemon/keys", "daemon/key_service", "daemon/forward"]
+
 # Pure code: same input, same output, on every compiler. No clock, chance, thread, file or socket, and nothing whose
 # order differs between libraries.
 PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/dapr", "daemon/keys", "daemon/sim"]
@@ -186,6 +189,8 @@ def check_file(root, path):
             problem = check_include(path, *include.groups())
             if problem:
                 problems.append(f"{path}:{number}: {problem}")
+        elif folder_of(path) in ALWAYS_ASSERT and re.search(r"\bassert\(", strip_comment(line)):
+            problems.append(f"{path}:{number}: the release build drops assert; use RINGSIDE_ASSERT of daemon/base/assert.hpp")
         elif is_pure(path):
             for pattern, problem in IMPURE_CODE:
                 if pattern.search(strip_comment(line)):
@@ -289,6 +294,8 @@ CASES = [
     ("proto/http2/a.cpp", "#include <sys/socket.h>", "in pure code"),
     ("daemon/forward/a.cpp", "auto t = std::chrono::steady_clock::now();", "asks a clock"),
     ("daemon/forward/a.cpp", "// the shell calls steady_clock::now()", None),
+    ("daemon/keys/a.hpp", "  assert(a);", "use RINGSIDE_ASSERT"),
+    ("daemon/keys/a.cpp", "  static_assert(a);", None),
     ("daemon/swim/a.cpp", "std::shuffle(a, b, c);", "own randomness"),
     ("daemon/net/a.cpp", '#include "stream.hpp"', "not a path from the root"),
     ("daemon/net/a.cpp", "#include <daemon/base/time.hpp>", "angle brackets"),

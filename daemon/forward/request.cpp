@@ -1,11 +1,11 @@
 #include "daemon/forward/request.hpp"
 
 #include <array>
-#include <cassert>
 #include <initializer_list>
 #include <type_traits>
 #include <utility>
 
+#include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
 
 namespace ringside::forward {
@@ -50,7 +50,7 @@ bool Request::allows(Event event) const {
 
 void Request::renew(const Policy& policy, const Subject& subject, std::string_view self_address,
                     const Times& times, bool awaits_continue) {
-  assert(!active());
+  RINGSIDE_ASSERT(!active());
   routing_.renew(policy, subject, self_address);
   times_ = times;
   awaits_continue_ = awaits_continue;
@@ -59,7 +59,7 @@ void Request::renew(const Policy& policy, const Subject& subject, std::string_vi
 }
 
 Action Request::start(const Facts& facts) {
-  assert(allows(Event::start));
+  RINGSIDE_ASSERT(allows(Event::start));
   return follow(routing_.start(facts.now, facts.cluster));
 }
 
@@ -88,7 +88,7 @@ Action Request::give_up(Failure why) {
 // --- waiting
 
 Action Request::ring_changed(const Facts& facts) {
-  assert(allows(Event::ring_changed));
+  RINGSIDE_ASSERT(allows(Event::ring_changed));
   return follow(routing_.on_wake(facts.now, facts.cluster));
 }
 
@@ -98,25 +98,25 @@ Instant Request::last_moment(Instant now) const {
 }
 
 Action Request::app_restarts(const Facts& facts) {
-  assert(allows(Event::app_restarts) && at_app());
+  RINGSIDE_ASSERT(allows(Event::app_restarts) && at_app());
   if (owner_is_other(facts)) return failed(facts, Outcome::not_executed);
   enter(AwaitingApp{}, last_moment(facts.now));
   return AwaitApp{};
 }
 
 Action Request::app_is_back(Instant now) {
-  assert(allows(Event::app_is_back));
+  RINGSIDE_ASSERT(allows(Event::app_is_back));
   enter(Attempting{}, std::max(now, deadline()));
   return Proceed{Proceed::From::limits};
 }
 
 Action Request::key_moved(const Facts& facts) {
-  assert(allows(Event::key_moved));
+  RINGSIDE_ASSERT(allows(Event::key_moved));
   return follow(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
 }
 
 void Request::slots_taken(Instant until) {
-  assert(allows(Event::slots_taken) && at_app());
+  RINGSIDE_ASSERT(allows(Event::slots_taken) && at_app());
   enter(AwaitingSlot{}, std::min(deadline(), until));
 }
 
@@ -130,18 +130,18 @@ Action Request::proceed(const Facts& facts, Proceed::From from) {
 }
 
 Action Request::slot_free(const Facts& facts) {
-  assert(allows(Event::slot_free));
+  RINGSIDE_ASSERT(allows(Event::slot_free));
   return proceed(facts, Proceed::From::slot);
 }
 
 void Request::body_awaited(Instant now) {
-  assert(allows(Event::body_awaited) && at_app());
+  RINGSIDE_ASSERT(allows(Event::body_awaited) && at_app());
   enter(AwaitingBody{now},
         std::min<Instant>(times_.limited ? deadline() : never, now + limits::queued_grace));
 }
 
 Action Request::body_ready(const Facts& facts) {
-  assert(allows(Event::body_ready));
+  RINGSIDE_ASSERT(allows(Event::body_ready));
   if (!times_.limited) routing_.extend(facts.now + times_.response);
   return proceed(facts, Proceed::From::limits);
 }
@@ -158,7 +158,7 @@ Action Request::body_timeout(Instant now) {
 }
 
 void Request::key_awaited(Instant now) {
-  assert(allows(Event::key_awaited) && at_app());
+  RINGSIDE_ASSERT(allows(Event::key_awaited) && at_app());
   const Instant until = last_moment(now);
   enter(AwaitingKey{until}, std::min<Instant>(until, now + limits::queued_grace));
 }
@@ -170,25 +170,25 @@ Action Request::key_timeout(Instant now) {
 
 // The request has its key's turn, but still has to ask for a slot at the app (Proceed::From::limits).
 Action Request::key_free(const Facts& facts) {
-  assert(allows(Event::key_free));
+  RINGSIDE_ASSERT(allows(Event::key_free));
   return proceed(facts, Proceed::From::limits);
 }
 
 // Fails the request, unless it has waited for an owner. Those requests come in a short burst and are retried.
 Action Request::limit_reached(const Facts& facts) {
-  assert(allows(Event::limit_reached));
+  RINGSIDE_ASSERT(allows(Event::limit_reached));
   return routing_.has_waited() ? failed(facts, Outcome::not_executed) : give_up(Failure::limit);
 }
 
 void Request::fault_injected(Instant until, bool lost) {
-  assert(allows(Event::fault_injected) && !at_app());
+  RINGSIDE_ASSERT(allows(Event::fault_injected) && !at_app());
   enter(Delayed{lost}, std::min(deadline(), until));
 }
 
 // --- an attempt
 
 bool Request::body_arrived(Instant now) {
-  assert(allows(Event::body_arrived));
+  RINGSIDE_ASSERT(allows(Event::body_arrived));
   const bool tell = std::exchange(awaits_continue_, false) && accepted();
   if (is<Attempting>() && !times_.limited) {
     routing_.extend(now + times_.response);
@@ -198,7 +198,7 @@ bool Request::body_arrived(Instant now) {
 }
 
 Action Request::accepted(Instant now, bool body_ended) {
-  assert(allows(Event::accepted));
+  RINGSIDE_ASSERT(allows(Event::accepted));
   auto* attempt = std::get_if<Attempting>(&state_);
   if (attempt == nullptr || std::exchange(attempt->accepted, true) || body_ended) return Nothing{};
   if (!awaits_continue_ || !at_app()) return AllowBody{};
@@ -207,7 +207,7 @@ Action Request::accepted(Instant now, bool body_ended) {
 }
 
 Action Request::failed(const Facts& facts, Outcome outcome) {
-  assert(allows(Event::failed));
+  RINGSIDE_ASSERT(allows(Event::failed));
   if (!has_client_) {
     if (outcome == Outcome::maybe_executed || outcome == Outcome::outdated) routing_.may_have_run();
     return give_up(Failure::maybe_executed);
@@ -223,7 +223,7 @@ Action Request::begin_anew(const Facts& facts) {
 // Linux drops connection attempts while the accept queue is full, so an app that is up but does not accept a
 // connection is only busy. Nothing of the request has been sent.
 Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
-  assert(allows(Event::app_unreachable) && at_app());
+  RINGSIDE_ASSERT(allows(Event::app_unreachable) && at_app());
   const bool follows_key = !routing_.is_ours(facts.cluster) && facts.replayable && facts.now < deadline();
   if (busy && !routing_.preferred() && !follows_key) {
     wake_at_ = last_moment(facts.now);
@@ -236,7 +236,7 @@ Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
 }
 
 Action Request::app_refused(const Facts& facts) {
-  assert(allows(Event::app_refused) && at_app());
+  RINGSIDE_ASSERT(allows(Event::app_refused) && at_app());
   if (!has_client_ || !facts.replayable || std::exchange(sent_again_, true))
     return give_up(Failure::app_refused);
   enter(Attempting{}, deadline());  // the new attempt is not accepted yet
@@ -246,7 +246,7 @@ Action Request::app_refused(const Facts& facts) {
 // Resends the request at once, without using the retry budget. The app has not failed: it may close a
 // connection that it considers idle at any time (RFC 9112 9.5).
 Action Request::stale_connection() {
-  assert(allows(Event::stale_connection) && at_app() && !sent_again_);
+  RINGSIDE_ASSERT(allows(Event::stale_connection) && at_app() && !sent_again_);
   sent_again_ = true;
   routing_.may_have_run();
   return has_client_ ? Proceed{Proceed::From::connection} : give_up(Failure::maybe_executed);
@@ -254,7 +254,7 @@ Action Request::stale_connection() {
 
 // Disables retries: the client may send its next request now, and a retry could run after that request.
 void Request::client_left(Instant until) {
-  assert(allows(Event::client_left) && at_app());
+  RINGSIDE_ASSERT(allows(Event::client_left) && at_app());
   has_client_ = false;
   if (is<Replying>()) state_ = Attempting{true};  // the rest of the response has no recipient
   routing_.extend(until);
@@ -262,12 +262,12 @@ void Request::client_left(Instant until) {
 }
 
 void Request::response_waits() {
-  assert(allows(Event::response_waits) && at_app());
+  RINGSIDE_ASSERT(allows(Event::response_waits) && at_app());
   enter(AwaitingStore{}, deadline());
 }
 
 void Request::response_settled() {
-  assert(allows(Event::response_settled));
+  RINGSIDE_ASSERT(allows(Event::response_settled));
   enter(Attempting{true}, deadline());
 }
 
@@ -288,7 +288,7 @@ void Request::begin_flow(Flow& flow, Instant now, bool endless) {
 }
 
 void Request::response_began(Instant now, bool endless) {
-  assert(allows(Event::response_began));
+  RINGSIDE_ASSERT(allows(Event::response_began));
   Replying reply;
   begin_flow(reply, now, endless);
   enter(reply,
@@ -296,7 +296,7 @@ void Request::response_began(Instant now, bool endless) {
 }
 
 void Request::upgraded(Instant now) {
-  assert(allows(Event::upgraded));
+  RINGSIDE_ASSERT(allows(Event::upgraded));
   Tunnel tunnel;
   begin_flow(tunnel, now, true);
   enter(tunnel, std::min<Instant>(tunnel.stream_at, now + times_.idle));
@@ -313,7 +313,7 @@ Flow& Request::own_flow() {
 
 // An endless response has no timer while the client has read everything, so a new piece restarts the timer.
 bool Request::piece_passed(Instant now, std::size_t bytes) {
-  assert(allows(Event::piece_passed));
+  RINGSIDE_ASSERT(allows(Event::piece_passed));
   Flow& flow = own_flow();
   if (!flow.endless) {
     flow.moved_at = now;
@@ -330,7 +330,7 @@ bool Request::piece_passed(Instant now, std::size_t bytes) {
 }
 
 void Request::client_read(Instant now) {
-  assert(has_response());
+  RINGSIDE_ASSERT(has_response());
   own_flow().moved_at = now;
 }
 
@@ -369,7 +369,7 @@ void Request::became_stream(Instant now, bool accepted, std::size_t backlog) {
 }
 
 Action Request::tunnel_half_closed(Instant now, std::size_t backlog) {
-  assert(allows(Event::half_closed));
+  RINGSIDE_ASSERT(allows(Event::half_closed));
   auto& tunnel = std::get<Tunnel>(state_);
   tunnel.endless = false;
   tunnel.moved_at = now;
@@ -377,14 +377,14 @@ Action Request::tunnel_half_closed(Instant now, std::size_t backlog) {
 }
 
 void Request::close_tunnel(Instant hang_up_at) {
-  assert(allows(Event::tunnel_closed));
+  RINGSIDE_ASSERT(allows(Event::tunnel_closed));
   std::get<Tunnel>(state_).hang_up_at = wake_at_ = hang_up_at;
 }
 
 // --- time, and the end
 
 Action Request::timeout(const Facts& facts, const Progress& progress) {
-  assert(allows(Event::timeout));
+  RINGSIDE_ASSERT(allows(Event::timeout));
   if (is<AwaitingOwner>()) return follow(routing_.on_wake(facts.now, facts.cluster));
   if (is<AwaitingApp>()) return give_up(Failure::app_not_back);
   if (is<AwaitingSlot>()) return give_up(Failure::no_slot);
@@ -426,7 +426,7 @@ Action Request::attempt_timeout(const Facts& facts, const Progress& progress) {
 }
 
 Action Request::cut() {
-  assert(allows(Event::cut));
+  RINGSIDE_ASSERT(allows(Event::cut));
   if (has_response()) return EndEarly{};
   return give_up(is<Attempting>() || is<AwaitingStore>() ? Failure::leaving_busy : Failure::leaving);
 }

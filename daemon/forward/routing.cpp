@@ -1,8 +1,9 @@
 #include "daemon/forward/routing.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <utility>
+
+#include "daemon/base/assert.hpp"
 
 namespace ringside::forward {
 
@@ -23,7 +24,7 @@ void Routing::renew(const Policy& policy, const Subject& subject, std::string_vi
 }
 
 Step Routing::start(Instant now, const Cluster& cluster) {
-  assert(state_ == State::idle);
+  RINGSIDE_ASSERT(state_ == State::idle);
   if (now >= subject_.deadline) return give_up(Failure::timed_out);
   margin_ = std::min<Duration>(policy_.margin, (subject_.deadline - now) / 10);
   return try_owner(now, cluster);
@@ -78,7 +79,7 @@ Step Routing::wait_for_owner(Instant now, Failure why, const Cluster& cluster) {
 }
 
 Step Routing::on_failure(Instant now, Outcome outcome, bool replayable, const Cluster& cluster) {
-  assert(state_ == State::trying && attempts_ > 0);
+  RINGSIDE_ASSERT(state_ == State::trying && attempts_ > 0);
   const bool may_have_run =
       outcome == Outcome::maybe_executed || outcome == Outcome::outdated || outcome == Outcome::app_hangs;
   if (may_have_run) executed_maybe_ = true;
@@ -129,7 +130,7 @@ Step Routing::unstick(Instant now, const Cluster& cluster) {
 
 Step Routing::repeat(Instant now, Outcome outcome, const Cluster& cluster) {
   const bool hangs = outcome == Outcome::app_hangs;
-  assert(!hangs || has_moved(cluster));
+  RINGSIDE_ASSERT(!hangs || has_moved(cluster));
   split_ = deferred_ = false;
   if (outcome != Outcome::outdated && !has_moved(cluster)) return back_off(now, cluster);
   // The request has not failed at the app that gets it now, so it needs neither a pause nor the retry budget.
@@ -175,7 +176,7 @@ bool Routing::has_moved(const Cluster& cluster) const {
 }
 
 Step Routing::on_wake(Instant now, const Cluster& cluster) {
-  assert(state_ == State::no_owner || state_ == State::refused || state_ == State::backoff);
+  RINGSIDE_ASSERT(state_ == State::no_owner || state_ == State::refused || state_ == State::backoff);
   if (now >= subject_.deadline && executed_maybe_) return give_up(Failure::timed_out);
   if (now >= subject_.deadline && state_ == State::refused) return give_up(Failure::unreachable);
   if (now >= subject_.deadline) {

@@ -1,7 +1,8 @@
 #include "daemon/key_service/lease.hpp"
 
 #include <algorithm>
-#include <cassert>
+
+#include "daemon/base/assert.hpp"
 
 namespace ringside::keys {
 
@@ -59,7 +60,7 @@ void Leases::ring_changed() {
 
 // Access::tenure is the time since which only this node can have served the key. Older cached rows are stale.
 Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& seen) {
-  assert(!is_active());
+  RINGSIDE_ASSERT(!is_active());
   KeyService& service = all_.service_;
   const std::uint32_t hash = ring::fingerprint32(key);
   const Now now = all_.service_.now();
@@ -79,7 +80,7 @@ Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& see
 }
 
 void Lease::inherit(const Lease& running) {
-  assert(!is_active() && running.is_active());
+  RINGSIDE_ASSERT(!is_active() && running.is_active());
   access_ = KeyService::access_id(all_.worker_, ++all_.last_);
   key_ = running.key_;
   shard_ = running.shard_;
@@ -87,7 +88,7 @@ void Lease::inherit(const Lease& running) {
 }
 
 void Lease::watch(std::string_view key, std::string_view stream) {
-  assert(!is_active());
+  RINGSIDE_ASSERT(!is_active());
   access_ = KeyService::access_id(all_.worker_, ++all_.last_);
   key_ = key;
   shard_ = all_.service_.shard_of(ring::fingerprint32(key));
@@ -96,12 +97,12 @@ void Lease::watch(std::string_view key, std::string_view stream) {
 }
 
 void Lease::set_ticket(std::uint64_t ticket) {
-  assert(is_active());
+  RINGSIDE_ASSERT(is_active());
   all_.in_shard(shard_, [&](Table& table) { table.set_ticket(key_, access_, ticket); });
 }
 
 Committed Lease::commit(const Change* change) {
-  assert(is_active());
+  RINGSIDE_ASSERT(is_active());
   const Now now = all_.service_.now();
   Committed committed{};
   all_.in_shard(shard_, [&](Table& table) { committed = table.commit(key_, access_, change, now); });
@@ -173,7 +174,7 @@ void TurnLease::release() {
 }
 
 bool StayLease::acquire(std::string_view key, StayUse use, const std::function<bool(Stay&)>& may_enter) {
-  assert(!use_);
+  RINGSIDE_ASSERT(!use_);
   key_ = key;
   service_.use_stay(key, [&](Stay& stay) {
     if (!may_enter(stay)) return;

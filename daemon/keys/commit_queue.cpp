@@ -1,8 +1,8 @@
 #include "daemon/keys/commit_queue.hpp"
 
 #include <algorithm>
-#include <cassert>
 
+#include "daemon/base/assert.hpp"
 #include "daemon/keys/key.hpp"
 
 namespace ringside::keys {
@@ -42,7 +42,7 @@ void CommitQueue::add_locked(Key& key, Instant now) {
 
 std::size_t CommitQueue::take(Batch& batch, Instant now) {
   std::vector<Key*>& writing = writing_[batch.writer];
-  assert(writing.empty());
+  RINGSIDE_ASSERT(writing.empty());
   std::vector<Key*>& from = batch.retries_locked ? locked_ : waiting_;
   for (Key* key : from) {
     const std::size_t bytes = batch.bytes + key->write_bytes();

@@ -1,8 +1,9 @@
 #include "daemon/keys/key.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <utility>
+
+#include "daemon/base/assert.hpp"
 
 namespace ringside::keys {
 namespace {
@@ -127,7 +128,7 @@ void Key::give_turns(Now now, KeyContext& context) {
 
 Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& context) {
   const auto at = std::ranges::find(traffic->running, id, &Traffic::Running::id);
-  assert(at != traffic->running.end() && (context.settings.stored || change == nullptr));
+  RINGSIDE_ASSERT(at != traffic->running.end() && (context.settings.stored || change == nullptr));
   const Traffic::Running run = traffic->stop(at);
 
   const bool sets_value = change != nullptr && change->value;
@@ -172,7 +173,7 @@ bool Key::apply_to_streams(const Change& change, WallTime now) {
 }
 
 void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyContext& context) {
-  assert(!change.erases || (change.value && *change.value == nullptr));
+  RINGSIDE_ASSERT(!change.erases || (change.value && *change.value == nullptr));
   if (!has_unstored()) traffic->stored_outbox = row.outbox;
   row.version = row.version.next(context.rng);
   row.value = row.value_at(now.wall - tombstone_time);  // a sweep may have removed it from the store
@@ -228,7 +229,7 @@ void Key::end(AccessId id, Now now, KeyContext& context) {
 
 void Key::add_heir(AccessId id, AccessId heir) {
   const auto at = std::ranges::find(traffic->running, id, &Traffic::Running::id);
-  assert(at != traffic->running.end());
+  RINGSIDE_ASSERT(at != traffic->running.end());
   Traffic::Running copy = *at;
   copy.id = heir;
   copy.takes_turn = false;

@@ -1,11 +1,11 @@
 #include "daemon/keys/row.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <charconv>
 #include <new>
 #include <utility>
 
+#include "daemon/base/assert.hpp"
 #include "daemon/base/hex.hpp"
 
 namespace ringside::keys {
@@ -18,7 +18,7 @@ std::string to_string(Version version) {
 }
 
 ValuePtr Value::make(std::string_view bytes, std::string_view type) {
-  assert(std::in_range<std::uint32_t>(bytes.size()) && std::in_range<std::uint32_t>(type.size()));
+  RINGSIDE_ASSERT(std::in_range<std::uint32_t>(bytes.size()) && std::in_range<std::uint32_t>(type.size()));
   char* const memory = static_cast<char*>(::operator new(sizeof(Value) + bytes.size() + type.size()));
   // std::ranges::copy of GCC 12 would go byte by byte, which takes seconds for an outbox under a sanitizer.
   bytes.copy(memory + sizeof(Value), bytes.size());

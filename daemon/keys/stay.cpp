@@ -1,8 +1,8 @@
 #include "daemon/keys/stay.hpp"
 
 #include <algorithm>
-#include <cassert>
 
+#include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/ring/hash.hpp"
 
@@ -40,7 +40,7 @@ void Stay::enter(StayUse use, Instant now) {
 }
 
 void Stay::leave(std::optional<Millis> idle, Instant now) {
-  assert(open_ > 0);
+  RINGSIDE_ASSERT(open_ > 0);
   --open_;
   if (!idle || basis_ != Basis::here) return;
   at_ = std::max(at_, now);
@@ -85,7 +85,7 @@ bool Stay::begin_grant(std::string_view member) {
 // A grant without an answer may still arrive. So the entry is dated ahead, which protects it from all refusals until
 // then, and later attempts are grants too.
 void Stay::end_grant(std::string_view member, GrantEnd end, Instant now) {
-  assert(grants_ > 0);
+  RINGSIDE_ASSERT(grants_ > 0);
   --grants_;
   if (!is_entry() || member_.get() != member) return;
   if (end == GrantEnd::unknown) assign(Basis::granted, member, now + limits::lost_grant_time);

@@ -1,8 +1,8 @@
 #include "daemon/keys/table.hpp"
 
 #include <algorithm>
-#include <cassert>
 
+#include "daemon/base/assert.hpp"
 #include "daemon/ring/hash.hpp"
 
 namespace ringside::keys {
@@ -192,7 +192,7 @@ ServerSet Table::servers_with_writes() const {
 
 std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now, ServerId server) {
   ServerQueue& queue = context_.queue(server);
-  assert(queue.reading.empty());
+  RINGSIDE_ASSERT(queue.reading.empty());
   for (std::size_t i = 0; i < verified_at_once && !queue.to_verify.empty(); ++i, queue.to_verify.pop_back())
     if (const Key* const key = find(queue.to_verify.back()); key != nullptr && key->known)
       open(key->name).want_read(context_);
@@ -209,7 +209,7 @@ std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now, 
 
 void Table::read(std::span<const Loaded> rows, Now now, ServerId server) {
   ServerQueue& queue = context_.queue(server);
-  assert(rows.size() == queue.reading.size());
+  RINGSIDE_ASSERT(rows.size() == queue.reading.size());
   context_.store.servers[server].reading_since = never;
   context_.store.servers[server].read_failed = false;
   auto row = rows.begin();
@@ -235,7 +235,7 @@ void Table::verify(ServerId server) {
 
 std::size_t Table::take_lookups(std::vector<WantedResponse>& wanted, Instant now, ServerId server) {
   ServerQueue& queue = context_.queue(server);
-  assert(queue.looking_up.empty());
+  RINGSIDE_ASSERT(queue.looking_up.empty());
   for (Key* key : std::exchange(queue.to_look_up, {})) {
     key->start_lookups(queue.looking_up);
     rest(*key);  // the key may be idle now, if all its waiting requests have ended
@@ -271,7 +271,7 @@ void Table::listed(const Listing& listing, const std::optional<ResponseIds::Stor
 
 void Table::looked_up(std::span<const StoredResponsePtr> responses, Now now, ServerId server) {
   ServerQueue& queue = context_.queue(server);
-  assert(responses.size() == queue.looking_up.size());
+  RINGSIDE_ASSERT(responses.size() == queue.looking_up.size());
   context_.store.servers[server].reading_since = never;
   context_.store.servers[server].read_failed = false;
   auto response = responses.begin();
@@ -324,7 +324,7 @@ void Table::reads_are_late(Now now, ServerId server) {
 
 void Table::written(std::span<const Written> results, Now now, ServerId server, std::size_t writer) {
   const std::vector<Key*> keys = context_.queue(server).commits.written(writer);
-  assert(results.size() == keys.size());
+  RINGSIDE_ASSERT(results.size() == keys.size());
   auto result = results.begin();
   for (Key* key : keys) {
     const StreamsPtr before = key->stored_streams();
@@ -358,7 +358,7 @@ void Table::use_stay(std::string_view name, Instant now, const std::function<voi
 }
 
 void Table::set_handover(std::span<const std::string> names, Handover handover, Now now) {
-  assert(handover != Handover::done);
+  RINGSIDE_ASSERT(handover != Handover::done);
   const auto former = std::exchange(handing_over_, {});
   for (Key* key : former) key->handover = Handover::done;
   for (const std::string& name : names) {
@@ -423,7 +423,7 @@ void Table::end_due(const Due& due, DueEnd end, Now now) {
 void Table::attach(std::string_view name,
                    const std::function<std::unique_ptr<Attachment>(Key&, TimerQueue&)>& make) {
   Key& key = record(name);
-  assert(!key.attachment);
+  RINGSIDE_ASSERT(!key.attachment);
   key.attachment = make(key, timers_);
   tidy(key);
 }

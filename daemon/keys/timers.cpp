@@ -1,8 +1,8 @@
 #include "daemon/keys/timers.hpp"
 
 #include <algorithm>
-#include <cassert>
 
+#include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/keys/key.hpp"
 
@@ -83,7 +83,7 @@ std::optional<Due> OutboxTimer::fire(Now) {
 }
 
 MessagePtr OutboxTimer::claim(Now now) {
-  assert(is_looking_ && key().known);
+  RINGSIDE_ASSERT(is_looking_ && key().known);
   is_looking_ = false;
   const auto [due, found] = next(now);
   const Row& row = key().row;
@@ -96,7 +96,7 @@ MessagePtr OutboxTimer::claim(Now now) {
 }
 
 void OutboxTimer::ended(const MessagePtr& message, DueEnd end, Now now) {
-  assert(message ? std::ranges::count(in_flight_, message) == 1 : is_looking_);
+  RINGSIDE_ASSERT(message ? std::ranges::count(in_flight_, message) == 1 : is_looking_);
   if (message)
     std::erase(in_flight_, message);
   else
@@ -180,7 +180,7 @@ Instant SendWindow::opens_at() const {
 }
 
 SendWindow::Slot SendWindow::begin(Instant now) {
-  assert(opens_at() <= now);
+  RINGSIDE_ASSERT(opens_at() <= now);
   if (recent_.size() == slots_) recent_.erase(recent_.begin());
   ++in_flight_;
   return *recent_.emplace(now, ++last_).first;
@@ -219,7 +219,7 @@ std::optional<AlarmScan> AlarmPolls::next(std::size_t untried) {
 }
 
 void AlarmPolls::read(const AlarmPage& page) {
-  assert(reading_ != Reading::nothing);
+  RINGSIDE_ASSERT(reading_ != Reading::nothing);
   auto& scan = std::exchange(reading_, Reading::nothing) == Reading::sweep ? sweep_ : current_;
   if (page.last)
     scan->after = page.last;

@@ -1,10 +1,10 @@
 #include "daemon/keys/transaction.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <charconv>
 #include <utility>
 
+#include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
 
 namespace ringside::keys {
@@ -22,7 +22,7 @@ void Transaction::refresh(const Row& row, WallTime now) {
 }
 
 bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
-  assert(state == State::open);
+  RINGSIDE_ASSERT(state == State::open);
   const auto earlier = std::ranges::find(responses, repeat, &StoredResponse::id);
   seen.response = earlier == responses.end() ? nullptr : *earlier;
   std::optional<Change> call = edit(seen);
@@ -57,7 +57,7 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
 }
 
 void merge(Change& response, Change calls) {
-  assert(!response.value || !calls.value);
+  RINGSIDE_ASSERT(!response.value || !calls.value);
   if (calls.value) response.value = calls.value;
   if (!response.lifetime) response.lifetime = calls.lifetime;
   if (!response.alarm && !(response.value && *response.value == nullptr && !calls.value))
@@ -75,7 +75,7 @@ std::uint64_t last_ticket(std::string_view callers) {
 
 void Ledger::close(std::uint64_t ticket) {
   const auto at = open_.find(ticket);
-  assert(at != open_.end());
+  RINGSIDE_ASSERT(at != open_.end());
   if (at->second->state != Transaction::State::committed) aborted_.insert(ticket);
   open_.erase(at);
   if (aborted_.size() > limits::aborted_turns)
