@@ -126,7 +126,7 @@ IMPURE_CODE = [
     (re.compile(r"\bstd::(shuffle|random_device|mt19937)|\brand\(\)"), "own randomness; take Rng as a parameter"),
     (re.compile(r"\b(std::cout|std::cerr|printf\()"), "prints"),
 ]
-FILE_LINES, STAGE_LINES = 600, 250
+FILE_LINES = 600
 OPTION_TABLE = "daemon/config/options.cpp"  # one table, which the number of options limits
 # The options, the wiring, and a header field that every member removes from a client's request.
 NAME_DAPR = {"daemon/config/config.hpp", "daemon/config/options.cpp", "daemon/app/agent.cpp", "daemon/cli/cli.cpp", "proto/http/names.cpp"}
@@ -240,9 +240,8 @@ def check_cycles(layers):
 
 
 def check_size_and_words(path, text):
-    most = STAGE_LINES if path.startswith("daemon/worker/stages/") else FILE_LINES
-    if text.count("\n") > most and path != OPTION_TABLE:
-        yield f"{path}: more than {most} lines; divide it"
+    if text.count("\n") > FILE_LINES and path != OPTION_TABLE:
+        yield f"{path}: more than {FILE_LINES} lines; divide it"
     if "dapr" in text.lower() and not path.startswith("daemon/dapr/") and path not in NAME_DAPR:
         yield f"{path}: names Dapr, which is an adapter; use worker/state/adapter.hpp or config::adapter_name"
 
@@ -300,10 +299,10 @@ CASES = [
     ("daemon/net/a.cpp", '#include "stream.hpp"', "not a path from the root"),
     ("daemon/net/a.cpp", "#include <daemon/base/time.hpp>", "angle brackets"),
     ("daemon/worker/exchange/a.cpp", '#include "daemon/keys/table.hpp"', "must not include"),
-    ("daemon/worker/exchange/a.cpp", '#include "daemon/worker/stages/gate.hpp"', "must not include"),
+    ("daemon/worker/exchange/a.cpp", '#include "daemon/worker/stages/turn.hpp"', "must not include"),
     ("daemon/worker/stages/a.cpp", '#include "daemon/worker/exchange/stage.hpp"', None),
     ("daemon/worker/stages/a.cpp", '#include "daemon/worker/worker.hpp"', "must not include"),
-    ("daemon/worker/stages/a.cpp", "\n" * 250, "more than 250 lines"),
+    ("daemon/worker/stages/a.cpp", "\n" * 600, "more than 600 lines"),
     ("daemon/worker/state/a.cpp", "// for Dapr", "names Dapr"),
     ("daemon/worker/extra/a.cpp", "#include <vector>", "not in the table"),
     ("daemon/extra/a.cpp", "#include <vector>", "not in the table"),

@@ -195,16 +195,16 @@ AnswerLine::AnswerLine(const Asked& asked, int status, std::string_view content_
 }
 
 void AnswerLine::add(std::string_view piece, std::string& out) {
-  held_ += piece;
-  const std::size_t later = form_ == Form::text ? bytes_of_cut_character(held_) : held_.size() % 3;
-  const std::size_t now = held_.size() - later;
-  write(std::string_view(held_).substr(0, now), out);
-  held_.erase(0, now);
+  pending_ += piece;
+  const std::size_t later = form_ == Form::text ? bytes_of_cut_character(pending_) : pending_.size() % 3;
+  const std::size_t now = pending_.size() - later;
+  write(std::string_view(pending_).substr(0, now), out);
+  pending_.erase(0, now);
 }
 
 void AnswerLine::end(bool cut, std::string& out) {
-  write(held_, out);
-  if (form_ == Form::base64 && !held_.empty()) out.append(3 - held_.size(), '=');
+  write(pending_, out);
+  if (form_ == Form::base64 && !pending_.empty()) out.append(3 - pending_.size(), '=');
   out += cut ? "\",\"cut\":true}\n" : "\"}\n";
 }
 

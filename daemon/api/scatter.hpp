@@ -52,7 +52,7 @@ class AnswerLine {
   void write(std::string_view, std::string& out) const;
 
   Form form_;
-  std::string held_;  // trailing bytes that await the next piece: a partial character or base64 group
+  std::string pending_;  // trailing bytes that await the next piece: a partial character or base64 group
 };
 
 // The JSON line for an app that did not respond. `code` and `problem` are ringside's error code and body.

@@ -58,22 +58,22 @@ HttpRequest read_request(const Context& cli, std::string& authority) {
 Json compared_routes(const http::RequestHead& head, const routes::Table& table) {
   Json all = Json::array();
   routes::Values values;
-  for (const auto& entry : table.entries()) {
+  for (const auto& entry : table.rules()) {
     const auto miss = entry.match(head.method, routes::path_of(head.target), values);
     const std::string methods = entry.rule.methods.empty() ? "" : joined(entry.rule.methods, ",") + " ";
     Json one{{"route", entry.number}, {"match", methods + entry.rule.match}};
-    one["taken"] = miss == routes::Entry::Miss::none;
-    if (miss == routes::Entry::Miss::path) one["why_not"] = "the path does not match";
-    if (miss == routes::Entry::Miss::method) one["why_not"] = "the method is not among its methods";
+    one["taken"] = miss == routes::CompiledRule::Miss::none;
+    if (miss == routes::CompiledRule::Miss::path) one["why_not"] = "the path does not match";
+    if (miss == routes::CompiledRule::Miss::method) one["why_not"] = "the method is not among its methods";
     all.push_back(one);
-    if (miss == routes::Entry::Miss::none) break;
+    if (miss == routes::CompiledRule::Miss::none) break;
   }
   return all;
 }
 
 Json limits_of(const routes::Decision& decision, const config::Config& config) {
   const routes::Rule general{};
-  const auto& rule = decision.entry == nullptr ? general : decision.entry->rule;
+  const auto& rule = decision.matched == nullptr ? general : decision.matched->rule;
   Json limits;
   limits["timeout"] = print_duration(rule.timeout.value_or(config.forward.timeout));
   limits["retry"] = rule.retry.value_or(config.forward.retry.max);
@@ -88,7 +88,7 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
 }
 
 // Returns what each template of the route's `learn` finds in a response as `curl -i` prints it.
-Json explain_response(std::string_view text, const routes::Entry* entry) {
+Json explain_response(std::string_view text, const routes::CompiledRule* entry) {
   if (entry == nullptr || entry->learn.empty())
     throw Stop(usage, "--response needs a request whose route has learn");
   http::ResponseHead head;
@@ -126,10 +126,11 @@ Json explain_request(const Context& cli, const http::RequestHead& head, const co
   routes::decide(head, config.ingress.hosts, table, forwarded.value_or("127.0.0.1"), decision, {body});
   Json out{{"method", head.method}, {"target", head.target}};
   out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : compared_routes(head, table);
-  for (std::size_t i = 0; i < decision.missed.size() && !decision.entry->rule.key.empty(); ++i)
-    out["not_found"].push_back(decision.entry->rule.key[i] + ": the " + decision.missed[i] + " is not there");
+  for (std::size_t i = 0; i < decision.missed.size() && !decision.matched->rule.key.empty(); ++i)
+    out["not_found"].push_back(decision.matched->rule.key[i] + ": the " + decision.missed[i] +
+                               " is not there");
   if (const auto response = cli.get("--response"))
-    out["learned"] = explain_response(read_data(cli, *response), decision.entry);
+    out["learned"] = explain_response(read_data(cli, *response), decision.matched);
   const auto refuse = [&out](const std::string& error, const std::string& why) {
     out["goes_to"] = "nobody: " + error;
     out["refused"] = why;
@@ -155,13 +156,13 @@ Json explain_request(const Context& cli, const http::RequestHead& head, const co
     case Kind::node: out.update({{"goes_to", "the named member"}, {"node", decision.text}}); break;
     case Kind::session:
       out["goes_to"] = "the host of its session, or any host for a new one";
-      out["session"] = routes::print_session(*decision.entry->rule.session);
+      out["session"] = routes::print_session(*decision.matched->rule.session);
       break;
     case Kind::key:
       out["goes_to"] = "the owner of the key";
       api::put_key(out, decision.text);
-      out["key_from"] = decision.entry == nullptr ? "the header Ringside-Key"
-                                                  : decision.entry->rule.key[decision.missed.size()];
+      out["key_from"] = decision.matched == nullptr ? "the header Ringside-Key"
+                                                    : decision.matched->rule.key[decision.missed.size()];
       key = decision.text;
   }
   out["limits"] = limits_of(decision, config);

@@ -281,7 +281,7 @@ api::Response ControlPlane::change_self(const api::SelfPatch& patch) {
     words = std::move(*wanted);
     const auto labels = joined(words.labels, ",", [](const auto& l) { return l.first + "=" + l.second; });
     obs::log(Level::info, "self_changed", {{"labels", labels}, {"weight", words.weight}});
-    step(&swim::Node::set_words, words.labels, words.weight);
+    step(&swim::Node::set_labels_and_weight, words.labels, words.weight);
     publish();
   }
   return api::self_answer({*view, all_metrics, now().wall});

@@ -113,7 +113,7 @@ void Directory::tick() {
     }
 }
 
-// If the call fails, the entries remain until their next check.
+// If the call fails, the registrations remain until their next check.
 void Directory::check(const std::string& member, std::vector<std::string> names) const {
   const Instant asked = Clock::now();
   const auto apply = [&service = plane_.workers_.key_service(), member, names,

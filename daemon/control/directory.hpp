@@ -1,5 +1,5 @@
 // The calls that keep the directory of holders right between ring changes (keys/handover.hpp, decisions/0092):
-// a holder announces a learned key to its owner, and an owner checks its entries. Control thread.
+// a holder announces a learned key to its owner, and an owner checks its registrations. Control thread.
 #pragma once
 
 #include <functional>

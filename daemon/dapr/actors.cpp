@@ -185,24 +185,24 @@ void Actors::make_room(Instant now) {
   if (oldest.deactivation == 0) oldest.set(now);
 }
 
-Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64_t stamp,
-                            const ActorType& type, Instant now) {
-  if (history_ == History::unknown) return Entry::too_early;
+Actors::Verdict Actors::enter(std::string_view key, std::uint64_t due, std::uint64_t stamp,
+                              const ActorType& type, Instant now) {
+  if (history_ == History::unknown) return Verdict::too_early;
   Record* record = find(key);
   const bool deactivates = due != 0 && record != nullptr && record->deactivation == due;
   if (deactivates) {
     activate(*record, stamp);
     record->deactivation_at_app = due;
     ++record->calls;
-    return Entry::goes;
+    return Verdict::goes;
   }
   if (due != 0 && (record == nullptr || std::ranges::find(record->timers, due, [](const auto& each) {
                                           return each->number;
                                         }) == record->timers.end()))
-    return Entry::stale;
+    return Verdict::stale;
   if (record == nullptr) {
     make_room(now);
-    if (totals_.actors >= limits_.actors) return Entry::full;
+    if (totals_.actors >= limits_.actors) return Verdict::full;
     record = &open(key);
   }
   if (record->active && !record->stale && !is_based_on(key, stamp)) lose(key, now);
@@ -210,8 +210,8 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
     record->cleanup = Cleanup::activate;
     expire(*record, now);
   }
-  if (record->outdated) return Entry::outdated;
-  if (record->calls >= type.stack_depth) return Entry::too_deep;
+  if (record->outdated) return Verdict::outdated;
+  if (record->calls >= type.stack_depth) return Verdict::too_deep;
   activate(*record, stamp);
   record->deactivation = 0;
   record->refusals = record->timeouts = record->cleanups = 0;
@@ -219,7 +219,7 @@ Actors::Entry Actors::enter(std::string_view key, std::uint64_t due, std::uint64
   note_use(*record, now);
   ++record->calls;
   if (!record->queued()) record->set(now + record->idle_timeout);
-  return Entry::goes;
+  return Verdict::goes;
 }
 
 void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now) {

@@ -68,7 +68,7 @@ class Actors {
   void ended(const Due&, End, Now);
 
   // --- calls; the caller holds the actor's turn
-  enum class Entry : std::uint8_t {
+  enum class Verdict : std::uint8_t {
     goes,
     outdated,   // the actor has to be deactivated first
     too_early,  // set_history() has not been called yet
@@ -77,9 +77,9 @@ class Actors {
     full,       // the actor is new, and this node already has Limits::actors actors
   };
   // Decides whether a call may go to the app. `due`: Due::number of a timer or deactivation; otherwise 0.
-  [[nodiscard]] Entry enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
-                            Instant now);
-  // Ends a call that got Entry::goes. `status` is the response's HTTP status; nullopt: no response, but the
+  [[nodiscard]] Verdict enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
+                              Instant now);
+  // Ends a call that got Verdict::goes. `status` is the response's HTTP status; nullopt: no response, but the
   // app may have got the call. A deactivation is repeated unless `status` shows that the instance is gone.
   void leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now);
 

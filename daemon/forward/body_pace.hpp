@@ -23,8 +23,8 @@ class BodyPace {
     bytes_ += bytes;
   }
 
-  // The next hop has held the body up from its last bytes until `now`.
-  void held_up_until(Instant now) {
+  // The next hop has delayed the body from its last bytes until `now`.
+  void delayed_until(Instant now) {
     const Duration waited = now - std::exchange(moved_at_, now);
     started_at_ += waited;
     paced_at_ += waited;
@@ -46,7 +46,7 @@ class BodyPace {
  private:
   std::uint64_t bytes_ = 0;
   Instant started_at_{};
-  Instant moved_at_{};  // when bytes last arrived, or were last held up
+  Instant moved_at_{};  // when bytes last arrived, or were last delayed
   Instant paced_at_{};  // when the body last reached a multiple of limits::stall_bytes
 };
 

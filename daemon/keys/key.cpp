@@ -25,8 +25,8 @@ ServerQueue& KeyContext::queue(ServerId server) {
 // --- requests
 
 Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
-  Traffic::Waiting wish{access};
-  const Traffic::Running* const caller = traffic->find_caller(std::exchange(wish.callers, {}));
+  TurnQueue::Waiting wish{access};
+  const TurnQueue::Running* const caller = traffic->queue.find_caller(std::exchange(wish.callers, {}));
   wish.takes_turn = access.takes_turn && caller == nullptr;
   wish.has_sharing_caller = caller != nullptr && caller->shares;
   wish.may_share = access.may_share && wish.takes_turn;
@@ -39,32 +39,33 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   wish.unchecked = !is_valid && cannot_read;
   wish.was_late = access.is_message && is_late(access.repeat, now.wall);
   const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access, now.wall)) &&
-                            !traffic->response_to(access.repeat);
+                            !traffic->repeats.response_to(access.repeat);
   const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
   // Even a read-only request depends on a write, if the change that it would see is not stored yet.
   const bool needs_write = !access.reads_only || has_unstored();
   // If the row stays locked after an unanswered write, new requests are refused: their changes would pile up.
-  const bool is_stuck = traffic->in_doubt && store.is_late(traffic->locked_since, now.steady);
+  const bool is_stuck =
+      traffic->writes.in_doubt() && store.is_late(traffic->writes.locked_since(), now.steady);
   if (lacks_data || is_stuck || (needs_write && store.cannot_write(now.steady, server)))
     return Begun::store_unavailable;
   if (!is_valid && !wish.unchecked) want_read(wish, context);
 
   const bool has_row = wish.read == 0 && handover != Handover::awaited;
-  if (wish.repeat && has_row) wish.response = traffic->response_to(wish.repeat);
+  if (wish.repeat && has_row) wish.response = traffic->repeats.response_to(wish.repeat);
   if (wish.response) wish.takes_turn = false;
   const bool is_decided =
-      !wish.repeat || wish.response || (!needs_lookup && !traffic->is_running(wish.repeat));
+      !wish.repeat || wish.response || (!needs_lookup && !traffic->queue.is_running(wish.repeat));
 
-  const auto queued = std::ranges::count_if(traffic->waiting, &Access::takes_turn);
+  const auto queued = std::ranges::count_if(traffic->queue.waiting, &Access::takes_turn);
   const bool is_next = queued == 0 || context.settings.concurrency == 0;
   if (is_decided && has_row &&
-      (!wish.takes_turn || (is_next && traffic->turns().have_room(shares(wish), context.settings)))) {
+      (!wish.takes_turn || (is_next && traffic->queue.turns().have_room(shares(wish), context.settings)))) {
     run(wish, now, seen);
     return Begun::runs;
   }
   if (wish.takes_turn && std::cmp_greater_equal(queued, context.settings.queue)) return Begun::queue_full;
   if (needs_lookup && wish.read == 0) want_lookup(wish, context);
-  traffic->waiting.push_back(std::move(wish));
+  traffic->queue.waiting.push_back(std::move(wish));
   return Begun::waits;
 }
 
@@ -72,32 +73,33 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
 // detect any conflict. Once the change is sent, another member may already have overwritten it in the store.
 bool Key::is_valid_for(const Access& access, const Settings& settings) const {
   if (!settings.stored) return true;
-  if (has_unstored() && !traffic->has_tried(row.version)) return true;
+  if (has_unstored() && !traffic->writes.has_tried(row.version)) return true;
   return known && access.tenure != 0 && tenure == access.tenure && handover == Handover::done;
 }
 
-void Key::run(Traffic::Waiting& access, Now now, Seen& seen) {
+void Key::run(TurnQueue::Waiting& access, Now now, Seen& seen) {
   seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
   seen.outbox = row.outbox;
   seen.streams = row.streams;
   if (responses && access.repeat && !access.is_message)
     seen.responses = responses->use(name.size(), now.wall);
   seen.has_expired = seen.value != row.value;
-  seen.joins_turn = shares(access) && std::ranges::any_of(traffic->running, &Traffic::Running::shares);
-  traffic->running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
-                              access.reads_only, access.repeat, now.wall, access.may_share,
-                              shares(access) || access.has_sharing_caller, seen.response != nullptr});
+  seen.joins_turn =
+      shares(access) && std::ranges::any_of(traffic->queue.running, &TurnQueue::Running::shares);
+  traffic->queue.running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
+                                    access.reads_only, access.repeat, now.wall, access.may_share,
+                                    shares(access) || access.has_sharing_caller, seen.response != nullptr});
 }
 
 // Starts the waiting requests that can run now. A request that awaits a read or lookup keeps its queue place.
 void Key::give_turns(Now now, KeyContext& context) {
-  if (traffic->waiting.empty() || handover == Handover::awaited) return;
-  Traffic::Turns turns = traffic->turns();
+  if (traffic->queue.waiting.empty() || handover == Handover::awaited) return;
+  TurnQueue::Count turns = traffic->queue.turns();
   bool queued = false;
-  std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
-    bool ready = next.read <= traffic->reads_done;
+  std::erase_if(traffic->queue.waiting, [&](TurnQueue::Waiting& next) {
+    bool ready = traffic->cache.is_done(next.read);
     if (ready && next.repeat) {
-      if (!next.response) next.response = traffic->response_to(next.repeat);
+      if (!next.response) next.response = traffic->repeats.response_to(next.repeat);
       if (next.response) next.takes_turn = false;
       // The receipt may have been deleted during a lookup that did not treat the message as late.
       if (next.is_message && next.is_looked_up && !next.was_late && is_late(next.repeat, now.wall)) {
@@ -109,7 +111,7 @@ void Key::give_turns(Now now, KeyContext& context) {
       if (!next.response && !is_new && next.lookup == 0) want_lookup(next, context);
       const bool awaits_sizes =
           context.settings.response_bytes > 0 && !next.is_message && responses && responses->is_listing();
-      ready = next.response || (is_new && !traffic->is_running(next.repeat));
+      ready = next.response || (is_new && !traffic->queue.is_running(next.repeat));
       if (awaits_sizes && !next.response) ready = false;
     }
     const bool is_next = !queued || context.settings.concurrency == 0;
@@ -127,21 +129,21 @@ void Key::give_turns(Now now, KeyContext& context) {
 }
 
 Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& context) {
-  const auto at = std::ranges::find(traffic->running, id, &Traffic::Running::id);
-  RINGSIDE_ASSERT(at != traffic->running.end() && (context.settings.stored || change == nullptr));
-  const Traffic::Running run = traffic->stop(at);
+  const auto at = std::ranges::find(traffic->queue.running, id, &TurnQueue::Running::id);
+  RINGSIDE_ASSERT(at != traffic->queue.running.end() && (context.settings.stored || change == nullptr));
+  const TurnQueue::Running run = traffic->queue.stop(at);
 
   const bool sets_value = change != nullptr && change->value;
   if (run.may_share && sets_value) reads_change = true;
-  if (run.may_share && !run.shares && !sets_value && run.changed == Traffic::Changed::no)
+  if (run.may_share && !run.shares && !sets_value && run.changed == TurnQueue::Changed::no)
     reads_change = false;
 
   const OutboxPtr& cancellable = run.has_erased() ? run.erased_outbox : row.outbox;
   Committed committed = Committed::stored;
-  if (change != nullptr && traffic->mark_stale_callers(*change)) {
+  if (change != nullptr && traffic->queue.mark_stale_callers(*change)) {
     committed = Committed::caller_is_stale;
   } else if (change != nullptr && run.comes_too_late(*change, row.version)) {
-    const bool by_own_call = run.changed == Traffic::Changed::by_own_call && !run.is_erased;
+    const bool by_own_call = run.changed == TurnQueue::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
   } else if (change != nullptr && (!has_all_removed(cancellable, change->messages) ||
                                    (run.may_share && !has_room(row.outbox, change->messages)) ||
@@ -149,12 +151,12 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
     committed = Committed::changed;
   } else if (change != nullptr) {
     apply(*change, run, now, context);
-    traffic->committing.push_back({id, row.version});
+    traffic->queue.committing.push_back({id, row.version});
     committed = Committed::waits;
   } else if (run.is_stale) {
     committed = Committed::changed;
   } else if (has_unstored() && run.saw.count() > stored.count()) {
-    traffic->committing.push_back({id, run.saw});
+    traffic->queue.committing.push_back({id, run.saw});
     committed = Committed::waits;
   }
   give_turns(now, context);
@@ -163,7 +165,7 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
 
 // Returns false, and changes nothing, if a change no longer applies. Otherwise apply() must follow.
 bool Key::apply_to_streams(const Change& change, WallTime now) {
-  if (!has_unstored()) traffic->stored_streams = row.streams;
+  if (!has_unstored()) traffic->writes.stored_streams = row.streams;
   if (change.streams.empty()) return true;
   auto streams = Streams::with(row.streams, change.streams, now);
   if (!streams) return false;
@@ -172,22 +174,21 @@ bool Key::apply_to_streams(const Change& change, WallTime now) {
   return true;
 }
 
-void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyContext& context) {
+void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, KeyContext& context) {
   RINGSIDE_ASSERT(!change.erases || (change.value && *change.value == nullptr));
-  if (!has_unstored()) traffic->stored_outbox = row.outbox;
+  if (!has_unstored()) traffic->writes.stored_outbox = row.outbox;
   row.version = row.version.next(context.rng);
   row.value = row.value_at(now.wall - tombstone_time);  // a sweep may have removed it from the store
   if (change.erases) {
-    for (auto& each : traffic->running)
-      if (!each.is_erased && each.is_among(change.callers)) each.erased_outbox = row.outbox;
-    traffic->erase_responses(row.version);
+    traffic->queue.note_erasure(change.callers, row.outbox);
+    traffic->repeats.erase(row.version);
     if (responses) responses->erase();
     row.outbox = nullptr;
     row.streams = nullptr;
   }
   if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now.wall);
   if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {
-    traffic->delivered.push_back(message->id);
+    traffic->writes.note_delivered(message->id);
     row.outbox = Outbox::with(row.outbox,
                               std::array{MessageChange{message->id, message->delivered(now.wall)}}, now.wall);
   }
@@ -205,36 +206,32 @@ void Key::apply(const Change& change, const Traffic::Running& run, Now now, KeyC
   if (change.alarm || row.alarm == WallTime{})
     row.alarm_trace = row.alarm == WallTime{} || change.span.empty() ? nullptr : Value::make(change.span);
   if (change.value) {
-    traffic->note(Traffic::Changed::here, change.callers);
-    const Traffic::Running* const caller = traffic->find_caller(change.callers);
+    traffic->queue.note(TurnQueue::Changed::here, change.callers);
+    const TurnQueue::Running* const caller = traffic->queue.find_caller(change.callers);
     if (caller != nullptr && caller->may_share) reads_change = true;
   }
   if (change.response) {
-    traffic->recorded.push_back({run.is_erased ? erased(*change.response) : change.response, row.version});
+    const StoredResponse& kept =
+        traffic->repeats.record(run.is_erased ? erased(*change.response) : change.response, row.version);
     if (!responses) responses = all_responses({}, now.wall);
-    const StoredResponse& kept = *traffic->recorded.back().response;
     responses->add({kept.id, kept.expires, kept.response.size()}, now.wall);
   }
   want_write(context);
 }
 
 void Key::end(AccessId id, Now now, KeyContext& context) {
-  const auto is_it = [id](const auto& each) { return each.id == id; };
-  if (const auto at = std::ranges::find_if(traffic->running, is_it); at != traffic->running.end())
-    traffic->stop(at);
-  std::erase_if(traffic->waiting, is_it);
-  std::erase_if(traffic->committing, is_it);
+  traffic->queue.remove(id);
   give_turns(now, context);
 }
 
 void Key::add_heir(AccessId id, AccessId heir) {
-  const auto at = std::ranges::find(traffic->running, id, &Traffic::Running::id);
-  RINGSIDE_ASSERT(at != traffic->running.end());
-  Traffic::Running copy = *at;
+  const auto at = std::ranges::find(traffic->queue.running, id, &TurnQueue::Running::id);
+  RINGSIDE_ASSERT(at != traffic->queue.running.end());
+  TurnQueue::Running copy = *at;
   copy.id = heir;
   copy.takes_turn = false;
   copy.repeat = {};
-  traffic->running.push_back(copy);
+  traffic->queue.running.push_back(copy);
 }
 
 // --- other members
@@ -242,23 +239,23 @@ void Key::add_heir(AccessId id, AccessId heir) {
 bool Key::is_in_use() const {
   if (!traffic) return false;
   // Even a GET may change the value in its turn. Long polls are ignored, as they would block the new owner.
-  const auto may_change = [](const Traffic::Running& run) { return !run.reads_only || run.takes_turn; };
-  return has_unstored() || std::ranges::any_of(traffic->running, may_change) ||
-         (!traffic->waiting.empty() && handover == Handover::done);
+  const auto may_change = [](const TurnQueue::Running& run) { return !run.reads_only || run.takes_turn; };
+  return has_unstored() || std::ranges::any_of(traffic->queue.running, may_change) ||
+         (!traffic->queue.waiting.empty() && handover == Handover::done);
 }
 
 void Key::doubt() {
   tenure = 0;
-  if (traffic) traffic->tenure_wanted = traffic->tenure_reading = 0;
+  if (traffic) traffic->cache.doubt_all();
 }
 
 // Invalidates the cached row, because the former owner may have changed the key since the row was read.
 void Key::end_handover_wait(Now now, KeyContext& context) {
   tenure = 0;
   if (!traffic) return;
-  traffic->tenure_reading = 0;
+  traffic->cache.doubt_current();
   if (context.settings.stored)
-    for (auto& next : traffic->waiting) want_read(next, context);
+    for (auto& next : traffic->queue.waiting) want_read(next, context);
   give_turns(now, context);
 }
 
@@ -266,69 +263,59 @@ void Key::end_handover_wait(Now now, KeyContext& context) {
 
 // The key keeps its server while it has reads or lookups, because only one of them may be in flight.
 ServerQueue& Key::reads_queue(KeyContext& context) {
-  if (!traffic->read_wanted && !traffic->reading && !traffic->lookup_wanted && traffic->looking_up == 0)
+  if (!traffic->cache.is_busy() && !traffic->repeats.is_busy())
     traffic->reader = context.store.server_of(hash);
   return context.queue(traffic->reader);
 }
 
 void Key::want_read(KeyContext& context) {
-  if (!traffic->read_wanted) reads_queue(context).to_read.push_back(this);
-  traffic->read_wanted = true;
+  if (!traffic->cache.is_wanted()) reads_queue(context).to_read.push_back(this);
+  traffic->cache.want();
 }
 
-void Key::want_read(Traffic::Waiting& access, KeyContext& context) {
-  access.read = traffic->reads_taken + 1;
-  traffic->tenure_wanted = std::max(traffic->tenure_wanted, access.tenure);
+void Key::want_read(TurnQueue::Waiting& access, KeyContext& context) {
+  access.read = traffic->cache.join_next(access.tenure);
   want_read(context);
 }
 
 void Key::start_read() {
-  traffic->read_wanted = false;
-  traffic->reading = true;
-  traffic->written_since = false;
-  ++traffic->reads_taken;
-  traffic->tenure_reading = std::exchange(traffic->tenure_wanted, 0);
+  traffic->cache.start();
 }
 
 void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
   const Row& found = loaded.row;
-  traffic->reading = false;
-  // The read may have run before a write that has completed meanwhile; its row is then outdated.
-  const bool is_older = traffic->written_since && found.version.count() < stored.count();
+  const bool is_older = traffic->cache.is_outdated(found.version, stored);
   if (!has_unstored() && !is_older) {
-    take(found, traffic->tenure_reading, now.wall, context);
+    take(found, traffic->cache.tenure(), now.wall, context);
     take_responses(loaded.responses, now.wall);
   }
   // If the store's row has a version unknown to this node, the unstored change conflicts with it. Waiting
-  // requests must not see that change, so reads_done does not advance until written() has the write's result.
-  traffic->replaced_by.reset();
-  if (is_older || found.version == stored || traffic->has_tried(found.version))
-    traffic->reads_done = traffic->reads_taken;
+  // requests must not see that change, so they wait until written() has the write's result.
+  if (is_older || found.version == stored || traffic->writes.has_tried(found.version))
+    traffic->cache.finish();
   else
-    traffic->replaced_by = found;
+    traffic->cache.set_aside(found);
   give_turns(now, context);
 }
 
 // Refuses the requests that wait for the failed read. Read-only requests get the cached row instead, if any.
 void Key::read_failed(Now now, KeyContext& context) {
-  traffic->reading = false;
-  std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
-    if (next.read <= traffic->reads_done || next.read > traffic->reads_taken) return false;
+  std::erase_if(traffic->queue.waiting, [&](TurnQueue::Waiting& next) {
+    if (traffic->cache.is_done(next.read) || !traffic->cache.has_begun(next.read)) return false;
     next.unchecked = next.reads_only && known;
     if (!next.unchecked) context.events.emplace_back(Refused{next.id});
     return !next.unchecked;
   });
-  traffic->reads_done = traffic->reads_taken;
-  traffic->replaced_by.reset();
+  traffic->cache.finish();
   give_turns(now, context);
 }
 
 // Like read_failed() and lookup_failed(), but the reads and lookups go on without their requests.
 void Key::reads_are_late(Now now, KeyContext& context) {
-  std::erase_if(traffic->waiting, [&](Traffic::Waiting& next) {
+  std::erase_if(traffic->queue.waiting, [&](TurnQueue::Waiting& next) {
     const bool awaits_lookup =
         !next.response && (next.wants_lookup || (next.lookup != 0 && !next.is_looked_up));
-    if (next.read <= traffic->reads_done && !awaits_lookup) return false;
+    if (traffic->cache.is_done(next.read) && !awaits_lookup) return false;
     next.read = 0;
     next.unchecked = next.reads_only && known && !awaits_lookup;
     if (!next.unchecked) context.events.emplace_back(Refused{next.id});
@@ -355,16 +342,10 @@ void Key::note_stored(Version version, WallTime now) {
 void Key::take(const Row& found, std::int64_t valid_in, WallTime now, KeyContext& context) {
   check_for_loss(found.version, now, context);
   if (row.version != found.version) {
-    ++traffic->others_changes;
-    traffic->note(Traffic::Changed::elsewhere);
+    traffic->queue.note(TurnQueue::Changed::elsewhere);
     // The other member's change may have added or erased stored responses, so they are looked up again.
     responses = std::make_unique<ResponseIds>(found.version);
-    traffic->recorded.clear();
-    for (auto& next : traffic->waiting) {
-      next.response = nullptr;
-      next.lookup = 0;
-      next.is_looked_up = false;
-    }
+    traffic->repeats.note_others_change(traffic->queue.waiting);
   }
   row = found;
   note_stored(found.version, now);
@@ -382,91 +363,57 @@ void Key::take_responses(const ResponseList& list, WallTime now) {
 
 // --- lookups of stored responses
 
-void Key::want_lookup(Traffic::Waiting& access, KeyContext& context) {
+void Key::want_lookup(TurnQueue::Waiting& access, KeyContext& context) {
   access.wants_lookup = true;
-  if (!traffic->lookup_wanted) reads_queue(context).to_look_up.push_back(this);
-  traffic->lookup_wanted = true;
+  if (!traffic->repeats.wants_lookups()) reads_queue(context).to_look_up.push_back(this);
+  traffic->repeats.want_lookups();
 }
 
 void Key::start_lookups(std::vector<Lookup>& into) {
-  traffic->lookup_wanted = false;
-  ++traffic->lookups_taken;
-  for (auto& next : traffic->waiting) {
-    if (!std::exchange(next.wants_lookup, false) || next.response || next.read > traffic->reads_done)
-      continue;
-    next.lookup = traffic->lookups_taken;
-    ++traffic->looking_up;
-    into.push_back({this, next.id, next.repeat, next.is_message, traffic->others_changes});
-  }
+  traffic->repeats.start_lookups(*this, traffic->queue.waiting, traffic->cache, into);
 }
 
 void Key::looked_up(const Lookup& lookup, const StoredResponsePtr& found) {
-  --traffic->looking_up;
-  const auto next = std::ranges::find(traffic->waiting, lookup.id, &Access::id);
-  if (next == traffic->waiting.end()) return;
-  next->is_looked_up = traffic->others_changes == lookup.others_changes;
-  if (!found) return;
-  // A lookup that began before the last erasure was stored may have read a response that is erased now.
-  const bool is_current = !traffic->erasure && traffic->lookups_taken > traffic->lookups_before_erasure;
-  next->response = is_current ? found : traffic->response_to(found->id);
-  if (!next->response) next->response = erased(*found);
+  traffic->repeats.looked_up(lookup, found, traffic->queue.waiting);
 }
 
 void Key::lookup_failed(const Lookup& lookup, KeyContext& context) {
-  --traffic->looking_up;
-  if (std::erase_if(traffic->waiting, [&](const Access& next) { return next.id == lookup.id; }) > 0)
+  traffic->repeats.lookup_failed();
+  if (std::erase_if(traffic->queue.waiting, [&](const Access& next) { return next.id == lookup.id; }) > 0)
     context.events.emplace_back(Refused{lookup.id});
 }
 
 // --- writes of the row
 
 void Key::want_write(KeyContext& context) {
-  if (!traffic->writing && !std::exchange(traffic->write_wanted, true))
-    context.queue(context.store.server_of(hash)).commits.add(*this);
+  if (traffic->writes.want()) context.queue(context.store.server_of(hash)).commits.add(*this);
 }
 
 std::size_t Key::write_bytes() const {
-  std::size_t sum = bytes;
-  for (const auto& each : traffic->recorded)
-    if (each.first_lookup == 0) sum += name.size() + each.response->response.size();
-  return sum;
+  return bytes + traffic->repeats.unstored_bytes(name.size());
 }
 
 Write Key::start_write() {
-  traffic->write_wanted = false;
-  traffic->writing = true;
-  if (!traffic->has_tried(row.version)) traffic->tried.push_back(row.version);
-  Write write{.key = name, .row = row, .was = stored, .erases = traffic->erasure.has_value()};
-  write.had = traffic->stored_outbox;
-  traffic->writing_outbox = row.outbox;
-  write.had_streams = traffic->stored_streams;
-  traffic->writing_streams = row.streams;
-  for (const auto& each : traffic->recorded)
-    if (each.first_lookup == 0) write.answers.push_back(each.response);
+  Write write{.key = name, .row = row, .was = stored};
+  traffic->writes.start(write);
+  traffic->repeats.add_unstored(write);
   return write;
 }
 
 void Key::written(const Written& result, Now now, KeyContext& context) {
-  traffic->writing = false;
-  traffic->written_since = true;
-  const bool in_doubt = traffic->in_doubt, is_late = context.store.is_late(traffic->locked_since, now.steady);
+  traffic->cache.note_write();
+  const bool in_doubt = traffic->writes.in_doubt(),
+             is_late = context.store.is_late(traffic->writes.locked_since(), now.steady);
   // A locked row is retried until the timeout, or for ever if in_doubt: an unanswered write may yet commit.
   if (result.obstacle == Obstacle::locked && (in_doubt || !is_late)) {
-    traffic->locked_since = std::min(traffic->locked_since, now.steady);
-    traffic->lock_cause = result.cause;
+    traffic->writes.found_locked(result.cause, now.steady);
     if (is_late) settle_all(CommitResult::late, result.cause, context);
-    traffic->write_wanted = true;
     return context.queue(context.store.server_of(hash)).commits.add_locked(*this, now.steady);
   }
 
-  traffic->forget_lock();
-  const Version has = result.stored ? traffic->tried.back() : result.now.version;
-  traffic->stored_outbox = result.stored ? traffic->writing_outbox : result.now.outbox;
-  traffic->stored_streams = result.stored ? std::move(traffic->writing_streams) : result.now.streams;
-  std::erase_if(traffic->delivered,
-                [this](RepeatId id) { return !find_message(traffic->stored_outbox, id); });
-  if (result.was_missing && traffic->has_tried(has)) check_for_loss({}, now.wall, context);
-  if (traffic->has_tried(has))
+  const Version has = traffic->writes.answered(result);
+  if (result.was_missing && traffic->writes.has_tried(has)) check_for_loss({}, now.wall, context);
+  if (traffic->writes.has_tried(has))
     confirm(has, now.wall, context);
   else if (result.obstacle == Obstacle::none)  // another member has changed the key
     drop_changes(result.now, in_doubt ? CommitResult::unsure : CommitResult::refused, {}, now.wall, context);
@@ -476,51 +423,32 @@ void Key::written(const Written& result, Now now, KeyContext& context) {
 
   if (has_unstored()) {
     want_write(context);
-  } else if (traffic->replaced_by && !traffic->reading) {
+  } else if (const auto found = traffic->cache.take_set_aside()) {
     // Caches the row that read() has set aside, unless the write's result is at least as new.
-    const Row found = *std::exchange(traffic->replaced_by, std::nullopt);
-    if (found.version.count() > stored.count()) take(found, 0, now.wall, context);
-    traffic->reads_done = traffic->reads_taken;
+    if (found->version.count() > stored.count()) take(*found, 0, now.wall, context);
   }
   give_turns(now, context);
 }
 
 void Key::write_failed(KeyContext& context) {
-  traffic->writing = false;
-  traffic->in_doubt = true;
-  traffic->forget_lock();
+  traffic->writes.failed();
   want_write(context);
 }
 
 void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& context) {
-  for (const auto& response : std::exchange(traffic->committing, {}))
+  for (const auto& response : std::exchange(traffic->queue.committing, {}))
     context.events.emplace_back(Settled{response.id, result, response.saw, cause});
 }
 
 // Records that the store has `version`, and releases the responses that waited for it or an earlier version.
 void Key::confirm(Version version, WallTime now, KeyContext& context) {
   note_stored(version, now);
-  for (StreamsPtr* each : {&row.streams, &traffic->stored_streams})
-    if (*each) *each = Streams::trimmed(*each, traffic->stored_streams);
-  traffic->tried.clear();
-  traffic->in_doubt = false;
-  if (traffic->erasure && traffic->erasure->count() <= version.count()) {
-    traffic->erasure.reset();
-    traffic->lookups_before_erasure = traffic->lookups_taken;
-  }
+  for (StreamsPtr* each : {&row.streams, &traffic->writes.stored_streams})
+    if (*each) *each = Streams::trimmed(*each, traffic->writes.stored_streams);
+  traffic->writes.forget_tries();
+  traffic->repeats.confirm(version, traffic->queue.waiting);
 
-  // A response stays in `recorded` while a waiting request has a lookup that began before it was stored.
-  const std::uint64_t next_lookup = traffic->lookups_taken + 1;
-  std::uint64_t earliest = next_lookup;
-  for (const auto& next : traffic->waiting)
-    if (next.lookup != 0) earliest = std::min(earliest, next.lookup);
-  for (auto& each : traffic->recorded)
-    if (each.first_lookup == 0 && each.made.count() <= version.count()) each.first_lookup = next_lookup;
-  std::erase_if(traffic->recorded, [earliest](const auto& each) {
-    return each.first_lookup != 0 && each.first_lookup <= earliest;
-  });
-
-  std::erase_if(traffic->committing, [&](const Traffic::Committing& response) {
+  std::erase_if(traffic->queue.committing, [&](const TurnQueue::Committing& response) {
     if (has_unstored() && response.saw.count() > stored.count()) return false;
     context.events.emplace_back(Settled{response.id, CommitResult::stored, response.saw});
     return true;
@@ -530,12 +458,10 @@ void Key::confirm(Version version, WallTime now, KeyContext& context) {
 // Discards the unstored changes, marks the requests that saw them as stale, and adopts the store's row.
 void Key::drop_changes(const Row& found, CommitResult result, const std::string& cause, WallTime now,
                        KeyContext& context) {
-  traffic->tried.clear();
-  traffic->in_doubt = false;
+  traffic->writes.forget_tries();
   settle_all(result, cause, context);
-  for (auto& run : traffic->running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
-  std::erase_if(traffic->recorded, [](const auto& each) { return each.first_lookup == 0; });
-  traffic->erasure.reset();
+  for (auto& run : traffic->queue.running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
+  traffic->repeats.drop_unstored();
   take(found, 0, now, context);  // tenure 0 forces a new read, because another member may also serve the key
 }
 

@@ -108,7 +108,8 @@ struct RepeatId {
 struct WantedResponse {  // where the store looks for the response to a request
   RepeatId id;
   Slice slice;  // of the request's key
-  // The response is a receipt. It counts after its expiry, and is made up if the message is late and gone.
+  // The response is the receipt of a message. The store returns it even if it has expired. The store also
+  // reports a receipt for a message that is_late() and is in no outbox, because the real one may be deleted.
   bool is_receipt = false;
 };
 

@@ -61,10 +61,10 @@ void Stay::hint(std::string_view member, Instant now) {
   if (open_ == 0 && (basis_ == Basis::none || basis_ == Basis::hinted)) assign(Basis::hinted, member, now);
 }
 
-// A grant in flight may still be accepted. No more are sent, so that the refusal of the last one ends the entry.
+// A grant in flight may still be accepted. No more are sent, so that the refusal of the last one ends the registration.
 void Stay::forget(std::string_view member, Instant asked) {
-  if (basis_ < Basis::hinted || member_.get() != member || (is_entry() && at_ > asked)) return;
-  basis_ = is_entry() && grants_ > 0 ? Basis::claimed : Basis::none;
+  if (basis_ < Basis::hinted || member_.get() != member || (is_registration() && at_ > asked)) return;
+  basis_ = is_registration() && grants_ > 0 ? Basis::claimed : Basis::none;
 }
 
 void Stay::record(std::string_view member, Instant now) {
@@ -82,12 +82,12 @@ bool Stay::begin_grant(std::string_view member) {
   return true;
 }
 
-// A grant without an answer may still arrive. So the entry is dated ahead, which protects it from all refusals until
+// A grant without an answer may still arrive. So the registration is dated ahead, which protects it from all refusals until
 // then, and later attempts are grants too.
 void Stay::end_grant(std::string_view member, GrantEnd end, Instant now) {
   RINGSIDE_ASSERT(grants_ > 0);
   --grants_;
-  if (!is_entry() || member_.get() != member) return;
+  if (!is_registration() || member_.get() != member) return;
   if (end == GrantEnd::unknown) assign(Basis::granted, member, now + limits::lost_grant_time);
   if (end == GrantEnd::not_sent && limit_ != 0) forget(member, now);  // no grant has reached the member
   if (end == GrantEnd::accepted && at_ <= now) record(member, now);
@@ -99,7 +99,7 @@ void Stay::confirm(std::string_view member, Instant asked) {
 }
 
 bool Stay::outlasts(const ClaimRound& round) const {
-  return is_entry() &&
+  return is_registration() &&
          (at_ >= round.began || grants_ > 0 || std::ranges::count(round.silent, member_.get()) > 0);
 }
 
@@ -112,7 +112,7 @@ Stay::Verdict Stay::claim(const HeldBy& claim, const ClaimRound& round, Instant 
 }
 
 void Stay::end_round(const ClaimRound& round) {
-  if (is_entry() && !outlasts(round)) basis_ = Basis::none;
+  if (is_registration() && !outlasts(round)) basis_ = Basis::none;
 }
 
 // --- the table
@@ -188,9 +188,9 @@ void Stays::apply(Record& record, Instant now, const std::function<void(Stay&)>&
   }
   // A use does not postpone the timer. It fires early instead, and is then set again.
   const bool is_granted = stay.basis_ == Stay::Basis::granted;
-  const Instant due = is_granted        ? now + limits::grant_check_period
-                      : stay.is_entry() ? now + limits::holder_check_period
-                                        : stay.end();
+  const Instant due = is_granted               ? now + limits::grant_check_period
+                      : stay.is_registration() ? now + limits::holder_check_period
+                                               : stay.end();
   if (was_granted && !is_granted) timers_.cancel(record);  // saves a check for most new keys
   if (due < (record.queued() ? record.at() : never)) timers_.set(record, due);
 }
@@ -198,7 +198,7 @@ void Stays::apply(Record& record, Instant now, const std::function<void(Stay&)>&
 bool Stays::fire(Instant now) {
   auto* const record = static_cast<Record*>(timers_.pop_due(now));
   if (record == nullptr) return false;
-  if (record->stay.is_entry()) unchecked_[record->stay.member_].emplace_back(record->key());
+  if (record->stay.is_registration()) unchecked_[record->stay.member_].emplace_back(record->key());
   apply(*record, now, [](Stay&) {});
   return true;
 }

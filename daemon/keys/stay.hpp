@@ -1,7 +1,7 @@
 // Where a key that stays is held (decisions/0067, 0092). Pure values.
 //
 // The key stays at the member whose app serves it, its holder, until it is unused for the time that its route
-// names. The key's owner in the ring knows the holder: its entries are the cluster's directory.
+// names. The key's owner in the ring knows the holder: its registrations are the cluster's directory.
 //
 // A stay is provisional until the app has accepted a request. A provisional stay ends with its last open request,
 // so that refused requests leave nothing behind (decisions/0097).
@@ -45,7 +45,7 @@ struct ClaimRound {
   std::span<const std::string> silent;  // members that have not answered; their earlier claims remain
 };
 
-// An answer of another member only corrects what was known when the question was sent. A newer entry remains.
+// An answer of another member only corrects what was known when the question was sent. A newer registration remains.
 class Stay {
  public:
   [[nodiscard]] Holder holder(Instant now) const;
@@ -102,13 +102,13 @@ class Stay {
   };
 
   [[nodiscard]] Instant end() const;  // never: the time alone does not end the present basis
-  [[nodiscard]] bool is_entry() const { return basis_ >= Basis::claimed; }
+  [[nodiscard]] bool is_registration() const { return basis_ >= Basis::claimed; }
   [[nodiscard]] bool outlasts(const ClaimRound&) const;
   void assign(Basis, std::string_view member, Instant now);
 
   // A member may have hundreds of thousands of stays, so this is 24 bytes.
   boost::flyweight<std::string> member_;
-  Instant at_{};                  // of an entry: older answers do not change it; otherwise the last use
+  Instant at_{};                  // of a registration: older answers do not change it; otherwise the last use
   std::uint32_t limit_ = 0;       // `here`: the idle time in ms; `granted`: the bound, or 0
   std::uint32_t open_ : 20 = 0;   // requests for the key now at this node's app, including visits
   std::uint32_t grants_ : 8 = 0;  // attempts in flight that are grants
@@ -132,7 +132,7 @@ class Stays {
 
   [[nodiscard]] Instant next_due() const { return timers_.next(); }
   bool fire(Instant now);  // handles the earliest stay if it is due, and returns whether it was
-  // Adds the entries that are due for a check (limits::holder_check_period, limits::grant_check_period), by the name of
+  // Adds the registrations that are due for a check (limits::holder_check_period, limits::grant_check_period), by the name of
   // their holder.
   using ByMember = std::map<std::string, std::vector<std::string>>;
   void take_unchecked(ByMember&);
@@ -140,7 +140,7 @@ class Stays {
   [[nodiscard]] Slices slices() const;  // those that have a stay
   struct Counts {
     std::size_t held = 0;     // keys that this node holds
-    std::size_t placed = 0;   // these and the directory's entries, as limits::placed_keys counts them
+    std::size_t placed = 0;   // these and the directory's registrations, as limits::placed_keys counts them
     std::size_t granted = 0;  // the part of `placed` that is unconfirmed grants
     std::size_t hints = 0;
   };
@@ -168,7 +168,7 @@ class Stays {
   boost::intrusive::set<Record, boost::intrusive::key_of_value<KeyOf>> records_;
   DeadlineQueue timers_;
   ByMember unchecked_;
-  boost::unordered_flat_map<Slice, std::size_t> slices_;  // number of records; no entry is 0
+  boost::unordered_flat_map<Slice, std::size_t> slices_;  // number of records; no count is 0
   Counts counts_;
 };
 

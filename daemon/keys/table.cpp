@@ -8,7 +8,7 @@
 namespace ringside::keys {
 namespace {
 
-constexpr std::size_t record_overhead = 256;  // bytes in addition to key and value: Key, Value and Entry
+constexpr std::size_t record_overhead = 256;  // bytes in addition to key and value: Key, Value and Slot
 constexpr std::size_t spare_traffic = 64;
 constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
@@ -24,8 +24,8 @@ Key* Table::find(std::string_view key) const {
 // Finds or creates the record. The caller must then call tidy() or rest(), which remove an unused record.
 Key& Table::record(std::string_view name) {
   if (Key* const key = find(name)) return *key;
-  Entry entry{TextHash()(name), std::make_unique<Key>(std::string(name), ring::fingerprint32(name))};
-  return *records_.insert(std::move(entry)).first->key;
+  Slot slot{TextHash()(name), std::make_unique<Key>(std::string(name), ring::fingerprint32(name))};
+  return *records_.insert(std::move(slot)).first->key;
 }
 
 // Finds or creates the record, and marks it as in use. The caller must then call rest().
@@ -132,42 +132,42 @@ void Table::end_watches(std::string_view key, const StreamsPtr& before, const St
 }
 
 void Table::set_ticket(std::string_view name, AccessId id, std::uint64_t ticket) {
-  auto& running = find(name)->traffic->running;
-  const std::uint64_t former = std::ranges::find(running, id, &Traffic::Running::id)->ticket;
+  auto& running = find(name)->traffic->queue.running;
+  const std::uint64_t former = std::ranges::find(running, id, &TurnQueue::Running::id)->ticket;
   for (auto& run : running)
     if (run.ticket == former) run.ticket = ticket;  // an heir has a copy
 }
 
 void Table::note_shown(std::string_view name, std::string_view callers) {
   if (Key* const key = find(name); key != nullptr && key->traffic)
-    for (auto& run : key->traffic->running) run.was_shown = run.was_shown || run.is_among(callers);
+    for (auto& run : key->traffic->queue.running) run.was_shown = run.was_shown || run.is_among(callers);
 }
 
 bool Table::was_shown(std::string_view key, AccessId id) const {
-  return std::ranges::any_of(traffic_of(key).running,
+  return std::ranges::any_of(traffic_of(key).queue.running,
                              [id](const auto& run) { return run.id == id && run.was_shown; });
 }
 
 bool Table::has_outdated_caller(std::string_view key, std::string_view callers) const {
-  return std::ranges::any_of(traffic_of(key).running, [callers](const auto& run) {
+  return std::ranges::any_of(traffic_of(key).queue.running, [callers](const auto& run) {
     return run.is_outdated() && run.is_among(callers);
   });
 }
 
 bool Table::has_waiting(std::string_view key) const {
-  return !traffic_of(key).waiting.empty();
+  return !traffic_of(key).queue.waiting.empty();
 }
 
 std::vector<std::uint64_t> Table::turn_tickets(std::string_view key) const {
   std::vector<std::uint64_t> tickets;
-  for (const auto& run : traffic_of(key).running)
+  for (const auto& run : traffic_of(key).queue.running)
     if (run.takes_turn && run.ticket != 0) tickets.push_back(run.ticket);
   if (context_.settings.concurrency != 1 && tickets.size() > 1) tickets.clear();
   return tickets;
 }
 
 std::string Table::lock_cause(std::string_view key) const {
-  return traffic_of(key).lock_cause;
+  return traffic_of(key).writes.lock_cause();
 }
 
 // --- the store

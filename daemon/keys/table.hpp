@@ -140,17 +140,17 @@ class Table {
   [[nodiscard]] Counts counts() const;
 
  private:
-  // An entry keeps its key's hash, so that `records_` can grow without reading the records. Reading 15,000
+  // A slot keeps its key's hash, so that `records_` can grow without reading the records. Reading 15,000
   // records would take a millisecond, under the shard's lock.
-  struct Entry {
+  struct Slot {
     std::size_t hash;
     std::unique_ptr<Key> key;
   };
   struct ByName : TextHash {
     using TextHash::operator();
-    std::size_t operator()(const Entry& entry) const { return entry.hash; }
-    bool operator()(const Entry& a, const Entry& b) const { return a.key == b.key; }
-    bool operator()(std::string_view name, const Entry& entry) const { return name == entry.key->name; }
+    std::size_t operator()(const Slot& slot) const { return slot.hash; }
+    bool operator()(const Slot& a, const Slot& b) const { return a.key == b.key; }
+    bool operator()(std::string_view name, const Slot& slot) const { return name == slot.key->name; }
   };
   template <auto hook>
   using KeyList =
@@ -169,7 +169,7 @@ class Table {
 
   KeyContext context_;
   TimerQueue timers_;
-  boost::unordered_flat_set<Entry, ByName, ByName> records_;
+  boost::unordered_flat_set<Slot, ByName, ByName> records_;
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;
   std::vector<Key*> handing_over_;

@@ -47,11 +47,11 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
     return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
   };
   const std::vector<MessagePtr> changed = only_in(record.stored_outbox(), record.row.outbox);
-  const auto is_held = [&](const Message& message) {
+  const auto is_blocked = [&](const Message& message) {
     return message.keeps_order && std::ranges::any_of(changed, [&](const MessagePtr& earlier) {
              return earlier->number < message.number && earlier->keeps_order && !earlier->is_dead() &&
                     earlier->receiver == message.receiver &&
-                    std::ranges::count(record.traffic->delivered, earlier->id) == 0;
+                    !record.traffic->writes.was_delivered(earlier->id);
            });
   };
   const auto is_stored = [stored = messages_of(record.stored_outbox())](const Message& message) {
@@ -62,14 +62,15 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
   if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && is_free(record.name))
     first.at = std::max(time_of(alarm), pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
   for_each_ready(record.row.outbox, [&](const MessagePtr& message) {
-    if (time_of(message->due) < first.at && is_free(message->receiver) && !is_held(*message) &&
+    if (time_of(message->due) < first.at && is_free(message->receiver) && !is_blocked(*message) &&
         is_stored(*message))
       first = {time_of(message->due), message};
   });
   return first;
 }
 
-// A later message is left to the polls. They see only a key's first message, so not while that is in flight.
+// A message that is due after limits::alarm_ahead usually needs no timer, because a poll of the store finds it.
+// But a poll sees only the key's first message. So the timer is also set while a delivery runs or has failed.
 void OutboxTimer::plan(Now now) {
   if (pause_.alarm && pause_.alarm != alarm_id(key().row.alarm)) pause_ = {};
   const Instant due = std::max(next(now).at, now.steady);
@@ -159,7 +160,8 @@ std::size_t Destinations::count_stalled() {
   constexpr std::size_t polls = std::chrono::minutes(1) / limits::alarm_poll;
   std::size_t count = 0;
   for (auto& [name, each] : all_) {
-    // A slow one must end more than it had in flight, because those may have timed out.
+    // A destination becomes slow if none of its deliveries has ended since the last poll. It recovers when
+    // more end than were in flight at that poll, because those may have ended only by their timeout.
     each.is_slow = each.polled > 0 && each.released <= (each.is_slow ? each.polled : 0);
     each.polled = each.in_flight;
     count += each.waiting.size() - std::min(each.waiting.size(), polls * std::exchange(each.released, 0));

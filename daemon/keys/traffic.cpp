@@ -1,17 +1,17 @@
+#include "daemon/keys/traffic.hpp"
+
 #include <algorithm>
-#include <utility>
 
 #include "daemon/base/hex.hpp"
-#include "daemon/keys/key.hpp"
 
 namespace ringside::keys {
 
-bool Traffic::Running::is_among(std::string_view callers) const {
+bool TurnQueue::Running::is_among(std::string_view callers) const {
   return ticket != 0 && !callers.empty() && callers.find(hex(ticket, 16)) != callers.npos;
 }
 
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
-bool Traffic::Running::comes_too_late(const Change& change, Version latest) const {
+bool TurnQueue::Running::comes_too_late(const Change& change, Version latest) const {
   const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};
   // These would recreate an erased key. But a request that has erased its key itself may report that.
   if (is_erased &&
@@ -25,37 +25,20 @@ bool Traffic::Running::comes_too_late(const Change& change, Version latest) cons
   return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
 }
 
-bool Traffic::Turns::have_room(bool shares, const Settings& settings) const {
+bool TurnQueue::Count::have_room(bool shares, const Settings& settings) const {
   if (settings.concurrency == 0) return true;
   if (shares) return alone == 0 && shared < settings.sharing;
   return shared == 0 && std::cmp_less(alone, settings.concurrency);
 }
 
-bool Traffic::idle() const {
-  return running.empty() && waiting.empty() && committing.empty() && !read_wanted && !write_wanted &&
-         !reading && !writing && !lookup_wanted && looking_up == 0;
-}
-
-void Traffic::clear() {
-  recorded.clear();
-  reads_taken = reads_done = 0;
-  tried.clear();
-  stored_outbox = writing_outbox = nullptr;
-  stored_streams = writing_streams = nullptr;
-  delivered.clear();
-  in_doubt = false;
-  replaced_by.reset();
-  tenure_wanted = tenure_reading = 0;
-}
-
-const Traffic::Running* Traffic::find_caller(std::string_view callers) const {
+const TurnQueue::Running* TurnQueue::find_caller(std::string_view callers) const {
   const auto found =
       std::ranges::find_if(running, [callers](const Running& run) { return run.is_among(callers); });
   return found == running.end() ? nullptr : &*found;
 }
 
-Traffic::Turns Traffic::turns() const {
-  Turns turns;
+TurnQueue::Count TurnQueue::turns() const {
+  Count turns;
   for (const Running& run : running)
     if (run.takes_turn) turns.add(run.shares);
   return turns;
@@ -63,7 +46,7 @@ Traffic::Turns Traffic::turns() const {
 
 // A request's calls rely on its turn. In a shared turn they could overwrite the change of another read, so an
 // outdated read changes the value by no call. Returns true if the call must be refused.
-bool Traffic::mark_stale_callers(const Change& change) {
+bool TurnQueue::mark_stale_callers(const Change& change) {
   if (!change.value) return false;
   bool has_marked = false;
   for (Running& run : running)
@@ -72,7 +55,7 @@ bool Traffic::mark_stale_callers(const Change& change) {
 }
 
 // Removes a request from `running`. If a nested call for the same key still runs, the call inherits the turn.
-Traffic::Running Traffic::stop(std::vector<Running>::iterator at) {
+TurnQueue::Running TurnQueue::stop(std::vector<Running>::iterator at) {
   const Running run = *at;
   running.erase(at);
   if (run.takes_turn && run.turn != 0)
@@ -81,38 +64,230 @@ Traffic::Running Traffic::stop(std::vector<Running>::iterator at) {
   return run;
 }
 
-void Traffic::note(Changed changed, std::string_view callers) {
+void TurnQueue::note(Changed changed, std::string_view callers) {
   for (auto& run : running)
     run.changed = std::max(run.changed, run.is_among(callers) ? Changed::by_own_call : changed);
 }
 
-bool Traffic::has_tried(Version version) const {
-  return std::ranges::find(tried, version) != tried.end();
-}
-
-bool Traffic::is_running(RepeatId id) const {
+bool TurnQueue::is_running(RepeatId id) const {
   return std::ranges::find(running, id, &Running::repeat) != running.end();
 }
 
-StoredResponsePtr Traffic::response_to(RepeatId id) const {
-  const auto found = std::ranges::find(recorded, id, [](const Recorded& each) { return each.response->id; });
-  return found == recorded.end() ? nullptr : found->response;
-}
-
-void Traffic::erase_responses(Version version) {
-  erasure = version;
-  for (auto& each : recorded) each.response = erased(*each.response);
+void TurnQueue::note_erasure(std::string_view callers, const OutboxPtr& removed) {
   for (auto& next : waiting)
     if (next.response) next.response = erased(*next.response);
   for (auto& run : running) {
+    if (!run.is_erased && run.is_among(callers)) run.erased_outbox = removed;
     run.is_erased = true;
     if (run.replays) run.is_stale = true;
   }
 }
 
-void Traffic::forget_lock() {
-  locked_since = never;
-  lock_cause.clear();
+void TurnQueue::remove(AccessId id) {
+  const auto is_it = [id](const auto& each) { return each.id == id; };
+  if (const auto at = std::ranges::find_if(running, is_it); at != running.end()) stop(at);
+  std::erase_if(waiting, is_it);
+  std::erase_if(committing, is_it);
+}
+
+// --- reads of the row
+
+std::uint64_t CacheReads::join_next(std::int64_t tenure) {
+  tenure_wanted_ = std::max(tenure_wanted_, tenure);
+  return begun_ + 1;
+}
+
+void CacheReads::start() {
+  is_wanted_ = false;
+  is_reading_ = true;
+  written_since_ = false;
+  ++begun_;
+  tenure_reading_ = std::exchange(tenure_wanted_, 0);
+}
+
+void CacheReads::finish() {
+  is_reading_ = false;
+  done_ = begun_;
+  set_aside_.reset();
+}
+
+void CacheReads::set_aside(const Row& found) {
+  is_reading_ = false;
+  set_aside_ = found;
+}
+
+std::optional<Row> CacheReads::take_set_aside() {
+  if (!set_aside_ || is_reading_) return std::nullopt;
+  done_ = begun_;
+  return std::exchange(set_aside_, std::nullopt);
+}
+
+void CacheReads::clear() {
+  begun_ = done_ = 0;
+  set_aside_.reset();
+  doubt_all();
+}
+
+// --- writes of the row
+
+bool RowWrites::has_tried(Version version) const {
+  return std::ranges::find(tried_, version) != tried_.end();
+}
+
+bool RowWrites::was_delivered(RepeatId message) const {
+  return std::ranges::find(delivered_, message) != delivered_.end();
+}
+
+bool RowWrites::want() {
+  if (is_busy()) return false;
+  state_ = State::wanted;
+  return true;
+}
+
+void RowWrites::start(Write& write) {
+  state_ = State::writing;
+  if (!has_tried(write.row.version)) tried_.push_back(write.row.version);
+  write.had = stored_outbox;
+  writing_outbox_ = write.row.outbox;
+  write.had_streams = stored_streams;
+  writing_streams_ = write.row.streams;
+}
+
+Version RowWrites::answered(const Written& result) {
+  end();
+  stored_outbox = result.stored ? writing_outbox_ : result.now.outbox;
+  stored_streams = result.stored ? std::move(writing_streams_) : result.now.streams;
+  std::erase_if(delivered_, [this](RepeatId id) { return !find_message(stored_outbox, id); });
+  return result.stored ? tried_.back() : result.now.version;
+}
+
+void RowWrites::found_locked(const std::string& cause, Instant now) {
+  state_ = State::wanted;
+  locked_since_ = std::min(locked_since_, now);
+  lock_cause_ = cause;
+}
+
+void RowWrites::failed() {
+  end();
+  in_doubt_ = true;
+}
+
+void RowWrites::end() {
+  state_ = State::idle;
+  locked_since_ = never;
+  lock_cause_.clear();
+}
+
+void RowWrites::forget_tries() {
+  tried_.clear();
+  in_doubt_ = false;
+}
+
+void RowWrites::clear() {
+  forget_tries();
+  stored_outbox = writing_outbox_ = nullptr;
+  stored_streams = writing_streams_ = nullptr;
+  delivered_.clear();
+}
+
+// --- responses for repeats
+
+StoredResponsePtr Repeats::response_to(RepeatId id) const {
+  const auto found = std::ranges::find(recorded_, id, [](const Recorded& each) { return each.response->id; });
+  return found == recorded_.end() ? nullptr : found->response;
+}
+
+const StoredResponse& Repeats::record(StoredResponsePtr response, Version made) {
+  recorded_.push_back({std::move(response), made});
+  return *recorded_.back().response;
+}
+
+void Repeats::erase(Version version) {
+  erasure_ = version;
+  for (auto& each : recorded_) each.response = erased(*each.response);
+}
+
+void Repeats::note_others_change(std::span<TurnQueue::Waiting> waiting) {
+  ++others_changes_;
+  recorded_.clear();
+  for (auto& next : waiting) {
+    next.response = nullptr;
+    next.lookup = 0;
+    next.is_looked_up = false;
+  }
+}
+
+void Repeats::start_lookups(Key& key, std::span<TurnQueue::Waiting> waiting, const CacheReads& cache,
+                            std::vector<Lookup>& into) {
+  lookup_wanted_ = false;
+  ++lookups_taken_;
+  for (auto& next : waiting) {
+    if (!std::exchange(next.wants_lookup, false) || next.response || !cache.is_done(next.read)) continue;
+    next.lookup = lookups_taken_;
+    ++looking_up_;
+    into.push_back({&key, next.id, next.repeat, next.is_message, others_changes_});
+  }
+}
+
+void Repeats::looked_up(const Lookup& lookup, const StoredResponsePtr& found,
+                        std::span<TurnQueue::Waiting> waiting) {
+  --looking_up_;
+  const auto next = std::ranges::find(waiting, lookup.id, &Access::id);
+  if (next == waiting.end()) return;
+  next->is_looked_up = others_changes_ == lookup.others_changes;
+  if (!found) return;
+  // A lookup that began before the last erasure was stored may have read a response that is erased now.
+  const bool is_current = !erasure_ && lookups_taken_ > lookups_before_erasure_;
+  next->response = is_current ? found : response_to(found->id);
+  if (!next->response) next->response = erased(*found);
+}
+
+std::size_t Repeats::unstored_bytes(std::size_t key_bytes) const {
+  std::size_t sum = 0;
+  for (const auto& each : recorded_)
+    if (each.first_lookup == 0) sum += key_bytes + each.response->response.size();
+  return sum;
+}
+
+void Repeats::add_unstored(Write& write) const {
+  write.erases = erasure_.has_value();
+  for (const auto& each : recorded_)
+    if (each.first_lookup == 0) write.answers.push_back(each.response);
+}
+
+void Repeats::confirm(Version stored, std::span<const TurnQueue::Waiting> waiting) {
+  if (erasure_ && erasure_->count() <= stored.count()) {
+    erasure_.reset();
+    lookups_before_erasure_ = lookups_taken_;
+  }
+
+  // A response stays in `recorded_` while a waiting request has a lookup that began before it was stored.
+  const std::uint64_t next_lookup = lookups_taken_ + 1;
+  std::uint64_t earliest = next_lookup;
+  for (const auto& next : waiting)
+    if (next.lookup != 0) earliest = std::min(earliest, next.lookup);
+  for (auto& each : recorded_)
+    if (each.first_lookup == 0 && each.made.count() <= stored.count()) each.first_lookup = next_lookup;
+  std::erase_if(recorded_, [earliest](const auto& each) {
+    return each.first_lookup != 0 && each.first_lookup <= earliest;
+  });
+}
+
+void Repeats::drop_unstored() {
+  std::erase_if(recorded_, [](const auto& each) { return each.first_lookup == 0; });
+  erasure_.reset();
+}
+
+// --- all four
+
+bool Traffic::idle() const {
+  return !queue.is_busy() && !cache.is_busy() && !writes.is_busy() && !repeats.is_busy();
+}
+
+void Traffic::clear() {
+  cache.clear();
+  writes.clear();
+  repeats.clear();
 }
 
 }  // namespace ringside::keys

@@ -8,9 +8,9 @@
 namespace ringside::routes {
 namespace {
 
-bool has_method(const Entry& entry, std::string_view method) {
+bool has_method(const CompiledRule& route, std::string_view method) {
   const auto is_it = [method](const std::string& each) { return http::equals_ignore_case(each, method); };
-  return entry.rule.methods.empty() || std::ranges::any_of(entry.rule.methods, is_it);
+  return route.rule.methods.empty() || std::ranges::any_of(route.rule.methods, is_it);
 }
 
 bool overrides_method(std::string_view name) {
@@ -43,18 +43,18 @@ std::vector<std::string> overriding_methods(const http::RequestHead& head) {
 struct Matched {
   const http::RequestHead& head;
   const Table& table;
-  const Entry& entry;
+  const CompiledRule& route;
   const Values& values;
   const std::vector<std::string> overrides = overriding_methods(head);
 
   // Returns an earlier route that a lenient router would choose, or nullptr.
-  [[nodiscard]] const Entry* rival(std::string_view method, std::string_view path) const {
+  [[nodiscard]] const CompiledRule* rival(std::string_view method, std::string_view path) const {
     Values unused;
-    for (const Entry* other = table.entries().data(); other != &entry; ++other) {
+    for (const CompiledRule* other = table.rules().data(); other != &route; ++other) {
       if (!has_method(*other, method) || !other->path.match(path, unused, Compare::loosely)) continue;
       // Routes such as /a and /a/ show that this app tells the two apart.
       const bool is_told_apart =
-          other->path.covers(entry.path, Compare::loosely) && !other->path.covers(entry.path);
+          other->path.covers(route.path, Compare::loosely) && !other->path.covers(route.path);
       if (!is_told_apart) return other;
     }
     return nullptr;
@@ -63,7 +63,7 @@ struct Matched {
   [[nodiscard]] bool has_same_key(std::string_view path, const Values& read) const {
     http::RequestHead other;
     other.target = path;
-    return std::ranges::all_of(entry.keys, [&](const Key& key) {
+    return std::ranges::all_of(route.keys, [&](const Key& key) {
       return key.reads_same_path({{}, {}, &head, &values}, {{}, {}, &other, &read});
     });
   }
@@ -75,7 +75,7 @@ struct Matched {
              ", for another " + std::string(what);
     };
     Values read;
-    if (!entry.path.match(path, read, Compare::loosely) || rival(head.method, path) != nullptr)
+    if (!route.path.match(path, read, Compare::loosely) || rival(head.method, path) != nullptr)
       return because(head.method, "route");
     if (path != path_of(head.target) && !has_same_key(path, read)) return because(head.method, "key");
     // A router that ignores a last slash leaves it out of a variable that takes the rest.
@@ -83,10 +83,10 @@ struct Matched {
       return "a server could ignore the last slash of the path, and read another key";
     if (overrides.size() > 1) return "the request names several methods to use in place of its own";
     for (const std::string& method : overrides)
-      if (!has_method(entry, method) || rival(method, path) != nullptr) return because(method, "route");
+      if (!has_method(route, method) || rival(method, path) != nullptr) return because(method, "route");
     // Routers give a HEAD to the handler of GET, unless it has one of its own.
-    if (head.method == "HEAD" && entry.rule.methods.empty())
-      if (const Entry* other = rival("GET", path); other != nullptr && !other->keys.empty())
+    if (head.method == "HEAD" && route.rule.methods.empty())
+      if (const CompiledRule* other = rival("GET", path); other != nullptr && !other->keys.empty())
         return because("GET", "route");
     return {};
   }
@@ -104,7 +104,7 @@ struct Matched {
 
 }  // namespace
 
-std::string ambiguity(const http::RequestHead& head, const Table& table, const Entry& entry,
+std::string ambiguity(const http::RequestHead& head, const Table& table, const CompiledRule& route,
                       const Values& values) {
   if (head.method != "HEAD" && http::equals_ignore_case(head.method, "HEAD"))
     return "a server could read the method as HEAD; write it in upper case";
@@ -113,12 +113,12 @@ std::string ambiguity(const http::RequestHead& head, const Table& table, const E
   };
   if (table.reads_paths() && std::ranges::any_of(head.fields, strips_prefix))
     return "a server could remove a part of the path, because the header SCRIPT_NAME names it";
-  return Matched{head, table, entry, values}.check_path(path_of(head.target));
+  return Matched{head, table, route, values}.check_path(path_of(head.target));
 }
 
-bool is_ambiguous_trailer(std::string_view name, const Entry& entry) {
+bool is_ambiguous_trailer(std::string_view name, const CompiledRule& route) {
   return overrides_method(name) || resembles(name, "script_name") || resembles(name, "content-type") ||
-         std::ranges::any_of(entry.keys, [name](const Key& key) { return key.reads_similar_header(name); });
+         std::ranges::any_of(route.keys, [name](const Key& key) { return key.reads_similar_header(name); });
 }
 
 }  // namespace ringside::routes

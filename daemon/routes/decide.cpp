@@ -44,44 +44,44 @@ bool is_broken_json(Body body) {
          !find_json(body.text, {""}).is_valid;
 }
 
-// Decides a request that matches the route out.entry: by session, member name, key, or the `missing` rule.
+// Decides a request that matches the route out.matched: by session, member name, key, or the `missing` rule.
 void decide_by_route(const http::RequestHead& head, const Values& values, std::string_view client, Body body,
                      Decision& out) {
-  const Entry& entry = *out.entry;
-  if (entry.rule.session) {
+  const CompiledRule& route = *out.matched;
+  if (route.rule.session) {
     out.kind = Kind::session;
     return;
   }
   bool passed_over_json = false;
-  for (const Key& key : entry.keys) {
+  for (const Key& key : route.keys) {
     Message message{head.fields, body, &head, &values, client};
-    if (key.reads_body()) out.kind = prepare_body(key, entry.rule.spill, message);
+    if (key.reads_body()) out.kind = prepare_body(key, route.rule.spill, message);
     if (out.kind != Kind::key) {
-      out.text = name_of(entry) + " takes its key from the body, which ";
+      out.text = name_of(route) + " takes its key from the body, which ";
       out.text += out.kind == Kind::encoded ? "has a Content-Encoding"
                                             : "has more than " + print_size(limits::key_body_bytes);
       return;
     }
     switch (key.make(message, out.text)) {
       case Found::yes:
-        if (!entry.rule.node.empty()) out.kind = Kind::node;
+        if (!route.rule.node.empty()) out.kind = Kind::node;
         if (passed_over_json && !key.reads(Key::Source::json) && is_broken_json(body)) {
           out.kind = Kind::bad_key;
-          out.text = name_of(entry) + ": the body is no valid JSON, and the app might find another key in it";
+          out.text = name_of(route) + ": the body is no valid JSON, and the app might find another key in it";
         }
         return;
       case Found::bad:
         out.kind = Kind::bad_key;
-        out.text = name_of(entry) + ": " + out.text;
+        out.text = name_of(route) + ": " + out.text;
         return;
       case Found::no: out.missed.push_back(out.text);
     }
-    passed_over_json = passed_over_json || (key.reads(Key::Source::json) && !entry.rule.spill);
+    passed_over_json = passed_over_json || (key.reads(Key::Source::json) && !route.rule.spill);
   }
-  switch (entry.rule.missing) {
+  switch (route.rule.missing) {
     case Missing::reject:
       out.kind = Kind::missing_key;
-      out.text = name_of(entry) + " takes its key from the " + joined(out.missed, " or the ") +
+      out.text = name_of(route) + " takes its key from the " + joined(out.missed, " or the ") +
                  ", which is not there";
       return;
     case Missing::begin: out.kind = Kind::begin; break;
@@ -97,7 +97,7 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
             std::string_view client, Decision& out, Body body) {
   out.missed.clear();
   out.kind = Kind::key;
-  out.entry = nullptr;
+  out.matched = nullptr;
   out.text.clear();
   const auto refuse = [&out](Kind kind, std::string why) {
     out.kind = kind;
@@ -106,11 +106,11 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
   if (!answers_for(hosts, head))
     return refuse(Kind::wrong_host, quote(head.authority) + " is not among ingress.hosts of this node");
   Values values;
-  out.entry = table.find(head, values);
-  if (out.entry != nullptr)
-    if (auto why = ambiguity(head, table, *out.entry, values); !why.empty())
+  out.matched = table.find(head, values);
+  if (out.matched != nullptr)
+    if (auto why = ambiguity(head, table, *out.matched, values); !why.empty())
       return refuse(Kind::ambiguous, std::move(why));
-  if (out.entry != nullptr && !out.entry->keys.empty() && !table.sessions().empty()) {
+  if (out.matched != nullptr && !out.matched->keys.empty() && !table.sessions().empty()) {
     // The key may be built from a session id, to which ringside has appended a mark that names a member
     // (session.hpp). The mark is removed first, so that the key stays the same if the session moves.
     http::RequestHead unmarked = head;
@@ -118,8 +118,8 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
     remove_marks(unmarked, table.sessions(), store);
     return decide_by_route(unmarked, values, client, body, out);
   }
-  if (out.entry != nullptr) return decide_by_route(head, values, client, body, out);
-  const bool has_routes = !table.entries().empty();
+  if (out.matched != nullptr) return decide_by_route(head, values, client, body, out);
+  const bool has_routes = !table.rules().empty();
   switch (has_routes ? Found::no : header_key(head, out.text)) {
     case Found::yes:
       if (auto fault = key_fault(out.text); !fault.empty()) refuse(Kind::bad_key, std::move(fault));

@@ -30,7 +30,7 @@ struct Decision {
     bad_key,      // refused: the key is invalid, and `text` says why
   };
   Kind kind = Kind::key;
-  const Entry* entry = nullptr;  // the route that matches; nullptr: none
+  const CompiledRule* matched = nullptr;  // the route that matches; nullptr: none
   std::string text{};
   std::vector<std::string> missed{};  // what the request lacks for each key template that was passed over
 

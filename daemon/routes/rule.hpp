@@ -26,20 +26,20 @@ enum class Missing : std::uint8_t {
 inline constexpr std::array<std::string_view, 4> missing_words{"reject", "local", "random", "begin"};
 
 // The turn that a route asks for. Without one, reads share a turn, and a turn ends with the response's head.
-enum class Turn : std::uint8_t {
+enum class TurnMode : std::uint8_t {
   exclusive,  // every request runs alone
   body,       // every request runs alone, until the end of its response
 };
 
 inline constexpr std::array<std::string_view, 2> turn_words{"exclusive", "body"};
 
-[[nodiscard]] inline std::string_view word_of(Turn turn) {
+[[nodiscard]] inline std::string_view word_of(TurnMode turn) {
   return turn_words[static_cast<std::size_t>(turn)];
 }
-[[nodiscard]] inline std::optional<Turn> parse_turn(std::string_view word) {
+[[nodiscard]] inline std::optional<TurnMode> parse_turn(std::string_view word) {
   const auto* const found = std::ranges::find(turn_words, word);
   if (found == turn_words.end()) return std::nullopt;
-  return static_cast<Turn>(found - turn_words.begin());
+  return static_cast<TurnMode>(found - turn_words.begin());
 }
 
 struct Rule {
@@ -56,7 +56,7 @@ struct Rule {
   bool held = false;                 // the route's GETs are long polls: they wait for updates by design
   // A key stays at its member until it is unused for this long, even if the ring's owner changes.
   std::optional<Millis> stay{};
-  std::optional<Turn> turn{};
+  std::optional<TurnMode> turn{};
   std::vector<std::string> learn{};  // templates for the keys that a response names
   bool spill = false;                // a request may go to another member while its key's owner is busy
   [[nodiscard]] bool keeps_keys() const { return stay || !learn.empty(); }

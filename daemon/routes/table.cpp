@@ -26,7 +26,7 @@ bool any_reads(const std::vector<Key>& keys, Key::Source source) {
   return std::ranges::any_of(keys, [source](const Key& key) { return key.reads(source); });
 }
 
-Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
+Result<CompiledRule, Fault> compile_rule(const Rule& rule, std::size_t number) {
   const auto fault = [number](std::string_view field, std::string text) {
     return Fault{number, field, std::move(text)};
   };
@@ -50,7 +50,7 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
                  "cannot be combined with held: a long poll would block the change that it waits for");
   if (!rule.learn.empty() && (rule.session || !rule.node.empty()))
     return fault("learn", "excludes session and node: each says who serves a request");
-  if (!rule.learn.empty() && rule.turn == Turn::body)
+  if (!rule.learn.empty() && rule.turn == TurnMode::body)
     return fault("learn", "excludes turn: body; give the requests that make keys a route of their own");
   if (rule.spill && rule.key.empty()) return fault("spill", "is for keys, and the route has none");
   if (rule.spill && (rule.keeps_keys() || rule.turn))
@@ -58,8 +58,8 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
   if (rule.stay && rule.key.empty() && rule.learn.empty())
     return fault("stay", rule.session ? "is for keys; sessions always stay at their host"
                                       : "is for keys, and the route has none");
-  Entry entry{number, rule, std::move(*path)};
-  if (auto error = compile_keys(rule.learn, nullptr, entry.learn); !error.empty())
+  CompiledRule route{number, rule, std::move(*path)};
+  if (auto error = compile_keys(rule.learn, nullptr, route.learn); !error.empty())
     return fault("learn", error);
   if (rule.session) {
     const bool named = rule.session->source != Session::Source::own_cookie;
@@ -73,15 +73,15 @@ Result<Entry, Fault> compile_rule(const Rule& rule, std::size_t number) {
       return fault("session", "excludes missing: a request without a session begins one on any host");
   } else if (!rule.key.empty() || !rule.node.empty()) {
     const auto texts = rule.key.empty() ? std::vector{rule.node} : rule.key;
-    if (auto error = compile_keys(texts, &entry.path, entry.keys); !error.empty())
+    if (auto error = compile_keys(texts, &route.path, route.keys); !error.empty())
       return fault(rule.key.empty() ? "node" : "key", error);
-    if (any_reads(entry.keys, Key::Source::param)) entry.path.ignore_parameters();
+    if (any_reads(route.keys, Key::Source::param)) route.path.ignore_parameters();
   } else if (rule.missing == Missing::reject) {
     return fault("key",
                  "is missing, and missing: reject would refuse every request; name a key, or say missing: "
                  "local or random");
   }
-  return entry;
+  return route;
 }
 
 bool takes_all_methods_of(const Rule& one, const Rule& other) {
@@ -93,11 +93,12 @@ bool takes_all_methods_of(const Rule& one, const Rule& other) {
 
 }  // namespace
 
-std::string name_of(const Entry& entry) {
-  return "route " + std::to_string(entry.number) + " (" + entry.rule.match + ")";
+std::string name_of(const CompiledRule& route) {
+  return "route " + std::to_string(route.number) + " (" + route.rule.match + ")";
 }
 
-Entry::Miss Entry::match(std::string_view method, std::string_view wanted, Values& values) const noexcept {
+CompiledRule::Miss CompiledRule::match(std::string_view method, std::string_view wanted,
+                                       Values& values) const noexcept {
   if (!path.match(wanted, values)) return Miss::path;
   if (!rule.methods.empty() && std::ranges::find(rule.methods, method) == rule.methods.end())
     return Miss::method;
@@ -110,40 +111,40 @@ Result<Table, std::vector<Fault>> Table::compile(const Rules& rules) {
   if (rules.size() > limits::routes)
     faults.push_back({limits::routes + 1, {}, "more than " + std::to_string(limits::routes) + " routes"});
   for (std::size_t i = 0; i < std::min(rules.size(), limits::routes); ++i) {
-    auto entry = compile_rule(rules[i], i + 1);
-    if (!entry) {
-      faults.push_back(entry.error());
+    auto route = compile_rule(rules[i], i + 1);
+    if (!route) {
+      faults.push_back(route.error());
       continue;
     }
-    const auto shade = std::ranges::find_if(table.entries_, [&](const Entry& earlier) {
-      return earlier.path.covers(entry->path) && takes_all_methods_of(earlier.rule, entry->rule);
+    const auto shade = std::ranges::find_if(table.rules_, [&](const CompiledRule& earlier) {
+      return earlier.path.covers(route->path) && takes_all_methods_of(earlier.rule, route->rule);
     });
-    if (shade != table.entries_.end())
+    if (shade != table.rules_.end())
       faults.push_back(
           {i + 1,
            {},
            "never matches: " + name_of(*shade) + " takes all of its requests; the first match wins"});
-    table.wants_client_ = table.wants_client_ || any_reads(entry->keys, Key::Source::client);
-    table.reads_paths_ = table.reads_paths_ || !entry->path.matches_all() ||
-                         any_reads(entry->keys, Key::Source::path) ||
-                         any_reads(entry->keys, Key::Source::param);
-    table.learns_ = table.learns_ || !entry->learn.empty();
-    for (const Key& key : entry->learn.empty() ? entry->keys : entry->learn)
-      if (entry->rule.keeps_keys()) table.stay_prefixes_.push_back(key.prefix());
+    table.wants_client_ = table.wants_client_ || any_reads(route->keys, Key::Source::client);
+    table.reads_paths_ = table.reads_paths_ || !route->path.matches_all() ||
+                         any_reads(route->keys, Key::Source::path) ||
+                         any_reads(route->keys, Key::Source::param);
+    table.learns_ = table.learns_ || !route->learn.empty();
+    for (const Key& key : route->learn.empty() ? route->keys : route->learn)
+      if (route->rule.keeps_keys()) table.stay_prefixes_.push_back(key.prefix());
     const auto& session = rules[i].session;
     if (session && std::ranges::none_of(table.sessions_,
                                         [&](const Session& known) { return share_ids(known, *session); }))
       table.sessions_.push_back(*session);
-    table.entries_.push_back(std::move(*entry));
+    table.rules_.push_back(std::move(*route));
   }
   if (!faults.empty()) return faults;
   return table;
 }
 
-const Entry* Table::find(const http::RequestHead& head, Values& values) const noexcept {
+const CompiledRule* Table::find(const http::RequestHead& head, Values& values) const noexcept {
   const auto path = path_of(head.target);
-  for (const Entry& entry : entries_)
-    if (entry.match(head.method, path, values) == Entry::Miss::none) return &entry;
+  for (const CompiledRule& route : rules_)
+    if (route.match(head.method, path, values) == CompiledRule::Miss::none) return &route;
   return nullptr;
 }
 

@@ -15,7 +15,7 @@
 
 namespace ringside::routes {
 
-struct Entry {
+struct CompiledRule {
   std::size_t number = 0;  // the route's position in `routes`, from 1
   Rule rule;
   Path path;
@@ -28,7 +28,7 @@ struct Entry {
 };
 
 // Names a route for messages: "route 2 (/users/{id}/**)"
-std::string name_of(const Entry&);
+std::string name_of(const CompiledRule&);
 
 // An error in one rule.
 struct Fault {
@@ -43,9 +43,9 @@ class Table {
   [[nodiscard]] static Result<Table, std::vector<Fault>> compile(const Rules&);
 
   // The first route that matches, or nullptr; the values of its path's variables go to `values`.
-  [[nodiscard]] const Entry* find(const http::RequestHead&, Values& values) const noexcept;
+  [[nodiscard]] const CompiledRule* find(const http::RequestHead&, Values& values) const noexcept;
 
-  [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
+  [[nodiscard]] const std::vector<CompiledRule>& rules() const { return rules_; }
   [[nodiscard]] bool wants_client() const { return wants_client_; }  // some key uses {client}
   [[nodiscard]] bool learns() const { return learns_; }              // some route has `learn`
   [[nodiscard]] bool reads_paths() const { return reads_paths_; }    // the path can change a route or a key
@@ -58,7 +58,7 @@ class Table {
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }
 
  private:
-  std::vector<Entry> entries_;
+  std::vector<CompiledRule> rules_;
   std::vector<Session> sessions_;
   std::vector<std::string> stay_prefixes_;
   bool wants_client_ = false, learns_ = false, reads_paths_ = false;

@@ -340,7 +340,7 @@ void Node::set_actor_types(Now now, std::string types, Outbox& out) {
   update_self(now, out);
 }
 
-void Node::set_words(Now now, ringpop::Labels labels, int weight, Outbox& out) {
+void Node::set_labels_and_weight(Now now, ringpop::Labels labels, int weight, Outbox& out) {
   config_.labels = std::move(labels);
   config_.weight = weight;
   update_self(now, out);

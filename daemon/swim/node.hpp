@@ -76,7 +76,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void set_store(Now, std::string store, Outbox&);        // sets Config::store
   void set_actor_types(Now, std::string types, Outbox&);  // sets Config::actor_types
   // Replaces Config::labels and weight. A change is gossiped with a new incarnation.
-  void set_words(Now, ringpop::Labels labels, int weight, Outbox&);
+  void set_labels_and_weight(Now, ringpop::Labels labels, int weight, Outbox&);
 
   // Ringpop's /admin/* commands. A command with a TicketId reports its end in Outbox::done, exactly once.
   void stop_gossip() { prober_.stop(); }  // no more protocol periods; peers are still answered and timers run

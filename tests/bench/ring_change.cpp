@@ -106,7 +106,7 @@ void add_actors(Node& node) {
   for (const std::string& key : key_names(key_count)) {
     const std::size_t shard = node.service.shard_of(ring::fingerprint32(key));
     node.service.in_shard(shard, [&](keys::Table&) {
-      if (node.actors[shard].enter(key, 0, 0, type, Clock::now()) != dapr::Actors::Entry::goes)
+      if (node.actors[shard].enter(key, 0, 0, type, Clock::now()) != dapr::Actors::Verdict::goes)
         throw std::runtime_error("the actor " + key + " was refused");
       node.actors[shard].leave(key, 0, 200, Clock::now());
     });

@@ -105,16 +105,16 @@ std::optional<std::string> plain_key(const Rule& rule, const std::string& path) 
 
 // A request that reaches an app has the same route and key for an app that resolves its path.
 void check_resolved(const http::RequestHead& head, const Rules& rules, const routes::Decision& decision) {
-  if (!decision.is_for_an_app() || decision.entry == nullptr) return;
+  if (!decision.is_for_an_app() || decision.matched == nullptr) return;
   // The plain match compares bytes, so it cannot tell what a template with escapes means.
   if (std::ranges::any_of(rules, [](const Rule& rule) { return rule.match.find('%') != std::string::npos; }))
     return;
   const std::string path = resolved(routes::path_of(head.target));
   auto other = head;
   other.target = path;
-  require(first_that_takes(rules, other) == decision.entry->number, "the resolved path has another route");
+  require(first_that_takes(rules, other) == decision.matched->number, "the resolved path has another route");
   if (decision.kind != routes::Decision::Kind::key) return;
-  const Rule& rule = decision.entry->rule;
+  const Rule& rule = decision.matched->rule;
   if (const auto key = plain_key(rule, path))
     require_same(decision.text, *key, "the resolved path has another key");
   else if (rule.key.front() == "{path}")
@@ -165,15 +165,15 @@ void check_decision(const http::RequestHead& head, const Rules& rules, const rou
   const auto plain = first_that_takes(rules, head);
   std::size_t explained = 0;
   routes::Values values;
-  for (const auto& entry : table.entries()) {
+  for (const auto& entry : table.rules()) {
     const auto miss = entry.match(head.method, routes::path_of(head.target), values);
-    if (miss != routes::Entry::Miss::none) continue;
+    if (miss != routes::CompiledRule::Miss::none) continue;
     explained = entry.number;
     break;
   }
   require(explained == plain, "a route matches in one way and not in the other");
   const bool wrong_host = decision.kind == routes::Decision::Kind::wrong_host;
-  const auto decided = decision.entry == nullptr ? 0 : decision.entry->number;
+  const auto decided = decision.matched == nullptr ? 0 : decision.matched->number;
   require(wrong_host ? decided == 0 : decided == plain, "the decision is not what is explained");
   const bool refused = wrong_host || decision.kind == routes::Decision::Kind::ambiguous ||
                        decision.kind == routes::Decision::Kind::no_route ||

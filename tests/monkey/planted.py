@@ -27,14 +27,14 @@ FAULTS = {
          "    (PLANTED ? *exchange() : detach()).reply(head, true);\n    release();\n"),
         ("worker/exchange/http_exchange.cpp", "  context_.dispatcher->answered(*this);\n",
          "  if (PLANTED && response.end) attempt_.forget();\n  context_.dispatcher->answered(*this);\n"),
-        ("worker/stages/commit.hpp", "    exchange_.divert(this);\n",
-         "    if (PLANTED && is_bodyless) exchange_.attempt().forget();\n    exchange_.divert(this);\n")],
+        ("worker/stages/turn.hpp", "    forwarding_.response_waits();\n",
+         "    if (PLANTED && is_bodyless) exchange_.attempt().forget();\n    forwarding_.response_waits();\n")],
     "a tunnel loses its connection if the app closes while the 101 waits for the store": [
-        ("worker/stages/commit.hpp", "    pending_->trailers.emplace().assign(trailers);\n",
+        ("worker/stages/turn.hpp", "    pending_->trailers.emplace().assign(trailers);\n",
          "    if (PLANTED) exchange_.attempt().forget();\n    pending_->trailers.emplace().assign(trailers);\n"),
         ("worker/exchange/attempt.hpp", "if (active()) upstream_->send_body(data);", "if (active() || PLANTED) upstream_->send_body(data);")],
     "a turn ends when its client leaves": [
-        ("worker/stages/gate.hpp", "    if (is_running() &&", "    if (!PLANTED && is_running() &&")],
+        ("worker/stages/turn.hpp", "    if (is_running() &&", "    if (!PLANTED && is_running() &&")],
     "a response with 5xx changes the value": [
         ("worker/state/state_fields.cpp", "if (head.status >= 500 ||", "if ((!PLANTED && head.status >= 500) ||")],
     "a response replaces a value that the app has not seen": [
@@ -42,9 +42,9 @@ FAULTS = {
     "a repeat with another body gets the stored response": [
         ("worker/stages/replay.hpp", "if (body && *body !=", "if (!PLANTED && body && *body !=")],
     "a response leaves before its change is stored": [
-        ("worker/stages/commit.hpp", "    if (committed == keys::Committed::waits) keep_pending(",
-         "    if (PLANTED && committed == keys::Committed::waits) return gate_.release(), Next::go;\n"
-         "    if (committed == keys::Committed::waits) keep_pending(")],
+        ("worker/stages/turn.hpp", "    if (end == End::wait) keep_pending(",
+         "    if (PLANTED && end == End::wait) return release(), Next::go;\n"
+         "    if (end == End::wait) keep_pending(")],
     "a request that ends while it waits for its turn stays in the queue": [
         ("key_service/lease.cpp", "  all_.waiting_.erase(id.value);\n", "  if (all_.waiting_.erase(id.value) > 0 && PLANTED) return;\n")],
     "the events of all requests go to the first worker": [

@@ -65,7 +65,7 @@ bool AppHealth::on_probe(Now now, const AppSigns& signs, Probed probed) {
     serves_several_ = serves_several_ || probed.serves_several;
     if (probe.kind == ProbeKind::answer_beside) ++probes_beside_;
   }
-  if (probe.late && has_page()) return false;  // on_late() already counted a failure
+  if (probe.late && has_health_path()) return false;  // on_late() already counted a failure
   ++tally_.passed;
   failed_ = 0;
   if (asked) asked_ = false;
@@ -124,7 +124,7 @@ bool AppHealth::on_late(Now now) {
 
 bool AppHealth::is_well_though_late() const {
   if (app_.state != AppState::up) return false;
-  if (!has_page() && !asked_ && heard_at_ > probe_.began) return true;
+  if (!has_health_path() && !asked_ && heard_at_ > probe_.began) return true;
   return !serves_several_ && signs_.open > 0 && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
 }
 
@@ -133,7 +133,7 @@ void AppHealth::notice(Now now, const AppSigns& signs) {
     heard_at_ = now.steady;
     timeouts_by_then_ = signs.timeouts;
     // Data counts as a passed probe, but an old stream proves nothing about a page or a refused connection.
-    if (!has_page() && !refuses_ && !asked_) failed_ = 0;
+    if (!has_health_path() && !refuses_ && !asked_) failed_ = 0;
   }
   signs_ = signs;
 }
@@ -149,7 +149,7 @@ std::optional<ProbeKind> AppHealth::take_probe(Now now, const AppSigns& signs) {
   notice(now, signs);
   if (probe_.in_flight || now.steady < next_probe_) return std::nullopt;
   const bool answers = app_.state == AppState::up && now.steady - heard_at_ < settings_.health.interval;
-  if (answers && !has_page() && !asked_ && failed_ == 0) {
+  if (answers && !has_health_path() && !asked_ && failed_ == 0) {
     next_probe_ = now.steady + settings_.health.interval;
     return std::nullopt;
   }
@@ -161,9 +161,9 @@ std::optional<ProbeKind> AppHealth::take_probe(Now now, const AppSigns& signs) {
 }
 
 ProbeKind AppHealth::next_kind(Now now) const {
-  if (!has_page() && settings_.health.check != config::AppCheck::answer) return ProbeKind::connection;
+  if (!has_health_path() && settings_.health.check != config::AppCheck::answer) return ProbeKind::connection;
   const bool silent = signs_.open > 0 || now.steady - heard_at_ >= limits::app_quiet_time;
-  if (app_.state == AppState::up && !asked_ && !has_page() && !silent) return ProbeKind::connection;
+  if (app_.state == AppState::up && !asked_ && !has_health_path() && !silent) return ProbeKind::connection;
   const bool unknown = !serves_several_ && probes_beside_ < limits::app_looks_beside;
   return unknown && signs_.open == 0 ? ProbeKind::answer_beside : ProbeKind::answer;
 }

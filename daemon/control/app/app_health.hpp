@@ -86,7 +86,7 @@ class AppHealth {
   [[nodiscard]] const Tally& tally() const { return tally_; }
 
  private:
-  [[nodiscard]] bool has_page() const { return !settings_.health.path.empty(); }
+  [[nodiscard]] bool has_health_path() const { return !settings_.health.path.empty(); }
   void enter(api::AppState, Now, std::string why);
   void notice(Now, const AppSigns&);
   [[nodiscard]] ProbeKind next_kind(Now) const;

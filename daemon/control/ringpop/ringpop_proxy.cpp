@@ -52,17 +52,17 @@ void RingpopProxy::receive(net::IncomingCall&& call, const api::View& view) {
     return answer(call.responder, std::move(*refusal));
   }
   const std::size_t bytes = call.request.arg3.size();
-  if (in_flight_ >= limits::proxy_in_flight || held_bytes_ + bytes > limits::proxy_held_bytes) {
+  if (in_flight_ >= limits::proxy_in_flight || buffered_bytes_ + bytes > limits::proxy_held_bytes) {
     metrics_.proxy_refused.add();
     return answer(call.responder, net::proxy_overload("this node has too many requests in flight"));
   }
-  held_bytes_ += bytes;
+  buffered_bytes_ += bytes;
   metrics_.proxy_in_flight.set(static_cast<std::int64_t>(++in_flight_));
   auto done = [this, &io = io_, alive = std::weak_ptr(alive_), responder = call.responder,
                bytes](ProxyAnswer response) {
     boost::asio::post(io, [this, alive, responder, bytes, response = std::move(response)]() mutable {
       if (alive.expired()) return;
-      held_bytes_ -= bytes;
+      buffered_bytes_ -= bytes;
       metrics_.proxy_in_flight.set(static_cast<std::int64_t>(--in_flight_));
       answer(responder, std::move(response));
     });

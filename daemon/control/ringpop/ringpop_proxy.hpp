@@ -35,7 +35,7 @@ class RingpopProxy {
   obs::ControlMetrics& metrics_;
   std::function<void(net::ProxiedRequest)> serve_;
   std::size_t in_flight_ = 0;
-  std::size_t held_bytes_ = 0;                              // total body bytes of incoming requests in flight
+  std::size_t buffered_bytes_ = 0;                          // total body bytes of incoming requests in flight
   std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // tells callbacks if this object still exists
 };
 

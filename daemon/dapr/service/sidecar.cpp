@@ -27,9 +27,9 @@ std::unique_ptr<AdapterRequest> Sidecar::make_request(Downstream& client) {
   return std::make_unique<DaprRequest>(*this, client);
 }
 
-AdapterStages Sidecar::make_stages(HttpExchange& exchange, GateStage& gate) {
-  return {std::make_unique<DestinationStage>(exchange, *this, gate),
-          std::make_unique<InstanceStage>(exchange, service, gate)};
+AdapterStages Sidecar::make_stages(HttpExchange& exchange, TurnStage& turn_stage) {
+  return {std::make_unique<DestinationStage>(exchange, *this, turn_stage),
+          std::make_unique<InstanceStage>(exchange, service, turn_stage)};
 }
 
 // Deactivates the actor before its state is erased. Otherwise the app could save its cached copy again.

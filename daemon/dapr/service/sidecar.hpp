@@ -19,7 +19,7 @@ class Sidecar final : public Adapter {
   [[nodiscard]] bool owns(std::string_view key) const override { return service.is_on() && is_actor(key); }
   [[nodiscard]] std::optional<keys::Place> place(std::string_view key) const override;
   [[nodiscard]] std::unique_ptr<AdapterRequest> make_request(Downstream& client) override;
-  [[nodiscard]] AdapterStages make_stages(HttpExchange&, GateStage&) override;
+  [[nodiscard]] AdapterStages make_stages(HttpExchange&, TurnStage&) override;
   void deliver(Delivery&) override;
   void on_erase(std::string_view key) override;
   void on_view() override {

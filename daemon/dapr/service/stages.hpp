@@ -3,8 +3,8 @@
 
 #include "daemon/base/hex.hpp"
 #include "daemon/dapr/service/actor_storage.hpp"
-#include "daemon/worker/stages/gate.hpp"
 #include "daemon/worker/stages/report.hpp"
+#include "daemon/worker/stages/turn.hpp"
 
 namespace ringside::dapr {
 
@@ -19,8 +19,8 @@ namespace ringside::dapr {
 // state, reminders and timers, and those for another app. For actor calls it configures the actor's turn.
 class DestinationStage final : public Stage {
  public:
-  DestinationStage(HttpExchange& exchange, Sidecar& sidecar, GateStage& gate)
-      : Stage(exchange), sidecar_(sidecar), gate_(gate), call_(sidecar, exchange) {}
+  DestinationStage(HttpExchange& exchange, Sidecar& sidecar, TurnStage& turn_stage)
+      : Stage(exchange), sidecar_(sidecar), turn_stage_(turn_stage), call_(sidecar, exchange) {}
 
   // Refuses the request if no member hosts the actor's type any more. The ring owner must not get it: its app
   // lacks the type, and a member without the adapter could mistake a reminder request for a /v1/state call.
@@ -76,54 +76,55 @@ class DestinationStage final : public Stage {
           {.code = api::Code::bad_key,
            .detail = "the key belongs to an actor of Dapr",
            .remedy = "Call the actor through listen.dapr, or use a key that does not begin with dapr/."});
-    gate_.turn.has_state_fields = false;
-    gate_.turn.length_factor = turn_factor;
-    if (!type_of_actor(*context_.view, request_.key).reentrant) return Next::go;
-    gate_.turn.chain_ticket = std::hash<std::string_view>()(*id) | 1;
-    request_.metadata.callers = hex(gate_.turn.chain_ticket, 16);
+    keys::Turn::Rules rules{.has_state_fields = false, .length_factor = turn_factor};
+    if (type_of_actor(*context_.view, request_.key).reentrant) {
+      rules.chain_ticket = std::hash<std::string_view>()(*id) | 1;
+      request_.metadata.callers = hex(rules.chain_ticket, 16);
+    }
+    turn_stage_.set_rules(rules);
     return Next::go;
   }
 
   Sidecar& sidecar_;
-  GateStage& gate_;
+  TurnStage& turn_stage_;
   ActorStorage call_;
 };
 
 // Runs in the actor's turn. Reports each call to Actors, and holds it back if the app caches outdated state.
 class InstanceStage final : public Stage {
  public:
-  InstanceStage(HttpExchange& exchange, Service& service, GateStage& gate)
-      : Stage(exchange), service_(service), gate_(gate) {}
+  InstanceStage(HttpExchange& exchange, Service& service, TurnStage& turn_stage)
+      : Stage(exchange), service_(service), turn_stage_(turn_stage) {}
 
   Next on_app() override {
     using api::Code;
     if (has_entered_) return Next::go;
-    const keys::ValuePtr& value = gate_.turn.seen->value;
+    const keys::ValuePtr& value = turn_stage_.turn().seen()->value;
     const std::uint64_t stamp = value == nullptr ? 0 : stamp_of(value->bytes());
     const ActorType& type = type_of_actor(*context_.view, request_.key);
-    const auto entry = service_.use(request_.key, [&](Actors& actors) {
+    const auto verdict = service_.use(request_.key, [&](Actors& actors) {
       return actors.enter(request_.key, request_.timer, stamp, type, Clock::now());
     });
-    switch (entry) {
-      case Actors::Entry::goes: has_entered_ = true; return Next::go;
-      case Actors::Entry::stale:
+    switch (verdict) {
+      case Actors::Verdict::goes: has_entered_ = true; return Next::go;
+      case Actors::Verdict::stale:
         return answer({Code::state_differs, "the timer or deactivation is not due any more"});
-      case Actors::Entry::too_deep:
+      case Actors::Verdict::too_deep:
         return answer({Code::loop, "the chain of calls has come to the actor " +
                                        std::to_string(type.stack_depth) +
                                        " times (reentrancy.maxStackDepth)"});
-      case Actors::Entry::full:
+      case Actors::Verdict::full:
         return answer(
             {Code::overloaded, context_.view->name + " hosts " + std::to_string(Actors::Limits().actors) +
                                    " actors, and its app does not deactivate them as fast as new ones come"});
-      case Actors::Entry::outdated:
-      case Actors::Entry::too_early: break;
+      case Actors::Verdict::outdated:
+      case Actors::Verdict::too_early: break;
     }
     if (context_.draining)  // a retry would need a deactivation, and none starts during a drain
       return answer({Code::draining, "this member leaves, and cannot activate the actor anew"});
-    gate_.release();
+    turn_stage_.release();
     exchange_.failed(forward::Outcome::not_executed,
-                     entry == Actors::Entry::outdated
+                     verdict == Actors::Verdict::outdated
                          ? "the actor has an outdated state and is being deactivated"
                          : "the member is still recording its app's process in the store");
     return Next::stop;
@@ -161,7 +162,7 @@ class InstanceStage final : public Stage {
   }
 
   Service& service_;
-  GateStage& gate_;
+  TurnStage& turn_stage_;
   bool has_entered_ = false;
 };
 

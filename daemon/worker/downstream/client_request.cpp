@@ -193,12 +193,12 @@ std::size_t ClientRequest::body_room() const {
 }
 
 void ClientRequest::body_room_grew() {
-  if (!from_peer_) pace_.held_up_until(Clock::now());
+  if (!from_peer_) pace_.delayed_until(Clock::now());
 }
 
 // Whether the client waits for the next hop. Any backlog counts as such, because an HTTP/2 client may be blocked
 // by flow control even while body_room() is above zero.
-bool ClientRequest::is_held_up() const {
+bool ClientRequest::is_delayed() const {
   if (body_room() == 0) return true;
   if (kind_ == Kind::search) return false;
   const ExchangeHandle& next = kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
@@ -237,7 +237,7 @@ void ClientRequest::check_body() {
   if (kind_ == Kind::search && search_->is_enough) return end_search({});
   if (!is_exchange() && kind_ != Kind::adapter && kind_ != Kind::search) return;
   const Instant now = Clock::now();
-  if (is_held_up()) pace_.held_up_until(now);
+  if (is_delayed()) pace_.delayed_until(now);
   if (const Millis most = context_.config.forward.idle_timeout; pace_.pause(now) >= most)
     return fail(
         too_slow("the request's body paused for " + print_duration(most) + " (forward.idle_timeout)"));
@@ -250,7 +250,7 @@ void ClientRequest::check_body() {
 // A gRPC call that has begun may be silent.
 Instant ClientRequest::stalled_since() const {
   const bool is_timed = grpc_ && is_exchange() ? !exchange_->client_may_be_silent() : timer_.pending();
-  return !is_timed || body_ended_ || kind_ == Kind::api || is_held_up() ? never : pace_.stalled_at();
+  return !is_timed || body_ended_ || kind_ == Kind::api || is_delayed() ? never : pace_.stalled_at();
 }
 
 // The error response tells the client whether the app may already have acted on the incomplete request.

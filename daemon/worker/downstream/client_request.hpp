@@ -167,7 +167,7 @@ class ClientRequest {
   void refuse(const api::Problem&);
   void answer(const api::Response&);
   void check_body();
-  [[nodiscard]] bool is_held_up() const;
+  [[nodiscard]] bool is_delayed() const;
   [[nodiscard]] ExchangeHandle& exchange() {
     exchange_.restore();
     return kind_ == Kind::adapter ? adapter_->exchange() : exchange_;

@@ -137,14 +137,14 @@ void PageFetch::ask() {
   response_ = {};
   asked_ = Clock::now();
   timer_.after(limits::stream_poll_time);
-  const bool is_held = !place_->first.empty();
+  const bool awaits_news = !place_->first.empty();
   exchange_->start_from_node(
       {.key = key_,
        .method = is_head_ ? "HEAD" : "GET",
        .target = target_,
-       .timeout = limits::stream_retry_time + (is_held ? limits::stream_watch_time : Millis()),
+       .timeout = limits::stream_retry_time + (awaits_news ? limits::stream_watch_time : Millis()),
        .of_state = true,
-       .held = is_held});
+       .awaits_news = awaits_news});
 }
 
 void PageFetch::send_reply(const http::ResponseHead& head, bool end) {

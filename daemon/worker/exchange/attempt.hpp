@@ -93,6 +93,8 @@ class Attempt {
   // The Dispatcher sets the next two fields for each attempt that is sent to another member.
   std::string address;     // the member that the attempt is sent to
   bool is_detour = false;  // the member at `address` only relays; this node cannot reach the owner
+  // Any other member would do, so the attempt neither takes a detour nor waits. A stage sets it for each SendToPeer.
+  bool has_alternative = false;
 
  private:
   friend class Upstream;

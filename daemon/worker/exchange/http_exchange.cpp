@@ -40,6 +40,7 @@ HttpExchange::~HttpExchange() {
 void HttpExchange::start_from_client(const http::RequestHead& head, const Route& route, const Client& client,
                                      bool end) {
   request_.from_client(context_, head, route, client);
+  if (request_.route != nullptr) stages().read_route(route, client);
   start(end, route.body_read);
 }
 
@@ -61,6 +62,11 @@ void HttpExchange::start_from_node(const OwnRequest& request) {
   start(request.body.empty());
 }
 
+Pipeline& HttpExchange::stages() {
+  if (!stages_) stages_ = context_.make_pipeline(*this);
+  return *stages_;
+}
+
 void HttpExchange::start(bool end, std::size_t body_read) {
   started_ = Clock::now();
   reply_bytes_ = 0;
@@ -70,8 +76,7 @@ void HttpExchange::start(bool end, std::size_t body_read) {
   last_failure_.clear();
   request_.prepare(forwarding_, context_, started_, request_.http().expect_continue && !end);
   context_.retry_budget.count_request(started_);
-  if (!stages_) stages_ = context_.make_pipeline(*this);
-  stages_->choose();
+  stages().choose();
   if (stages_->on_start() == Next::stop) return;
   forward::Facts known{.now = started_};
   stages_->on_facts(known);
@@ -179,6 +184,7 @@ void HttpExchange::carry_out(const forward::Abort&) {
 
 void HttpExchange::compose(UpstreamHead::Towards towards) {
   upstream_head_->compose(towards, context_, request_, forwarding_, body_.ended(), attempt_.is_detour);
+  if (towards == UpstreamHead::Towards::ringside) stages_->on_forward(*upstream_head_);
   if (towards != UpstreamHead::Towards::app) return;
   stages_->on_send(*upstream_head_);
   upstream_head_->fit();
@@ -332,7 +338,8 @@ void HttpExchange::answer(api::Problem problem) {
   const api::CodeRow& row = api::row(problem.code);
   if (has_client()) stages_->on_error(problem.status.value_or(row.status), row.name);
   finish();
-  if (has_client()) send_problem(*downstream_, std::move(problem), context_, request_, forwarding_.routing());
+  if (has_client())
+    send_problem(*downstream_, std::move(problem), context_, request_, forwarding_.routing(), *stages_);
 }
 
 void HttpExchange::fail_client(forward::Failure why) {
@@ -349,7 +356,7 @@ void HttpExchange::fail_client(api::Problem problem) {
   const api::CodeRow& row = api::row(problem.code);
   stages_->on_error(problem.status.value_or(row.status), row.name);
   handle_->leave();
-  send_problem(client, std::move(problem), context_, request_, forwarding_.routing());
+  send_problem(client, std::move(problem), context_, request_, forwarding_.routing(), *stages_);
 }
 
 // --- the end

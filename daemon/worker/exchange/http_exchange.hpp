@@ -90,7 +90,7 @@ class HttpExchange final : public net::Deletable {
   void finish();                       // ends the request without a response
   // Routes the rest of the response through `stage` first. Null ends the diversion.
   void divert(Stage* stage) { diverted_to_ = stage; }
-  void resume(const Stage&, Response&);  // passes on the response head that the stage has held back
+  void resume(const Stage&, Response&);  // passes on the response head that the stage has delayed
 
   [[nodiscard]] Context& context() const { return context_; }
   [[nodiscard]] IncomingRequest& request() { return request_; }
@@ -106,6 +106,7 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] bool client_may_be_silent() const;
 
  private:
+  [[nodiscard]] Pipeline& stages();                 // makes them on first use
   void start(bool end, std::size_t body_read = 0);  // the buffer for retries holds at least `body_read` bytes
   void carry_out(const forward::SendToPeer& to) { context_.dispatcher->to_member(*this, to.to.address); }
   void carry_out(const forward::Deliver& end) { context_.dispatcher->after_delay(*this, end.lost); }

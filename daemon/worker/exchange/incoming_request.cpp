@@ -27,21 +27,14 @@ void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
   from_member = here_only = begins = spills = is_own_ = ends_message = false;
-  offered_to.clear();
-  load.clear();
-  named_holder.clear();
   node.clear();
   node_address.clear();
   other_app.clear();
   route = nullptr;
   link.clear();
-  turn.ticket = 0;
   timer = 0;
   path_prefix.clear();
-  session_host.clear();
-  sessions = {};
-  sent_ids.clear();
-  unknown_marks_.clear();
+  is_sticky = false;
 }
 
 void IncomingRequest::from_client(Context& context, const http::RequestHead& from, const Route& wanted,
@@ -49,7 +42,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   clear();
   key = wanted.key;
   // The app may be stopped once the drain is over, so a route's `missing: local` then means any app.
-  const bool is_redirected = wanted.kind == Route::Kind::local && wanted.entry != nullptr &&
+  const bool is_redirected = wanted.kind == Route::Kind::local && wanted.matched != nullptr &&
                              api::has_drained(context.view->drain) && !context.view->ring->servers().empty();
   here_only = wanted.kind == Route::Kind::local && !is_redirected;
   other_app = wanted.other_app;
@@ -74,7 +67,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   metadata.from = context.view->name;
   if (metadata.request_id.empty()) make_request_id(context.rng, metadata.request_id);
   request.upgrade = upgrade_of(request, wanted.upgrades);
-  route = wanted.entry;
+  route = wanted.matched;
   if (route != nullptr) {
     metadata.response_timeout = route->rule.timeout;
     metadata.turn = route->rule.turn;
@@ -85,15 +78,13 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
   }
   if (wanted.of_state) take_state_call();
-  metadata.held = is_held();
-  if (metadata.held) metadata.response_timeout = Millis::zero();
+  metadata.awaits_news = awaits_news();
+  if (metadata.awaits_news) metadata.response_timeout = Millis::zero();
   if (wanted.kind == Route::Kind::any || begins || is_redirected) {
     make_request_id(context.rng, key);  // a random key selects any member of the ring
     metadata.keyless = true;
   }
   if (wanted.kind == Route::Kind::node) find_node(*context.view, wanted.node);
-  if (wanted.kind == Route::Kind::session) find_session(context, client);
-  if (route != nullptr) hide_marks(context.routes.back());
   target_ = wanted.target;
   path_prefix = wanted.prefix;
   request.target = target_;
@@ -166,7 +157,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   metadata.clear();
   metadata.from = context.view->name;
   metadata.of_state = request.of_state;
-  metadata.held = request.held;
+  metadata.awaits_news = request.awaits_news;
   metadata.response_timeout = request.timeout;
   metadata.repeatable = !request.message.empty() || request.of_state;
   make_request_id(context.rng, metadata.request_id);
@@ -199,14 +190,15 @@ bool IncomingRequest::is_event_stream() const {
   return accept && http::is_event_stream(*accept);
 }
 
-bool IncomingRequest::is_held() const {
+bool IncomingRequest::awaits_news() const {
   // A request that its route gives a turn needs a time limit, whatever it asks for.
   if (is_limited() || !http().upgrade.empty() || metadata.turn) return false;
   return is_event_stream() || (http().method == "GET" && route != nullptr && route->rule.held);
 }
 
 bool IncomingRequest::waits_for_events(const Context& context) const {
-  return metadata.held || (is_read() && !is_limited() && response_time(context) >= limits::timeout_max);
+  return metadata.awaits_news ||
+         (is_read() && !is_limited() && response_time(context) >= limits::timeout_max);
 }
 
 bool IncomingRequest::runs_in_circle(std::string_view own_name) const {
@@ -226,7 +218,6 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
                               bool awaits_continue) const {
   const auto& config = context.config.forward;
   const Millis time = response_time(context);
-  const bool of_session = !session_host.empty();
   const forward::Policy policy{.retries = retries(context),
                                .max_hops = config.max_hops,
                                .backoff = config.retry.backoff,
@@ -234,12 +225,12 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
   const forward::Subject subject{
       .key = key,
       .hops = metadata.hops,
-      .repeatable = metadata.repeatable && !waits_for_events(context) && (node.empty() || of_session),
+      .repeatable = metadata.repeatable && !waits_for_events(context) && (node.empty() || is_sticky),
       .deadline = started + (is_limited() ? metadata.timeout : time),
       .pinned = here_only || (from_member && metadata.check == config::ForwardCheck::none && !metadata.stays),
       .named = {node, node_address},
       .place = place(context),
-      .sticky = of_session,
+      .sticky = is_sticky,
       .stays = metadata.stays || begins || spills || keeps_state(context)};
   forwarding.renew(policy, subject, context.self_address,
                    {.response = time, .limited = is_limited(), .idle = config.idle_timeout}, awaits_continue);
@@ -267,6 +258,13 @@ void IncomingRequest::find_node(const api::View& view, const std::string& name) 
   node_address = member == nullptr ? std::string() : member->address;
 }
 
+// Relays the request to the session's host, for a peer that cannot reach that host itself.
+void IncomingRequest::follow_detour(const api::View& view) {
+  if (!metadata.session || metadata.node.empty() || metadata.hops != 1) return;
+  const api::MemberView* const host = api::find_member(view, metadata.node);
+  if (host != nullptr && api::still_serves(view, *host)) find_node(view, host->name);
+}
+
 std::optional<api::Problem> IncomingRequest::objection(const api::View& view) const {
   using api::Code;
   if (const auto& fault = overrides.fault.empty() ? metadata.fault : overrides.fault; !fault.empty())
@@ -282,7 +280,7 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
                                              "' (Ringside-App), and the app of " + view.name +
                                              (id.empty() ? " has no name (app.id)" : " is '" + id + "'"));
   }
-  if (!node.empty() && session_host.empty()) return node_trouble(view);
+  if (!node.empty() && !is_sticky) return node_trouble(view);
   if (is_of_session_here() && from_member && api::has_drained(view.drain))
     return problem_of(Code::draining, "the sessions of " + view.name + " have ended or go elsewhere");
   if (!metadata.node.empty() && metadata.node != view.name && metadata.node != view.address)

@@ -1,6 +1,6 @@
 // A parsed request: its head without hop-by-hop fields, the key or member that it names, and the options of
 // its route and its caller. Consecutive requests of a connection reuse the object, so it stops allocating
-// once its buffers have grown.
+// once its buffers have grown. What a feature finds out while the request runs belongs to its stage.
 #pragma once
 
 #include <optional>
@@ -27,7 +27,7 @@ struct OwnRequest {
   std::optional<Millis> timeout{};  // none: forward.timeout
   bool pinned = false;              // served on this node, regardless of the key's owner
   bool of_state = false;            // a read of /v1/state or /v1/stream, at whichever member serves the key
-  bool held = false;                // as Metadata::held
+  bool awaits_news = false;         // as Metadata::awaits_news
 };
 
 struct IncomingRequest {
@@ -93,13 +93,8 @@ struct IncomingRequest {
   // --- sessions (routes/session.hpp)
   // Whether the request's session is at this node's app.
   [[nodiscard]] bool is_of_session_here() const {
-    return metadata.session && (!session_host.empty() || !metadata.node.empty());
+    return metadata.session && (is_sticky || !metadata.node.empty());
   }
-  // Stops routing to session_host, which no longer serves the session. The ring then places the request.
-  void leave_session_host();
-  // Repeats the lookup of the session's host, if this node had just started and did not know the other
-  // members when the request arrived. Returns true if a host was found.
-  [[nodiscard]] bool find_session_host_again(const api::View&);
 
   OwnedHead head;
   Metadata metadata;
@@ -109,41 +104,24 @@ struct IncomingRequest {
   bool here_only = false;    // for this node's app, regardless of the key's owner
   // At the entry: the request may begin a session or a key, or its route has `spill` (stages/room.hpp).
   bool begins = false, spills = false;
-  std::string offered_to;       // the address to which the request is offered; empty: none
-  std::string offer;            // Ringside-Offer for that member
-  bool offer_is_final = false;  // the member may already hold the key, so no other one can take the request
-  std::string load;             // Ringside-Load for the member whose offer this node answers; empty: none
-  std::string named_holder;     // Ringside-Holder of the answer that sends the request back; empty: none
-  std::string node, node_address;        // the remote member that the request names; empty: none
-  std::string other_app;                 // id of another app that the adapter calls; empty: none
-  const routes::Entry* route = nullptr;  // the matched route; null: none matched, or from_member
-  std::string path_prefix;               // prefix of the client's path that the app does not see
+  std::string node, node_address;  // the remote member that the request names; empty: none
+  bool is_sticky = false;          // the ring places the request if the member of find_node() stops serving
+  std::string other_app;           // id of another app that the adapter calls; empty: none
+  const routes::CompiledRule* route = nullptr;  // the matched route; null: none matched, or from_member
+  std::string path_prefix;                      // prefix of the client's path that the app does not see
+  // The next three are from the OwnRequest. No stage changes them.
   std::string link;           // the span that has sent the message which this node delivers; empty: none
   bool ends_message = false;  // the key has sent the message to itself, so the request's turn removes it
-  struct Turn {
-    std::uint64_t ticket = 0;  // 0: the call is stored on its own
-    std::string key;
-    bool is_delivery = false;
-  } turn;                   // the turn whose transaction this call joins
-  std::uint64_t timer = 0;  // the adapter's id of the timer that is due; 0: none
-  std::string span;         // the request's span at this node, as a traceparent; empty: it has none
-  std::string session_host, session_id;  // set at the entry; session_host is the member that has the session
-  // Set at the entry: the session settings of all routes, and the session ids that the client has sent.
-  std::span<const routes::Session> sessions;
-  std::vector<routes::MarkedId> sent_ids;
+  std::uint64_t timer = 0;    // the adapter's id of the timer that is due; 0: none
 
  private:
   void clear();
   void keep_keys(bool names_key);
   void take_state_call();
   void follow_detour(const api::View&);
-  void find_session(Context&, const Client&);
-  void hide_marks(const routes::Table&);
-  // Directs the request to the first member that an id's mark names and that still serves. False if none.
-  [[nodiscard]] bool find_session_host(const api::View&, std::span<const routes::MarkedId>);
   // Returns the reserved app path that this request is not allowed to call; nullptr if it is allowed.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
-  [[nodiscard]] bool is_held() const;
+  [[nodiscard]] bool awaits_news() const;
   [[nodiscard]] int retries(const Context&) const;
   [[nodiscard]] forward::Place place(const Context&) const;
   [[nodiscard]] std::optional<api::Problem> node_trouble(const api::View&) const;
@@ -151,12 +129,7 @@ struct IncomingRequest {
   bool is_own_ = false;  // created by this node (from_node)
   // Memory for values in `head`.
   ForwardedStore forwarded_;
-  routes::Store session_values_;
-  std::vector<std::string> unknown_marks_;  // marked session ids, to be looked up once this node has joined
   std::string target_, traceparent_;
 };
-
-// The key by which the session with this id is routed when its host is gone.
-[[nodiscard]] std::string session_key(std::string_view id);
 
 }  // namespace ringside::worker

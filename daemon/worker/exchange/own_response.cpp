@@ -44,7 +44,7 @@ void forbid_retry(std::vector<http::Field>& fields, const IncomingRequest& reque
 }
 
 void send_problem(Downstream& client, api::Problem problem, Context& context, const IncomingRequest& request,
-                  const forward::Routing& routing) {
+                  const forward::Routing& routing, Pipeline& stages) {
   const api::View& view = *context.view;
   // If an earlier attempt may have run, an error that says `executed: no` is replaced by app_error. An
   // outdated message keeps state_differs, because the Scheduler recognises it by that code.
@@ -59,23 +59,22 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   problem.owner = request.here_only ? view.name : routing.owner();
   problem.attempts = routing.attempts();
   problem.request_id = request.metadata.request_id;
-  auto& metrics = context.metrics;
-  // The refusal of an offer and the name of a holder are usual steps of placement.
-  const bool is_step =
-      problem.code == Code::not_owner && (request.metadata.offer || !request.named_holder.empty());
-  if (!is_step && !request.asks_for_page())
-    (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no)
-        .add();
 
   std::string hops = std::to_string(request.metadata.hops), attempts;
   std::vector<http::Field> fields{{"Ringside-Served-By", view.name, http::Name::ringside_served_by}};
   if (!request.from_member) fields.push_back({"Ringside-Hops", hops, http::Name::ringside_hops});
   add_routing_fields(fields, view, request, routing, attempts);
-  if (!request.load.empty()) fields.push_back({"Ringside-Load", request.load, http::Name::ringside});
-  if (!request.named_holder.empty())
-    fields.push_back({"Ringside-Holder", request.named_holder, http::Name::ringside});
+  stages.on_error_fields(fields);
   if (problem.executed_maybe()) forbid_retry(fields, request);
   fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
+
+  auto& metrics = context.metrics;
+  // The refusal of an offer and the name of a holder are usual steps of placement.
+  const bool is_step =
+      problem.code == Code::not_owner && (request.metadata.offer || http::find(fields, "ringside-holder"));
+  if (!is_step && !request.asks_for_page())
+    (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no)
+        .add();
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),
              request.to_head(), fields);
 }

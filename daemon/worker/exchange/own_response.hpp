@@ -3,7 +3,7 @@
 #pragma once
 
 #include "daemon/worker/exchange/downstream.hpp"
-#include "daemon/worker/exchange/incoming_request.hpp"
+#include "daemon/worker/exchange/stage.hpp"
 
 namespace ringside::worker {
 
@@ -26,6 +26,7 @@ void add_routing_fields(std::vector<http::Field>&, const api::View&, const Incom
 // response has X-Should-Retry: false. Adds that field if a repeat is not harmless.
 void forbid_retry(std::vector<http::Field>&, const IncomingRequest&);
 // Adds the key and the routing details to the problem, and sends it as an HTTP or gRPC error.
-void send_problem(Downstream&, api::Problem, Context&, const IncomingRequest&, const forward::Routing&);
+void send_problem(Downstream&, api::Problem, Context&, const IncomingRequest&, const forward::Routing&,
+                  Pipeline&);
 
 }  // namespace ringside::worker

@@ -40,7 +40,8 @@ class Stage {
   // Called before an attempt at this node's app. After a stage has paused the attempt and reported the end of
   // its wait to forward::Request, all stages are called again. So this hook must be idempotent.
   virtual Next on_app() { return Next::go; }
-  virtual void on_send(UpstreamHead&) {}  // may add fields to the request head for this node's app
+  virtual void on_send(UpstreamHead&) {}     // may add fields to the request head for this node's app
+  virtual void on_forward(UpstreamHead&) {}  // likewise, for another ringside
   virtual Next on_body(std::string_view) { return Next::go; }
   virtual Next on_body_end() { return Next::go; }
   virtual Next on_timeout(const forward::Facts&) { return Next::go; }
@@ -52,6 +53,8 @@ class Stage {
   virtual void on_failure(forward::Failure, api::Problem&) {}  // may rewrite the error for the client
   // The client gets this error of ringside (api::CodeRow). Status 0: its response is broken off instead.
   virtual void on_error(int /*status*/, std::string_view /*name*/) {}
+  // May add fields to the head of that error. It is usually called after on_end().
+  virtual void on_error_fields(std::vector<http::Field>&) {}
 
   // --- hooks that are called in reverse order
   virtual Next on_action(const forward::Action&) { return Next::go; }  // before the action is carried out
@@ -83,6 +86,8 @@ class Stage {
 class Pipeline : public Stage {
  public:
   using Stage::Stage;
+  // Call before choose() if a client's request matches a route. It may direct the request to a member.
+  virtual void read_route(const Route&, const Client&) = 0;
   virtual void choose() = 0;                               // call before the first hook of each request
   virtual Next resume(const Stage& after, Response&) = 0;  // continues on_response() past the stage `after`
 };

@@ -72,7 +72,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     session_ = routes::print_session(*metadata.session);
     add("Ringside-Session", session_);
   }
-  if (metadata.held) add("Ringside-Held", "1");
+  if (metadata.awaits_news) add("Ringside-Held", "1");
   if (metadata.turn) add("Ringside-Turn", routes::word_of(*metadata.turn));
   if (!metadata.callers.empty()) add("Ringside-Call-Chain", metadata.callers);
   if (metadata.of_state) {
@@ -92,8 +92,6 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (metadata.direct != Direct::no && !detour && !state.routing().executed_maybe())
     add("Ringside-Direct", metadata.direct == Direct::wanted ? "wanted" : "possible");
   if (detour && state.routing().to_holder()) add("Ringside-Holder", state.routing().owner());
-  if (!request.offered_to.empty() && !detour && request.offered_to == state.routing().owner_address())
-    add("Ringside-Offer", request.offer);
   // This request is a visit: it goes to the holder without prolonging the stay.
   if (!request.stays() && to_holder) add("Ringside-Stay", "visit");
   if (metadata.secured && !metadata.client.empty()) head_.fields.push_back({"Ringside-Secured", "1"});

@@ -31,7 +31,7 @@ class UpstreamHead {
   [[nodiscard]] const http::RequestHead& get() const { return head_; }
   [[nodiscard]] const std::string& key() const { return key_; }  // encoded as a field value
 
-  // --- for stages to use once compose() has built a head for this node's app
+  // --- for stages to use once compose() has built a head
 
   // Adds a field without copying it, so `value` must stay valid until the attempt ends.
   void add(std::string_view name, std::string_view value, http::Name known = http::Name::ringside) {

@@ -125,9 +125,9 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-session")) {
     metadata.session = routes::parse_session(value);
   } else if (http::equals_ignore_case(name, "ringside-held")) {
-    metadata.held = true;
+    metadata.awaits_news = true;
   } else if (http::equals_ignore_case(name, "ringside-turn")) {
-    metadata.turn = routes::parse_turn(value).value_or(routes::Turn::exclusive);
+    metadata.turn = routes::parse_turn(value).value_or(routes::TurnMode::exclusive);
   } else if (http::equals_ignore_case(name, "ringside-stay")) {
     metadata.stays = value != "visit";
     metadata.to_holder = value == "held" || value == "visit";
@@ -281,7 +281,7 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  held = stays = to_holder = learns = of_state = has_send_fields = false;
+  awaits_news = stays = to_holder = learns = of_state = has_send_fields = false;
   stay_time = limits::stay_idle;
   offer.reset();
   direct = Direct::no;

@@ -62,17 +62,17 @@ struct Metadata {
   std::string max_forwards;  // Max-Forwards of a client's OPTIONS, decremented for the next hop
   // Settings of the entry node's route, where they differ from this node's defaults.
   std::optional<Millis> response_timeout;  // how long to wait for the response head; 0: no limit
-  std::optional<routes::Turn> turn;        // nullopt: reads share the key's turn
+  std::optional<routes::TurnMode> turn;    // nullopt: reads share the key's turn
   bool keyless = false;                    // the key only serves to choose a node; hidden from the app
   // Instructions of the entry node that override this node's usual behaviour.
   config::ForwardCheck check = config::ForwardCheck::key;
   std::uint32_t ring = 0;                  // if `check` is `view`: the digest of the entry node's ring
   std::optional<routes::Session> session;  // the route's rule for finding session ids, if it has sessions
-  std::string node;        // name of the only member that may serve the request; empty: the key's owner
-  bool held = false;       // waits for events by design: a long poll or an event stream
-  bool stays = false;      // the key stays on the member that uses it, even if the ring changes
-  bool to_holder = false;  // the sender believes that this member is the key's holder (keys/stay.hpp)
-  bool learns = false;     // the route has `learn`: only a response begins a stay
+  std::string node;          // name of the only member that may serve the request; empty: the key's owner
+  bool awaits_news = false;  // a long poll or an event stream (Ringside-Held)
+  bool stays = false;        // the key stays on the member that uses it, even if the ring changes
+  bool to_holder = false;    // the sender believes that this member is the key's holder (keys/stay.hpp)
+  bool learns = false;       // the route has `learn`: only a response begins a stay
   Direct direct = Direct::no;
   std::string holder;  // the key's holder, as another member has named it for this request; empty: none
   Millis stay_time = limits::stay_idle;  // how long the key stays while it is unused

@@ -106,7 +106,7 @@ void start_over(Route& out) {
   out.node.clear();
   out.target.clear();
   out.prefix.clear();
-  out.entry = nullptr;
+  out.matched = nullptr;
   out.body_read = 0;
   out.upgrades = Upgrades::websocket;
   out.authorization_is_ours = out.of_state = false;
@@ -312,7 +312,7 @@ std::string_view upgrade_of(const http::RequestHead& head, Upgrades permitted) {
 void refuse_replaced_field(const http::RequestHead& head, routes::Decision& decision) {
   for (const auto& field : head.fields)
     if (http::is_forwarding(field.known) &&
-        std::ranges::any_of(decision.entry->keys,
+        std::ranges::any_of(decision.matched->keys,
                             [&](const routes::Key& key) { return key.reads_header(field.name); })) {
       decision.kind = routes::Decision::Kind::bad_key;
       decision.text = "the key is in " + std::string(field.name) + ", which counts only from ingress.trusted";
@@ -326,7 +326,7 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
   auto& decision = out.decision;
   const std::string address = table.wants_client() ? address_of_client(head, client, config) : std::string();
   routes::decide(head, config.ingress.hosts, table, address, decision, body);
-  if (decision.kind == Kind::key && decision.entry != nullptr &&
+  if (decision.kind == Kind::key && decision.matched != nullptr &&
       client.forwarded == config::ForwardedFields::replace)
     refuse_replaced_field(head, decision);
   out.body_read = body.text.size();
@@ -337,11 +337,12 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
     case Kind::ambiguous: return refuse(out, api::Code::bad_request, decision.text);
     case Kind::missing_key:
       refuse(out, api::Code::missing_key, decision.text);
-      if (decision.entry != nullptr) out.problem.remedy = "Send what the detail names.";
+      if (decision.matched != nullptr) out.problem.remedy = "Send what the detail names.";
       return;
     case Kind::bad_key:
       refuse(out, api::Code::bad_key, decision.text);
-      if (decision.entry != nullptr) out.problem.remedy = "Correct what the detail names and send it again.";
+      if (decision.matched != nullptr)
+        out.problem.remedy = "Correct what the detail names and send it again.";
       return;
     case Kind::needs_body: out.kind = Route::Kind::needs_body; return;
     case Kind::too_large:
@@ -366,8 +367,9 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
       out.node = decision.text;
       break;
   }
-  out.entry = decision.entry;
-  if (out.entry != nullptr) out.upgrades = out.entry->rule.takes_upgrades() ? Upgrades::any : Upgrades::none;
+  out.matched = decision.matched;
+  if (out.matched != nullptr)
+    out.upgrades = out.matched->rule.takes_upgrades() ? Upgrades::any : Upgrades::none;
   out.target = head.target;
 }
 

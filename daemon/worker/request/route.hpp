@@ -64,12 +64,12 @@ struct Route {
     refused,
   };
   Kind kind = Kind::api;
-  std::string key;                       // the key's decoded bytes; set for Kind::key
-  std::string node;                      // a member's decoded name or address; set for Kind::node
-  std::string other_app;                 // id of another app that the adapter calls; only for Kind::local
-  std::string target;                    // path and query as the app sees them
-  std::string prefix;                    // path prefix that the app does not see; usually empty
-  const routes::Entry* entry = nullptr;  // the entry of `routes` that matched; null if none did
+  std::string key;        // the key's decoded bytes; set for Kind::key
+  std::string node;       // a member's decoded name or address; set for Kind::node
+  std::string other_app;  // id of another app that the adapter calls; only for Kind::local
+  std::string target;     // path and query as the app sees them
+  std::string prefix;     // path prefix that the app does not see; usually empty
+  const routes::CompiledRule* matched = nullptr;  // the route that matched; null if none did
   Upgrades upgrades = Upgrades::websocket;
   std::size_t body_read = 0;           // bytes of the body that were read to find the key
   bool of_state = false;               // a call for the key's state, not for the app

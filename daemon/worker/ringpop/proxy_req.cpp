@@ -39,8 +39,8 @@ void RingpopClientStream::send_body(std::string_view data) {
                                                            " bytes"});
     });
   }
-  held_ += data.size();
-  calls_.held_bytes_ += data.size();
+  buffered_ += data.size();
+  calls_.buffered_bytes_ += data.size();
   body_.append(data);
 }
 
@@ -144,7 +144,7 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
   const std::uint64_t id = next_id_++;
   auto& stream = open_[id];
   stream = std::make_unique<RingpopClientStream>(*this, id, exchange, std::string(address));
-  if (held_bytes_ > limits::proxy_held_bytes) {
+  if (buffered_bytes_ > limits::proxy_held_bytes) {
     stream->over_cap_ = true;
     later(id, [](RingpopClientStream& refused) {
       refused.done().answer(
@@ -183,7 +183,7 @@ void RingpopClient::later(std::uint64_t id, void (*what)(RingpopClientStream&)) 
 void RingpopClient::discard(RingpopClientStream& stream) {
   const auto found = open_.find(stream.id_);
   if (found == open_.end()) return;
-  held_bytes_ -= stream.held_;
+  buffered_bytes_ -= stream.buffered_;
   context_.batch.delete_later(std::move(found->second), nullptr);
   open_.erase(found);
 }

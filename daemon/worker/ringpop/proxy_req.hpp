@@ -44,7 +44,7 @@ class RingpopClientStream final : public Upstream, public net::Deletable {
   std::uint64_t id_;
   std::string address_;
   std::string body_;
-  std::size_t held_ = 0;  // request body bytes that this call has added to RingpopClient::held_bytes_
+  std::size_t buffered_ = 0;  // request body bytes that this call has added to RingpopClient::buffered_bytes_
   bool over_cap_ = false;
   bool replying_ = false;
   ringpop::ProxyResponse reply_;
@@ -70,7 +70,7 @@ class RingpopClient {
   Context& context_;
   std::unordered_map<std::uint64_t, std::unique_ptr<RingpopClientStream>> open_;
   std::uint64_t next_id_ = 1;
-  std::size_t held_bytes_ = 0;  // total size of the request bodies that wait for a response
+  std::size_t buffered_bytes_ = 0;  // total size of the request bodies that wait for a response
 };
 
 class RingpopServer;

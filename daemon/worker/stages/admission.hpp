@@ -1,7 +1,7 @@
 // Decides whether a request is served at all, and counts it for the worker's limits and for a drain.
 //
 //   in flight  from the request head to the end of the response, or to one second after the response head
-//   stream     a response that lasts beyond that second, a held request, or a request that waits long for its
+//   stream     a response that lasts beyond that second, a request that awaits news, or a request that waits long for its
 //              key's turn or for its body. If there are too many streams, the request still counts as in flight;
 //              but those whose end depends on the client may take only half of these places
 //   waiting    for an owner or for the app. It is neither of the above; Context::waiting_limit bounds it
@@ -10,12 +10,14 @@
 #include "daemon/routes/decide.hpp"
 #include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/stages/app_slot.hpp"
+#include "daemon/worker/stages/sessions.hpp"
 
 namespace ringside::worker {
 
 class AdmissionStage final : public Stage, RingWaiter {
  public:
-  AdmissionStage(HttpExchange& exchange, AppSlotStage& slot) : Stage(exchange), slot_(slot) {}
+  AdmissionStage(HttpExchange& exchange, AppSlotStage& slot, SessionStage& sessions)
+      : Stage(exchange), slot_(slot), sessions_(sessions) {}
 
   // Counts the request as a stream if possible. Returns false if the worker has no room for another long request.
   [[nodiscard]] bool may_last() {
@@ -26,7 +28,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
   // Undoes may_last(). The request has been admitted, so it is not refused now.
   void count_in_flight() {
-    if (request_.metadata.held || count_ == Count::waiting) return;
+    if (request_.metadata.awaits_news || count_ == Count::waiting) return;
     count_as(Count::nothing);
     count_as(Count::in_flight);
   }
@@ -53,7 +55,7 @@ class AdmissionStage final : public Stage, RingWaiter {
     const api::View& view = *context_.view;
     if (!admit())
       return refuse(context_.metrics.full_in_flight,
-                    request_.metadata.held
+                    request_.metadata.awaits_news
                         ? why_none_may_last()
                         : std::to_string(context_.config.forward.in_flight) +
                               " requests are in flight on this worker (forward.in_flight)");
@@ -92,7 +94,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
 
  private:
-  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting, held_page };
+  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting, awaited_page };
 
   Next refuse(obs::Counter& limit, std::string why) {
     exchange_.refuse(api::Code::overloaded, limit, std::move(why));
@@ -104,17 +106,17 @@ class AdmissionStage final : public Stage, RingWaiter {
     if (count != Count::in_flight) context_.lasting_in_flight -= std::exchange(lasts_in_flight_, false);
     context_.metrics.in_flight.add((count == Count::in_flight) - (before == Count::in_flight));
     context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
-    context_.held_pages += (count == Count::held_page) - (before == Count::held_page);
+    context_.awaited_pages += (count == Count::awaited_page) - (before == Count::awaited_page);
   }
 
-  // Returns false if forward.in_flight is reached. A held request is mostly idle, so it counts as a stream.
+  // Returns false if forward.in_flight is reached. A request that awaits news is mostly idle, so it counts as a stream.
   [[nodiscard]] bool admit() {
     // Idle readers of streams must leave room for others. Beyond their own limit they poll without waiting.
-    bool& is_held = request_.metadata.held;
-    const bool is_page = is_held && request_.asks_for_page();
-    if (is_page) is_held = context_.held_pages < context_.config.forward.streams;
-    if (is_page && is_held) count_as(Count::held_page);
-    if (is_held && !is_page && !may_last()) return false;
+    bool& awaits_news = request_.metadata.awaits_news;
+    const bool is_page = awaits_news && request_.asks_for_page();
+    if (is_page) awaits_news = context_.awaited_pages < context_.config.forward.streams;
+    if (is_page && awaits_news) count_as(Count::awaited_page);
+    if (awaits_news && !is_page && !may_last()) return false;
     if (count_ != Count::nothing) return true;
     if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
     count_as(Count::in_flight);
@@ -157,7 +159,7 @@ class AdmissionStage final : public Stage, RingWaiter {
 
   // Returns false if the route has reached its concurrency limit.
   [[nodiscard]] bool take_route_slot() {
-    const routes::Entry* route = request_.route;
+    const routes::CompiledRule* route = request_.route;
     if (route == nullptr || !route->rule.concurrency) return true;
     if (route_is_full()) return false;
     context_.metrics.route_requests[route->number - 1].add(1);
@@ -178,19 +180,20 @@ class AdmissionStage final : public Stage, RingWaiter {
     // Thousands of readers would leave no room for other requests.
     if (request_.asks_for_page()) return answer({api::Code::no_owner, "the key is moving to another member"});
     count_as(Count::waiting);
-    if (RingWaiters::contains(*this) || context_.ring_waiters.enter(*this, bytes_held_by(exchange_)))
+    if (RingWaiters::contains(*this) || context_.ring_waiters.enter(*this, bytes_kept_by(exchange_)))
       return Next::go;
     return answer({api::Code::overloaded, "too many requests wait for an owner of their key"});
   }
 
   void ring_changed() override {
-    if (!request_.find_session_host_again(*context_.view))
+    if (!sessions_.find_session_host_again(*context_.view))
       return exchange_.act(forwarding_.ring_changed(exchange_.facts()));
     exchange_.renew_routing();
     exchange_.act(forwarding_.start(exchange_.facts()));
   }
 
   AppSlotStage& slot_;
+  SessionStage& sessions_;
   Count count_ = Count::nothing;
   bool has_route_slot_ = false;
   bool lasts_in_flight_ = false;  // counts in Context::lasting_in_flight

@@ -9,7 +9,15 @@ namespace ringside::worker {
 
 class AffinityStage final : public Stage {
  public:
-  explicit AffinityStage(HttpExchange& exchange) : Stage(exchange), stay_(exchange) {}
+  explicit AffinityStage(HttpExchange& exchange) : Stage(exchange), stay_(exchange, offers_) {}
+
+  [[nodiscard]] Offers& offers() { return offers_; }
+  // Call before each request. on_end() cannot do this, because the response may refer to these strings.
+  void reset() {
+    offers_.to.clear();
+    offers_.load.clear();
+    named_holder_.clear();
+  }
 
   // Whether this node has stopped holding the key during the request. That happens if another member wins
   // the key, or if this node's app goes out of service. `placed` is the address that serves the key now.
@@ -50,7 +58,7 @@ class AffinityStage final : public Stage {
         .by_holder = stay_.matters() ? stay_.use() : std::nullopt,
         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
         .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up),
-        .offered = metadata.stays ? std::string_view() : request_.offered_to,
+        .offered = metadata.stays ? std::string_view() : offers_.to,
         .holder = metadata.holder};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
@@ -58,7 +66,16 @@ class AffinityStage final : public Stage {
   }
 
   Next on_action(const forward::Action& action) override {
-    return stay_.matters() ? follow(action) : Next::go;
+    if (stay_.matters() && follow(action) == Next::stop) return Next::stop;
+    if (const auto* const send = std::get_if<forward::SendToPeer>(&action))
+      exchange_.attempt().has_alternative = offers_.to == send->to.address && !offers_.is_final;
+    return Next::go;
+  }
+
+  void on_forward(UpstreamHead& head) override {
+    if (!offers_.to.empty() && !exchange_.attempt().is_detour &&
+        offers_.to == forwarding_.routing().owner_address())
+      head.add("Ringside-Offer", offers_.text);
   }
 
   // Records the key as served, so that a drain can list it in its notice to the app (drain.app_path).
@@ -92,6 +109,11 @@ class AffinityStage final : public Stage {
     if (status / 100 == 4) stay_.note_refusal();
   }
 
+  void on_error_fields(std::vector<http::Field>& fields) override {
+    if (!offers_.load.empty()) fields.push_back({"Ringside-Load", offers_.load, http::Name::ringside});
+    if (!named_holder_.empty()) fields.push_back({"Ringside-Holder", named_holder_, http::Name::ringside});
+  }
+
   void on_end() override {
     if (stay_.matters()) stay_.end();
     was_passed_on_ = false;
@@ -108,7 +130,8 @@ class AffinityStage final : public Stage {
              !std::ranges::search(field.value, std::string_view("text/event-stream"), {}, http::lower)
                   .empty();
     };
-    const bool lasts = request_.metadata.held || std::ranges::any_of(request_.http().fields, accepts_events);
+    const bool lasts =
+        request_.metadata.awaits_news || std::ranges::any_of(request_.http().fields, accepts_events);
     // Short requests of other routes are not marked, because the field costs 4 % of their instructions.
     if ((!lasts && !request_.stays()) || !exchange_.can_resend_body()) return Direct::no;
     return lasts ? Direct::wanted : Direct::possible;
@@ -122,8 +145,8 @@ class AffinityStage final : public Stage {
   }
 
   Next name_holder(std::string_view name) {
-    request_.named_holder = name;
-    return answer({api::Code::not_owner, "send the request directly to " + request_.named_holder});
+    named_holder_ = name;
+    return answer({api::Code::not_owner, "send the request directly to " + named_holder_});
   }
 
   // The entry follows only once. If the holder then refuses the request or cannot be reached, any way will do.
@@ -185,7 +208,7 @@ class AffinityStage final : public Stage {
     using api::Code;
     const Code code = refusal.code;
     const forward::Routing& routing = forwarding_.routing();
-    const bool of_session = !request_.session_host.empty(), is_detour = exchange_.attempt().is_detour;
+    const bool of_session = request_.is_sticky, is_detour = exchange_.attempt().is_detour;
     const auto retry = [&](forward::Outcome outcome) {
       stay_.end_attempt(keys::Stay::GrantEnd::unknown);
       exchange_.failed(outcome, refusal.name);
@@ -195,16 +218,14 @@ class AffinityStage final : public Stage {
 
     // The error comes from the member that was to relay the request, not from the session's host. The host
     // may still serve the session, so the request is retried.
-    if (is_detour && of_session && notes.served_by != request_.session_host &&
+    if (is_detour && of_session && notes.served_by != request_.node &&
         (has_stopped || code == Code::peer_unreachable || code == Code::circuit_open))
       return retry(forward::Outcome::not_executed);
     // A holder that answers app_down still has its keys.
     if (of_session ? has_stopped : denies_key(code) && request_.node.empty()) {
       // A refused grant says nothing about the rings. A final one is sent to the same member again, after a pause.
       using enum forward::Outcome;
-      const auto outcome = !stay_.is_granting()      ? ring_differs
-                           : request_.offer_is_final ? not_sent
-                                                     : declined;
+      const auto outcome = !stay_.is_granting() ? ring_differs : offers_.is_final ? not_sent : declined;
       if (routing.to_holder() && !is_detour) stay_.holder_refuses();
       request_.metadata.holder.clear();
       return retry(outcome);
@@ -220,6 +241,8 @@ class AffinityStage final : public Stage {
                              " answered the last one with " + std::string(refusal.name)});
   }
 
+  Offers offers_;
+  std::string named_holder_;  // Ringside-Holder of the answer that sends the request back; empty: none
   RequestStay stay_;
   bool was_passed_on_ = false;  // the response is from another member than the one that was asked
 };

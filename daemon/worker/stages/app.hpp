@@ -13,7 +13,7 @@ namespace ringside::worker {
 }
 
 // The maximum number of bytes that the request holds in memory while it waits.
-[[nodiscard]] inline std::size_t bytes_held_by(HttpExchange& exchange) {
+[[nodiscard]] inline std::size_t bytes_kept_by(HttpExchange& exchange) {
   const http::RequestHead& head = exchange.request().http();
   std::size_t bytes = head.target.size() + exchange.request_body().bytes(head.framing);
   for (const auto& field : head.fields) bytes += field.name.size() + field.value.size();
@@ -51,7 +51,7 @@ class AppStage final : public Stage, AppWaiter {
       return Next::go;
     }
     assert(!exchange_.attempt().active());
-    if (context_.restart_queue->enter(*this, bytes_held_by(exchange_))) return Next::go;
+    if (context_.restart_queue->enter(*this, bytes_kept_by(exchange_))) return Next::go;
     return answer({api::Code::overloaded,
                    "too many requests wait for the app of " + context_.view->name + ", which restarts"});
   }
@@ -67,7 +67,8 @@ class AppStage final : public Stage, AppWaiter {
   // Whether the failure counts in the metric app_timeouts. It does not count if the caller's timeout was
   // shorter than forward.timeout or the upload was incomplete, because the app may not be at fault.
   [[nodiscard]] bool is_apps_timeout(forward::Failure why) const {
-    if (request_.metadata.held && !exchange_.has_client()) return false;  // it had only limits::stream_grace
+    if (request_.metadata.awaits_news && !exchange_.has_client())
+      return false;  // it had only limits::stream_grace
     return why == forward::Failure::no_answer && forwarding_.routing().local() && exchange_.body_finished() &&
            (!request_.is_limited() || request_.metadata.timeout >= context_.config.forward.timeout);
   }

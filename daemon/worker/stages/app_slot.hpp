@@ -33,7 +33,8 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
   // Any client can ask for an event stream, so only a route's long polls need no slot.
   Next on_app() override {
-    if (request_.metadata.held && !request_.is_event_stream() && exchange_.body_finished()) return Next::go;
+    if (request_.metadata.awaits_news && !request_.is_event_stream() && exchange_.body_finished())
+      return Next::go;
     if (needs_share() && !context_.app_queue->enter_share(*this, wants_events())) return wait();
     const auto& config = context_.config;
     // The turn queue limits a key's requests, except calls from the app, which may run in their caller's turn.
@@ -42,18 +43,18 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     // The new sessions of a connection share a key, and behind a load balancer they are many clients.
     const bool is_new_session =
         request_.metadata.session && !request_.metadata.stays && !request_.is_of_session_here();
-    const auto hash = request_.key.empty() || has_queued || is_new_session || request_.metadata.held
+    const auto hash = request_.key.empty() || has_queued || is_new_session || request_.metadata.awaits_news
                           ? std::nullopt
                           : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {
-      case AppQueue::Entry::go: return Next::go;
-      case AppQueue::Entry::wait: return wait();
-      case AppQueue::Entry::key_full:
+      case AppQueue::Verdict::go: return Next::go;
+      case AppQueue::Verdict::wait: return wait();
+      case AppQueue::Verdict::key_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
                                 std::to_string(config.forward.queue_per_key) +
                                     " requests for the key are in flight (forward.queue_per_key)");
         break;
-      case AppQueue::Entry::queue_full:
+      case AppQueue::Verdict::queue_full:
         exchange_.limit_reached(api::Code::overloaded, context_.metrics.full_queue,
                                 std::to_string(config.app.queue) + " requests wait for the app (app.queue)");
         break;
@@ -92,7 +93,8 @@ class AppSlotStage final : public Stage, AppQueue::Request {
       exchange_.finish();
       return Next::stop;
     }
-    if (response.head.status == 101 || (request_.metadata.held && has_events(response.head))) release();
+    if (response.head.status == 101 || (request_.metadata.awaits_news && has_events(response.head)))
+      release();
     return Next::go;
   }
 
@@ -116,7 +118,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     leave_key();
     outlives_client_ = true;
     until = Clock::now() +
-            (request_.metadata.held ? Millis(limits::stream_grace) : context_.config.forward.timeout);
+            (request_.metadata.awaits_news ? Millis(limits::stream_grace) : context_.config.forward.timeout);
   }
 
   void on_half_close() override { leave_key(); }
@@ -134,7 +136,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
   // Some servers send the head of an event stream only with its first event.
   void begin_grace() {
-    if (request_.metadata.held && has_slot()) grace_.after(limits::stream_grace);
+    if (request_.metadata.awaits_news && has_slot()) grace_.after(limits::stream_grace);
   }
 
   // Whether the app has the request in a slot, and has not begun to answer.
@@ -148,7 +150,9 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     return (!exchange_.body_finished() && !request_.is_own()) || wants_events();
   }
 
-  [[nodiscard]] bool wants_events() const { return request_.metadata.held && request_.is_event_stream(); }
+  [[nodiscard]] bool wants_events() const {
+    return request_.metadata.awaits_news && request_.is_event_stream();
+  }
 
   // Event streams reconnect all at once after a deploy, and an EventSource never comes back after a 503.
   Next wait() {

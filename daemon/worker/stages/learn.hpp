@@ -1,5 +1,5 @@
 // For routes with `learn`: this node becomes the holder of the keys that its app names in a response
-// (routes/learner.hpp). The part of the response that names a key is held back until the key's owner knows the
+// (routes/learner.hpp). The part of the response that names a key waits until the key's owner knows the
 // holder, because the client may use the key at once (decisions/0092).
 #pragma once
 
@@ -24,7 +24,7 @@ class LearnStage final : public Stage {
         is_failure(response.head, nullptr))
       return Next::go;
     routes::Values values;
-    const routes::Entry* const route =
+    const routes::CompiledRule* const route =
         request_.route != nullptr ? request_.route : context_.routes.back().find(request_.http(), values);
     if (route == nullptr || route->learn.empty()) {
       warn("the route of this member has no learn; give all members the same routes");
@@ -34,7 +34,7 @@ class LearnStage final : public Stage {
     if (read({}, response.end) == Next::stop) return Next::stop;
     if (is_waiting() || !search_->learner.is_done()) exchange_.divert(this);
     if (!is_waiting()) return Next::go;
-    search_->held_head = {response.end, response.repeat};
+    search_->pending_head = {response.end, response.repeat};
     forwarding_.response_waits();
     exchange_.set_timer();
     return Next::stop;
@@ -47,18 +47,18 @@ class LearnStage final : public Stage {
   Next on_response_body(std::string_view data) override {
     if (read(data, false) == Next::stop) return Next::stop;
     if (is_waiting()) search_->body += data;
-    return hold_or_pass();
+    return delay_or_pass();
   }
 
   Next on_response_end(const http::Trailers& trailers) override {
     if (read({}, true) == Next::stop) return Next::stop;
     if (is_waiting()) search_->trailers.emplace().assign(trailers);
-    return hold_or_pass();
+    return delay_or_pass();
   }
 
   Next on_response_broken() override {
     search_->is_broken = true;
-    return hold_or_pass();
+    return delay_or_pass();
   }
 
   void on_failure(forward::Failure why, api::Problem& problem) override {
@@ -79,12 +79,12 @@ class LearnStage final : public Stage {
     OwnedReply head;
     routes::Learner learner;
     std::size_t unconfirmed = 0;  // keys that were announced without an answer yet
-    // What is held back.
+    // The pending part of the response.
     struct Head {
       bool end;
       std::string_view repeat;
     };
-    std::optional<Head> held_head;
+    std::optional<Head> pending_head;
     std::string body;
     std::optional<http::OwnedTrailers> trailers;
     bool is_broken = false;
@@ -92,7 +92,7 @@ class LearnStage final : public Stage {
 
   [[nodiscard]] bool is_waiting() const { return search_ && search_->unconfirmed > 0; }
 
-  Next hold_or_pass() {
+  Next delay_or_pass() {
     if (is_waiting()) return Next::stop;
     if (search_->learner.is_done()) exchange_.divert(nullptr);  // long bodies need not pass through memory
     return Next::go;
@@ -176,10 +176,10 @@ class LearnStage final : public Stage {
   void pass_on() {
     const auto search = search_;  // the request may end below
     exchange_.divert(nullptr);
-    if (const auto held = std::exchange(search->held_head, std::nullopt)) {
+    if (const auto pending = std::exchange(search->pending_head, std::nullopt)) {
       forwarding_.response_settled();
       http::ResponseHead head = search->head.get();  // a copy, because the other stages change it
-      Response response{.head = head, .end = held->end, .repeat = held->repeat};
+      Response response{.head = head, .end = pending->end, .repeat = pending->repeat};
       exchange_.resume(*this, response);
     }
     if (search == search_ && !search->body.empty()) exchange_.reply_body(std::exchange(search->body, {}));

@@ -48,7 +48,7 @@ class OpenEndedStage final : public Stage {
   }
 
   Next on_start() override {
-    if (request_.metadata.held && !request_.asks_for_page()) enlist();  // the owner ends a poll itself
+    if (request_.metadata.awaits_news && !request_.asks_for_page()) enlist();  // the owner ends a poll itself
     return Next::go;
   }
 

@@ -3,16 +3,14 @@
 #include "daemon/worker/stages/pipeline.hpp"
 
 #include "daemon/worker/stages/admission.hpp"
-#include "daemon/worker/stages/body_turn.hpp"
 #include "daemon/worker/stages/learn.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
-#include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/sessions.hpp"
 #include "daemon/worker/stages/slow_client.hpp"
 #include "daemon/worker/stages/small_body.hpp"
 #include "daemon/worker/stages/state_api.hpp"
 #include "daemon/worker/stages/trace.hpp"
-#include "daemon/worker/stages/transaction.hpp"
+#include "daemon/worker/stages/turn.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -20,22 +18,10 @@ namespace {
 // The stages for keys with turns. Allocated on first use, because most stateless services never need them.
 struct TurnStages {
   TurnStages(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing)
-      : gate(exchange, waits, timing),
-        small_body(exchange, gate, timing),
-        body_turn(exchange, gate, timing),
-        state(exchange, affinity, gate),
-        commit(exchange, gate, state,
-               [this](auto& response, auto& replayable) { return replay.record(response, replayable); }),
-        transaction(exchange, gate, commit),
-        replay(exchange, gate, commit, timing) {}
+      : turn(exchange, affinity, waits, timing), small_body(exchange, turn.turn(), timing) {}
 
-  GateStage gate;
+  TurnStage turn;
   SmallBodyStage small_body;
-  BodyTurnStage body_turn;
-  StateStage state;
-  CommitStage commit;
-  TransactionStage transaction;
-  ReplayStage replay;
   AdapterStages adapter;  // null until the adapter gets a request
 };
 
@@ -43,14 +29,15 @@ class Stages {
  public:
   explicit Stages(HttpExchange& exchange) : exchange_(exchange) {}
 
+  SessionStage& sessions() { return sessions_; }
+
   // Returns the stages in their order. Null: this request does not pass the stage.
   auto choose(const Context& context, const IncomingRequest& request) {
+    affinity_.reset();
     const bool is_adapters =
         context.adapter != nullptr && (!request.other_app.empty() || context.adapter->owns(request.key));
     const bool is_for_app = !request.metadata.of_state && request.other_app.empty();
     const bool has_turn = is_for_app && context.key_service->gives_turns() && request.has_key();
-    const bool replays =
-        has_turn && !is_adapters && http::find(request.http().fields, http::Name::idempotency_key);
     const Metadata& metadata = request.metadata;
     const bool has_offers =
         request.begins || request.spills || metadata.stays || metadata.offer || metadata.learns;
@@ -69,7 +56,7 @@ class Stages {
         &open_ended_,
         &affinity_,
         !request.http().upgrade.empty() ? &tunnel_ : nullptr,
-        request.metadata.session || !request.sessions.empty() ? &sessions_ : nullptr,
+        sessions_.is_needed() ? &sessions_ : nullptr,
         has_offers ? &room() : nullptr,
         &report_,
         &waits_,
@@ -80,13 +67,8 @@ class Stages {
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
         has_turn || slot_awaits_body ? &turn_stages().small_body : nullptr,
-        has_turn ? &turn_stages().gate : nullptr,
-        has_turn && request.metadata.turn == routes::Turn::body ? &turn_stages().body_turn : nullptr,
-        has_turn ? &turn_stages().commit : nullptr,
-        has_turn ? &turn_stages().transaction : nullptr,
-        has_turn ? &turn_stages().state : nullptr,
+        has_turn ? &turn_stages().turn : nullptr,
         has_turn && is_adapters ? adapter_stages().in_turn.get() : nullptr,
-        replays ? &turn_stages().replay : nullptr,
         is_for_app ? &app_slot_ : nullptr,
     };
   }
@@ -98,15 +80,15 @@ class Stages {
   }
 
   [[nodiscard]] std::optional<Millis> wanted_turn() const {
-    if (!turn_ || !(turn_->gate.blocks_others() || turn_->body_turn.blocks_others())) return std::nullopt;
-    return turn_->gate.length_of_turn();
+    if (!turn_ || !turn_->turn.blocks_others()) return std::nullopt;
+    return turn_->turn.length_of_turn();
   }
 
   AdapterStages& adapter_stages() {
-    TurnStages& turn = turn_stages();
-    if (!turn.adapter.before_turn)
-      turn.adapter = exchange_.context().adapter->make_stages(exchange_, turn.gate);
-    return turn.adapter;
+    TurnStages& stages = turn_stages();
+    if (!stages.adapter.before_turn)
+      stages.adapter = exchange_.context().adapter->make_stages(exchange_, stages.turn);
+    return stages.adapter;
   }
 
   StateApiStage& state_api() {
@@ -115,7 +97,7 @@ class Stages {
   }
 
   RoomStage& room() {
-    if (!room_) room_ = std::make_unique<RoomStage>(exchange_);
+    if (!room_) room_ = std::make_unique<RoomStage>(exchange_, affinity_.offers());
     return *room_;
   }
 
@@ -133,12 +115,12 @@ class Stages {
   StreamStage stream_{exchange_};
   TimingStage timing_{exchange_};
   AppSlotStage app_slot_{exchange_, timing_};
-  AdmissionStage admission_{exchange_, app_slot_};
+  SessionStage sessions_{exchange_};
+  AdmissionStage admission_{exchange_, app_slot_, sessions_};
   SlowClientStage slow_client_{exchange_, admission_, app_slot_, [this] { return wanted_turn(); }};
   AffinityStage affinity_{exchange_};
   TunnelStage tunnel_{exchange_};
   OpenEndedStage open_ended_{exchange_, affinity_, tunnel_};
-  SessionStage sessions_{exchange_};
   ReportStage report_{exchange_};
   WaitsStage waits_{exchange_};
   AppStage app_{exchange_};
@@ -156,12 +138,16 @@ class TypedPipeline final : public Pipeline {
  public:
   using Pipeline::Pipeline;
 
+  void read_route(const Route& route, const Client& client) override {
+    stages_.sessions().read_ids(route, client);
+  }
   void choose() override { chosen_ = stages_.choose(context_, request_); }
 
   Next on_start() override { return in_order(HOOK(on_start())); }
   void on_facts(forward::Facts& facts) override { in_order(HOOK(on_facts(facts))); }
   Next on_app() override { return in_order(HOOK(on_app())); }
   void on_send(UpstreamHead& head) override { in_order(HOOK(on_send(head))); }
+  void on_forward(UpstreamHead& head) override { in_order(HOOK(on_forward(head))); }
   Next on_body(std::string_view data) override { return in_order(HOOK(on_body(data))); }
   Next on_body_end() override { return in_order(HOOK(on_body_end())); }
   Next on_timeout(const forward::Facts& facts) override { return in_order(HOOK(on_timeout(facts))); }
@@ -172,6 +158,7 @@ class TypedPipeline final : public Pipeline {
   void on_client_left(std::optional<Instant>& until) override { in_order(HOOK(on_client_left(until))); }
   void on_failure(forward::Failure why, api::Problem& out) override { in_order(HOOK(on_failure(why, out))); }
   void on_error(int status, std::string_view name) override { in_order(HOOK(on_error(status, name))); }
+  void on_error_fields(std::vector<http::Field>& fields) override { in_order(HOOK(on_error_fields(fields))); }
 
   Next on_action(const forward::Action& action) override { return in_reverse(HOOK(on_action(action))); }
   Next on_interim(http::ResponseHead& head) override { return in_reverse(HOOK(on_interim(head))); }

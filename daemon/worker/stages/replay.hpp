@@ -1,18 +1,21 @@
-// Handles Idempotency-Key. The first response is stored with its change (commit.hpp) and replayed for a
-// repeat. The app never sees the repeat, so this stage must check that the repeat's Fingerprint matches.
+// Handles Idempotency-Key. The first response is stored with its change and replayed for a
+// repeat. The app never sees the repeat, so this node must check that the repeat's Fingerprint matches.
 #pragma once
 
-#include "daemon/worker/stages/commit.hpp"
+#include "daemon/worker/stages/state.hpp"
+#include "daemon/worker/state/stored_response.hpp"
 
 namespace ringside::worker {
 
-// While a repeat's body arrives, this stage acts as the Upstream. It keeps only the body's digest.
-class ReplayStage final : public Stage, Upstream {
+// A part of TurnStage. While a repeat's body arrives, it acts as the Upstream and keeps only the body's digest.
+class Replay final : Upstream {
  public:
-  ReplayStage(HttpExchange& exchange, const GateStage& gate, CommitStage& commit, TimingStage& timing)
-      : Stage(exchange), gate_(gate), commit_(commit), timing_(timing) {}
+  using Send = std::function<void(WholeResponse)>;  // sends a stored response in place of the app's
 
-  // Builds the response to store (CommitStage::Record). A response that came before the end of the request's
+  Replay(HttpExchange& exchange, const keys::Turn& turn, TimingStage& timing, Send send)
+      : exchange_(exchange), turn_(turn), timing_(timing), send_(std::move(send)) {}
+
+  // Builds the response to store, and may change `replayable`. A response that came before the end of the request's
   // body cannot be replayed, because the body of a repeat could not be compared.
   [[nodiscard]] keys::StoredResponsePtr record(WholeResponse& response, Replayable& replayable) const {
     if (!exchange_.body_finished()) replayable = Replayable::stream;
@@ -38,57 +41,46 @@ class ReplayStage final : public Stage, Upstream {
     if (exchange_.body_finished())
       head.fields.push_back({Fingerprint::body_field, body_digest, http::Name::ringside});
     return std::make_shared<const keys::StoredResponse>(
-        keys::StoredResponse{gate_.turn.repeat, to_bytes(std::move(head), body, trailers),
+        keys::StoredResponse{turn_.request().repeat, to_bytes(std::move(head), body, trailers),
                              context_.key_service->now().wall + context_.config.state.answer_ttl});
   }
 
-  // Replays the stored response, if any. The fingerprint gets the buffered body here, the rest in on_body().
-  Next on_app() override {
-    if (!gate_.turn.repeat) return Next::go;
-    if (!fingerprint_) {
-      fingerprint_ = std::make_unique<Fingerprint>(request_.http(), gate_.turn.repeat);
-      fingerprint_->add_body(exchange_.request_body().kept());
-    }
-    if (!gate_.turn.seen->response) {
-      auto refusal = refuse_new_response(context_, *gate_.turn.seen);
-      return refusal ? answer(std::move(*refusal)) : Next::go;
-    }
-    replay();
-    return Next::stop;
+  // Call before record() or replay(). The fingerprint gets the buffered body here, and the rest by add_body().
+  void begin() {
+    if (fingerprint_) return;
+    fingerprint_ = std::make_unique<Fingerprint>(exchange_.request().http(), turn_.request().repeat);
+    fingerprint_->add_body(exchange_.request_body().kept());
   }
-
-  Next on_body(std::string_view data) override {
+  void add_body(std::string_view data) {
     if (fingerprint_) fingerprint_->add_body(data);
-    return Next::go;
   }
+  void end() { fingerprint_.reset(); }
 
-  void on_end() override { fingerprint_.reset(); }
-
- private:
   // Sends the stored response or a refusal. It first waits for the end of the request body, because many
   // clients read nothing until then. A gRPC call is answered at once if no body digest is stored, because a
   // streaming client may wait for the response before it ends the body.
   void replay() {
-    auto response = parse_response(gate_.turn.seen->response->response);
+    auto response = parse_response(turn_.seen()->response->response);
     const bool has_digest = response && http::find(response->head.get().fields, Fingerprint::body_field);
-    if (!exchange_.body_finished() && (has_digest || !gate_.is_grpc_call())) {
+    if (!exchange_.body_finished() && (has_digest || !is_grpc_call(exchange_))) {
       attach(exchange_.attempt());
       timing_.enter(obs::Step::body);
-      forwarding_.allow_body();
+      exchange_.forwarding().allow_body();
       return exchange_.accepted();
     }
     context_.metrics.replays.add();
     if (auto refusal = objection_to(response ? response->head.get() : http::ResponseHead()))
       return exchange_.answer(std::move(*refusal));
     take_reply(response->head.get());
-    commit_.replay(std::move(*response));
+    send_(std::move(*response));
   }
 
+ private:
   [[nodiscard]] std::optional<api::Problem> objection_to(const http::ResponseHead& stored) const {
     const auto not_kept = [](std::string detail, std::string_view remedy = {}) {
       return api::Problem{.code = api::Code::answer_not_kept, .detail = std::move(detail), .remedy = remedy};
     };
-    if (gate_.turn.seen->response->response == keys::erased_response)
+    if (turn_.seen()->response->response == keys::erased_response)
       return not_kept("the answer has been erased with the key's state",
                       "Send a new request with a new Idempotency-Key if it is to run again.");
     const auto body = http::find(stored.fields, Fingerprint::body_field),
@@ -119,9 +111,11 @@ class ReplayStage final : public Stage, Upstream {
   void more_reply() override {}
   void cancel() override {}
 
-  const GateStage& gate_;
-  CommitStage& commit_;
+  HttpExchange& exchange_;
+  Context& context_ = exchange_.context();
+  const keys::Turn& turn_;
   TimingStage& timing_;
+  Send send_;
   std::unique_ptr<Fingerprint> fingerprint_;  // null: the response is not stored
 };
 

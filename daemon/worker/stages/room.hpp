@@ -17,14 +17,23 @@ namespace ringside::worker {
   return denies_key(code) || code == api::Code::app_down || code == api::Code::unknown_node;
 }
 
+// The offer that this node makes for a request, and its answer to the offer of another. AffinityStage owns it.
+struct Offers {
+  std::string to;         // the address to which the request is offered; empty: none
+  std::string text;       // Ringside-Offer for that member
+  bool is_final = false;  // the member may already hold the key, so no other one can take the request
+  std::string load;       // Ringside-Load for the member whose offer this node answers; empty: none
+};
+
 class RoomStage final : public Stage {
  public:
-  explicit RoomStage(HttpExchange& exchange) : Stage(exchange), loads_(context_.key_service->loads) {}
+  RoomStage(HttpExchange& exchange, Offers& offers)
+      : Stage(exchange), offers_(offers), loads_(context_.key_service->loads) {}
 
   Next on_start() override {
     const auto& offer = request_.metadata.offer;
     if (offer && !request_.metadata.stays && !take(*offer)) {
-      request_.load = keys::to_text(loads_.own());
+      offers_.load = keys::to_text(loads_.own());
       return answer({api::Code::not_owner, context_.view->name + " has no room for the request"});
     }
     if ((request_.begins || request_.spills) && api::ringpop_member(*context_.view) == nullptr) choose();
@@ -39,8 +48,7 @@ class RoomStage final : public Stage {
 
   Next on_action(const forward::Action& action) override {
     if (std::holds_alternative<forward::SendToPeer>(action)) give_back();
-    if (!std::holds_alternative<forward::Wait>(action) || request_.metadata.stays ||
-        request_.offered_to.empty())
+    if (!std::holds_alternative<forward::Wait>(action) || request_.metadata.stays || offers_.to.empty())
       return Next::go;
     // The member cannot be reached. Any other one will do, so the request does not wait for it.
     give_back();
@@ -55,7 +63,7 @@ class RoomStage final : public Stage {
     if (const auto load = response.notes.load.empty() ? std::nullopt : keys::read_load(response.notes.load))
       loads_.with([&](keys::Loads& all, keys::Load) { all.report(address, *load); });
     const api::CodeRow* const refusal = api::find_row(response.notes.error);
-    if (request_.metadata.stays || refusal == nullptr || address != request_.offered_to ||
+    if (request_.metadata.stays || refusal == nullptr || address != offers_.to ||
         !has_stopped_serving(refusal->code))
       return Next::go;
     note_refusal();
@@ -70,16 +78,16 @@ class RoomStage final : public Stage {
   }
 
  private:
-  // Sets IncomingRequest::offered_to. Without a choice the ring places the request.
+  // Sets Offers::to. Without a choice the ring places the request.
   void choose() {
     const api::View& view = *context_.view;
     for (;; note_refusal()) {
       const auto choice = request_.spills ? choose_by_key() : choose_for_session();
-      request_.offered_to = choice ? view.ring->server(choice->member).address : "";
+      offers_.to = choice ? view.ring->server(choice->member).address : "";
       if (!choice) return;
       const Offer offer{request_.spills, choice->bound, view.ring->digest()};
-      request_.offer = to_text(offer);
-      if (request_.offered_to != view.address || take(offer)) return;
+      offers_.text = to_text(offer);
+      if (offers_.to != view.address || take(offer)) return;
     }
   }
 
@@ -113,7 +121,7 @@ class RoomStage final : public Stage {
 
   void note_refusal() {
     context_.metrics.offers_refused.add();
-    refused_.push_back(request_.offered_to);
+    refused_.push_back(offers_.to);
   }
 
   [[nodiscard]] bool has_space(bool spills) const {
@@ -144,11 +152,12 @@ class RoomStage final : public Stage {
     if (!request_.metadata.offer) return Next::go;
     keys::Load load = loads_.own();
     load.requests -= taken_ != nullptr;  // most responses end at once
-    request_.load = keys::to_text(load);
-    response.head.fields.push_back({"Ringside-Load", request_.load, http::Name::ringside});
+    offers_.load = keys::to_text(load);
+    response.head.fields.push_back({"Ringside-Load", offers_.load, http::Name::ringside});
     return Next::go;
   }
 
+  Offers& offers_;
   keys::SharedLoads& loads_;
   keys::SharedLoads::Part taken_ = nullptr;  // the part of this node's load in which the request counts
   std::vector<std::string> refused_;         // addresses of the members that have refused the request

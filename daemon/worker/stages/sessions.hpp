@@ -1,8 +1,12 @@
 // The stage for routes with sessions (routes/session.hpp). The entry node marks each session id in a
 // response, on any route, with the member whose app has created it. That member counts its sessions, because
-// a drain waits for them. exchange/session.cpp finds the member for a request that has an id.
+// a drain waits for them.
+//
+// Requests of a session go to the member where the session began, as long as that member
+// serves them. After that the session's id is the key, so all later requests reach the same new member.
 #pragma once
 
+#include "daemon/ring/hash.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 
 namespace ringside::worker {
@@ -11,14 +15,33 @@ class SessionStage final : public Stage {
  public:
   using Stage::Stage;
 
+  // Call for a client's request that matches a route, before it is routed.
+  void read_ids(const Route& wanted, const Client& client) {
+    if (wanted.kind == Route::Kind::session) find_session(client);
+    hide_marks(context_.routes.back());
+  }
+  [[nodiscard]] bool is_needed() const { return request_.metadata.session || !sessions_.empty(); }
+
+  // Repeats the lookup of the session's host, if this node had just started and did not know the other
+  // members when the request arrived. Returns true if a host was found.
+  [[nodiscard]] bool find_session_host_again(const api::View& view) {
+    if (unknown_marks_.empty() || view.phase == api::Phase::joining) return false;
+    const auto texts = std::exchange(unknown_marks_, {});
+    std::vector<routes::MarkedId> ids;
+    for (const std::string& text : texts) ids.push_back(routes::split_mark(text));
+    if (!find_session_host(view, ids)) return false;
+    request_.key = session_key(id_);
+    return true;
+  }
+
   void on_facts(forward::Facts& facts) override {
-    if (request_.session_host.empty()) return;
-    const api::MemberView* const host = api::find_member(*context_.view, request_.session_host);
+    if (host_.empty()) return;
+    const api::MemberView* const host = api::find_member(*context_.view, host_);
     if (host != nullptr && !host->self && reachable(host->status)) facts.cluster.host_address = host->address;
   }
 
   Next on_action(const forward::Action&) override {
-    if (!request_.session_host.empty() && !forwarding_.routing().sticks()) request_.leave_session_host();
+    if (!host_.empty() && !forwarding_.routing().sticks()) leave_session_host();
     return Next::go;
   }
 
@@ -26,11 +49,77 @@ class SessionStage final : public Stage {
     const bool at_app = forwarding_.at_app();
     if (request_.metadata.session && at_app && !is_refusal(response.head.status)) count(response.head);
     const bool is_own_error = !at_app && api::find_row(response.notes.error) != nullptr;
-    if (!request_.sessions.empty() && !is_own_error) mark(response);
+    if (!sessions_.empty() && !is_own_error) mark(response);
     return Next::go;
   }
 
+  void on_end() override {
+    host_.clear();
+    sessions_ = {};
+    sent_ids_.clear();
+    unknown_marks_.clear();
+  }
+
  private:
+  static const api::SessionMark* find_session_mark(const api::View& view, std::string_view mark) {
+    const auto found = std::ranges::lower_bound(view.session_marks, mark, {}, &api::SessionMark::mark);
+    return found != view.session_marks.end() && found->mark == mark ? &*found : nullptr;
+  }
+
+  // The key by which the session with this id is routed when its host is gone.
+  static std::string session_key(std::string_view id) {
+    return "session " + std::to_string(ring::fingerprint32(id));
+  }
+
+  void find_session(const Client& client) {
+    const routes::Session& session = *request_.route->rule.session;
+    const api::View& view = *context_.view;
+    request_.metadata.keyless = true;
+    request_.metadata.session = session;
+    const auto ids = routes::session_ids(request_.head.get(), session);
+    id_ = ids.empty() ? std::string_view() : ids.front().id;
+    if (!find_session_host(view, ids) && view.phase == api::Phase::joining)
+      for (const auto& id : ids) unknown_marks_.push_back(routes::join_mark(id));
+    // New sessions of one connection share a key, because a browser sends several requests before it has the
+    // cookie, and they must all reach the same member.
+    request_.metadata.stays = !id_.empty();
+    request_.begins = id_.empty();
+    request_.key = id_.empty() ? "session of " + std::to_string(client.number) : session_key(id_);
+  }
+
+  void hide_marks(const routes::Table& table) {
+    sessions_ = table.sessions();
+    if (sessions_.empty()) return;
+    for (const routes::Session& session : sessions_)
+      std::ranges::copy(routes::session_ids(request_.head.get(), session), std::back_inserter(sent_ids_));
+    values_.clear();
+    routes::remove_own_cookies(request_.head.get(), sessions_, values_);
+    routes::remove_marks(request_.head.get(), sessions_, values_);
+  }
+
+  // Directs the request to the first member that an id's mark names and that still serves. False if none.
+  [[nodiscard]] bool find_session_host(const api::View& view, std::span<const routes::MarkedId> ids) {
+    for (const auto& [id, mark] : ids) {
+      const api::SessionMark* named = mark.empty() ? nullptr : find_session_mark(view, mark);
+      const api::MemberView* member = named == nullptr ? nullptr : api::find_member(view, named->name);
+      if (member == nullptr || !api::still_serves(view, *member)) continue;
+      host_ = member->name;
+      id_ = id;
+      request_.find_node(view, member->name);
+      request_.is_sticky = true;
+      return true;
+    }
+    return false;
+  }
+
+  // Stops routing to the host, which no longer serves the session. The ring then places the request.
+  void leave_session_host() {
+    host_.clear();
+    request_.node.clear();
+    request_.node_address.clear();
+    request_.here_only = request_.is_sticky = false;
+  }
+
   // Updates this node's set of active sessions, which a drain waits for. A successful DELETE ends a session.
   // Refused requests do not count, or any client could delay a drain.
   void count(const http::ResponseHead& head) const {
@@ -51,19 +140,26 @@ class SessionStage final : public Stage {
     if (mark.empty()) return;
     const auto& of_route = request_.route->rule.session;
     // The response may also set session ids of other routes. An id that the client sent keeps its old mark.
-    for (const routes::Session& other : request_.sessions)
+    for (const routes::Session& other : sessions_)
       if (!of_route || !routes::share_ids(other, *of_route))
-        routes::add_marks(response.head, other, mark, response.values, request_.sent_ids);
+        routes::add_marks(response.head, other, mark, response.values, sent_ids_);
     if (!of_route) return;
 
     const auto marked = routes::add_marks(response.head, *of_route, mark, response.values);
     const bool own =
         of_route->source == routes::Session::Source::own_cookie || marked == routes::Marked::too_long;
-    if (!own || request_.session_host == host) return;
-    if (request_.session_id.empty()) request_.session_id = std::to_string(context_.rng.next());
+    if (!own || host_ == host) return;
+    if (id_.empty()) id_ = std::to_string(context_.rng.next());
     const bool secure = request_.metadata.secured || is_forwarded_from_tls(request_.http());
-    routes::set_own_cookie(response.head, *of_route, request_.session_id, mark, secure, response.values);
+    routes::set_own_cookie(response.head, *of_route, id_, mark, secure, response.values);
   }
+
+  // These are set only at the entry.
+  std::string host_, id_;                      // host_ is the member that has the session; empty: none
+  std::span<const routes::Session> sessions_;  // the session settings of all routes
+  std::vector<routes::MarkedId> sent_ids_;     // the session ids that the client has sent
+  std::vector<std::string> unknown_marks_;  // marked session ids, to be looked up once this node has joined
+  routes::Store values_;                    // memory for values in the request's head
 };
 
 }  // namespace ringside::worker

@@ -36,10 +36,10 @@ class SlowClientStage final : public Stage {
     return Next::go;
   }
 
-  // Until it becomes a stream, a response holds nothing else that others wait for. A held request is one already.
+  // Until it becomes a stream, a response holds nothing else that others wait for. A request that awaits news is one already.
   Next on_response(Response& response) override {
     timer_.cancel();
-    if (!response.end && (holds_place_of_response() || request_.metadata.held))
+    if (!response.end && (holds_place_of_response() || request_.metadata.awaits_news))
       watch(Clock::now(), limits::upload_check_pause);
     return Next::go;
   }
@@ -95,7 +95,8 @@ class SlowClientStage final : public Stage {
       return end({.code = api::Code::timeout,
                   .detail = "the request's body is too slow, and other requests wait for the key",
                   .remedy = "Send the body faster, and without long pauses."});
-    const bool is_stream = forwarding_.is_stream() || (request_.metadata.held && forwarding_.has_response());
+    const bool is_stream =
+        forwarding_.is_stream() || (request_.metadata.awaits_news && forwarding_.has_response());
     if (is_stream && forwarding_.at_app() && !is_uploading && !slot_.has_slot()) {
       if (!is_unread) slot_.count_as_read();
       if (is_unread && !slot_.count_as_unread() && (is_stalled || app_is_blocked(now)))
@@ -158,7 +159,7 @@ class SlowClientStage final : public Stage {
   }
 
   [[nodiscard]] bool holds_place_of_response() const {
-    return has_route_limit() || request_.metadata.turn == routes::Turn::body;
+    return has_route_limit() || request_.metadata.turn == routes::TurnMode::body;
   }
 
   [[nodiscard]] bool has_route_limit() const {

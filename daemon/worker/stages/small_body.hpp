@@ -2,19 +2,19 @@
 // upload holds neither. Only what fits in forward.retry.buffer is awaited (decisions/0078).
 #pragma once
 
-#include "daemon/worker/stages/gate.hpp"
+#include "daemon/worker/stages/state.hpp"
 
 namespace ringside::worker {
 
 class SmallBodyStage final : public Stage {
  public:
-  SmallBodyStage(HttpExchange& exchange, const GateStage& gate, TimingStage& timing)
-      : Stage(exchange), gate_(gate), timing_(timing), timer_(context_.timers, [this] {
+  SmallBodyStage(HttpExchange& exchange, const keys::Turn& turn, TimingStage& timing)
+      : Stage(exchange), turn_(turn), timing_(timing), timer_(context_.timers, [this] {
           if (forwarding_.is<forward::AwaitingBody>()) static_cast<void>(stop_awaiting_body());
         }) {}
 
   Next on_app() override {
-    if (exchange_.body_finished() || gate_.lease().is_active() || body_is_ready(Clock::now()))
+    if (exchange_.body_finished() || !turn_.is(keys::Turn::State::idle) || body_is_ready(Clock::now()))
       return Next::go;
     return await_body();
   }
@@ -47,7 +47,7 @@ class SmallBodyStage final : public Stage {
   [[nodiscard]] bool body_is_ready(Instant now) const {
     const RequestBody& body = exchange_.request_body();
     if (body.room() == 0) return true;
-    if (gate_.is_grpc_call())
+    if (is_grpc_call(exchange_))
       return has_grpc_message(body.kept()) ||
              (body.kept().empty() && now >= exchange_.started() + limits::continue_time);
     const http::Framing& framing = request_.http().framing;
@@ -68,7 +68,7 @@ class SmallBodyStage final : public Stage {
     return act(forwarding_.body_ready(exchange_.facts()));
   }
 
-  const GateStage& gate_;
+  const keys::Turn& turn_;
   TimingStage& timing_;
   net::Timer timer_;
 };

@@ -1,9 +1,11 @@
-// StateStage gives the key's value to the app in header fields, and reads the change from the app's response.
+// Gives the key's value to the app in header fields, and reads the change from the app's response.
 #pragma once
 
+#include "daemon/keys/turn.hpp"
 #include "daemon/worker/stages/affinity.hpp"
-#include "daemon/worker/stages/gate.hpp"
 #include "daemon/worker/stages/report.hpp"
+#include "daemon/worker/stages/timing.hpp"
+#include "daemon/worker/state/state_fields.hpp"
 
 namespace ringside::worker {
 
@@ -15,14 +17,27 @@ namespace ringside::worker {
               "or by a request for the key."};
 }
 
-class StateStage final : public Stage {
+// Whether the request is gRPC. Any client can send gRPC's content type, so the app must also speak HTTP/2.
+[[nodiscard]] inline bool is_grpc_call(HttpExchange& exchange) {
+  return exchange.context().view->app_settings.protocol == config::AppProtocol::h2c &&
+         is_grpc(exchange.request().http().fields);
+}
+
+// A part of TurnStage, which calls it.
+class TurnValue {
  public:
   using MaybeChange = Result<std::optional<keys::Change>, api::Problem>;
 
-  StateStage(HttpExchange& exchange, AffinityStage& affinity, GateStage& gate)
-      : Stage(exchange), affinity_(affinity), gate_(gate) {}
+  TurnValue(HttpExchange& exchange, const keys::Turn& turn, const keys::Lease& lease,
+            keys::TurnLease& transaction, AffinityStage& affinity, const TimingStage& timing)
+      : exchange_(exchange),
+        turn_(turn),
+        lease_(lease),
+        transaction_(transaction),
+        affinity_(affinity),
+        timing_(timing) {}
 
-  // For CommitStage: removes the state fields of a response, and returns the change of the turn: that of those fields,
+  // Removes the state fields of a response, and returns the change of the turn: that of those fields,
   // of the app's calls, and the end of a message. A response that has `failed` changes nothing.
   [[nodiscard]] MaybeChange take_change(http::ResponseHead& head, http::Trailers& trailers, bool failed) {
     if (!has_state()) return std::optional<keys::Change>();
@@ -30,8 +45,8 @@ class StateStage final : public Stage {
                                      : request_.is_delivery() && head.status / 100 != 2
                                          ? "the delivery has failed, so the key's state stays as it was"
                                          : "";
-    auto calls = gate_.transaction.seal();
-    if (!why_not.empty()) gate_.transaction.release();
+    auto calls = transaction_.seal();
+    if (!why_not.empty()) transaction_.release();
     StateFields fields;
     fields.read(head.fields);
     fields.read(trailers);
@@ -53,25 +68,25 @@ class StateStage final : public Stage {
     if (fields.ttl && !change->value && seen().value == nullptr)
       warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");
     for (auto& [id, message] : change->messages)
-      if (!id && !request_.span.empty()) message->trace = request_.span;
+      if (!id && !timing_.span().empty()) message->trace = timing_.span();
     if (request_.ends_message)
-      change->delivered = gate_.turn.message;
-    else if (gate_.turn.message)
-      change->response = keys::receipt_of(gate_.turn.message, context_.key_service->now().wall);
+      change->delivered = turn_.request().message;
+    else if (turn_.request().message)
+      change->response = keys::receipt_of(turn_.request().message, context_.key_service->now().wall);
     change->callers = request_.metadata.callers;
-    change->span = request_.span;
+    change->span = timing_.span();
     affinity_.note_change();
     return std::optional(std::move(*change));
   }
 
   // If the value is too long or not valid for a field, the app has to read it with GET /v1/state/{key}.
-  void on_send(UpstreamHead& head) override {
+  void add_to(UpstreamHead& head) {
     if (!has_state()) return;
     version_ = to_string(seen().version);
     head.add("Ringside-State-Version", version_);
     if (!seen().value) return;
     const std::string_view text = seen().value->bytes();
-    if (fits_header(text, gate_.is_grpc_call()))
+    if (fits_header(text, is_grpc_call(exchange_)))
       return head.add("Ringside-State", text, http::Name::ringside_state);
     length_ = std::to_string(text.size());
     head.add("Ringside-State-Length", length_);
@@ -79,63 +94,19 @@ class StateStage final : public Stage {
 
   // The app may refuse a head that the key's value has made too large. A 431 becomes an error that says so. A
   // 400 or 413 may have any cause, so it is passed on to the client, and the suspicion is only logged.
-  Next on_response(Response& response) override {
-    const int status = response.head.status;
-    if (status != 431 && status != 400 && status != 413) return Next::go;
+  [[nodiscard]] std::optional<api::Problem> objection_to_status(int status) const {
+    if (status != 431 && status != 400 && status != 413) return std::nullopt;
     const std::string note = note_on_size(status == 431);
-    if (note.empty()) return Next::go;
+    if (note.empty()) return std::nullopt;
     const std::string detail = "the app has refused the request with " + std::to_string(status) + note;
     if (status == 431)
-      return answer(
-          {.code = api::Code::app_error,
-           .detail = detail,
-           .remedy = "Raise the limit for headers of the app's server, or keep the value smaller."});
+      return api::Problem{
+          .code = api::Code::app_error,
+          .detail = detail,
+          .remedy = "Raise the limit for headers of the app's server, or keep the value smaller."};
     if (context_.large_heads.due(Clock::now()))
       obs::log(obs::Level::warn, "head_too_large",
                {{"cause", detail}, {"request_id", request_.metadata.request_id}});
-    return Next::go;
-  }
-
-  void on_failure(forward::Failure why, api::Problem& problem) override {
-    if (why == forward::Failure::maybe_executed && problem.code == api::Code::app_error)
-      problem.detail += note_on_size(false);
-  }
-
-  // State fields in trailers come too late after the commit. A gRPC success is then changed to an error.
-  void on_trailers(http::Trailers& trailers) override {
-    if (!has_state() || std::ranges::none_of(trailers, is_state_field, &http::Field::known)) return;
-    remove_state_fields(exchange_, trailers, "it is a trailer, and the key's turn had ended before");
-    if (grpc_status_of({}, trailers) == "0")
-      trailers = {
-          {"grpc-status", "2"},
-          {"grpc-message",
-           "ringside: the state in the app's trailers was not stored, because the call had become a stream; "
-           "let the app send the state in its head"}};
-  }
-
- private:
-  [[nodiscard]] bool has_state() const {
-    return gate_.turn.seen && gate_.turn.has_state_fields && forwarding_.routing().local();
-  }
-  [[nodiscard]] const keys::Seen& seen() const { return *gate_.turn.seen; }
-
-  // Returns the reason to refuse a well-formed change, if there is one.
-  [[nodiscard]] std::optional<RefusedField> objection_to(const keys::Change& change) const {
-    const keys::ValuePtr& former = seen().value;
-    const bool was_withheld = change.value && former && !former->bytes().empty() &&
-                              !fits_header(former->bytes(), gate_.is_grpc_call());
-    if (was_withheld && !gate_.lease().was_shown())
-      return RefusedField{
-          "Ringside-State",
-          "would replace a value of " + std::to_string(former->bytes().size()) +
-              " bytes that the app has not seen, because it fits no header (Ringside-State-Length)",
-          "Let the app read the value first, by GET /v1/state/{key} with the Ringside-Call-Chain of its "
-          "request, or change it by PUT or DELETE."};
-    const std::string& path = context_.view->app_settings.alarm_path;
-    if (change.alarm.value_or(WallTime{}) != WallTime{} && !is_grpc_method(path) && gate_.is_grpc_call())
-      return RefusedField{"Ringside-Alarm",
-                          "cannot be delivered, because app.alarm_path (" + path + ") is no method of gRPC",
-                          "Set app.alarm_path to a method of the app, such as /shop.Cart/Alarm."};
     return std::nullopt;
   }
 
@@ -155,8 +126,52 @@ class StateStage final : public Stage {
            " of them in Ringside-State, which may be more than the app's server takes";
   }
 
+  // State fields in trailers come too late after the commit. A gRPC success is then changed to an error.
+  void refuse_late_fields(http::Trailers& trailers) const {
+    if (!has_state() || std::ranges::none_of(trailers, is_state_field, &http::Field::known)) return;
+    remove_state_fields(exchange_, trailers, "it is a trailer, and the key's turn had ended before");
+    if (grpc_status_of({}, trailers) == "0")
+      trailers = {
+          {"grpc-status", "2"},
+          {"grpc-message",
+           "ringside: the state in the app's trailers was not stored, because the call had become a stream; "
+           "let the app send the state in its head"}};
+  }
+
+ private:
+  [[nodiscard]] bool has_state() const {
+    return turn_.has_state() && exchange_.forwarding().routing().local();
+  }
+  [[nodiscard]] const keys::Seen& seen() const { return *turn_.seen(); }
+
+  // Returns the reason to refuse a well-formed change, if there is one.
+  [[nodiscard]] std::optional<RefusedField> objection_to(const keys::Change& change) const {
+    const keys::ValuePtr& former = seen().value;
+    const bool was_withheld = change.value && former && !former->bytes().empty() &&
+                              !fits_header(former->bytes(), is_grpc_call(exchange_));
+    if (was_withheld && !lease_.was_shown())
+      return RefusedField{
+          "Ringside-State",
+          "would replace a value of " + std::to_string(former->bytes().size()) +
+              " bytes that the app has not seen, because it fits no header (Ringside-State-Length)",
+          "Let the app read the value first, by GET /v1/state/{key} with the Ringside-Call-Chain of its "
+          "request, or change it by PUT or DELETE."};
+    const std::string& path = context_.view->app_settings.alarm_path;
+    if (change.alarm.value_or(WallTime{}) != WallTime{} && !is_grpc_method(path) && is_grpc_call(exchange_))
+      return RefusedField{"Ringside-Alarm",
+                          "cannot be delivered, because app.alarm_path (" + path + ") is no method of gRPC",
+                          "Set app.alarm_path to a method of the app, such as /shop.Cart/Alarm."};
+    return std::nullopt;
+  }
+
+  HttpExchange& exchange_;
+  Context& context_ = exchange_.context();
+  const IncomingRequest& request_ = exchange_.request();
+  const keys::Turn& turn_;
+  const keys::Lease& lease_;
+  keys::TurnLease& transaction_;
   AffinityStage& affinity_;
-  GateStage& gate_;
+  const TimingStage& timing_;
   std::string version_, length_;  // memory for the values of added fields
 };
 

@@ -29,16 +29,15 @@ class StateApiStage final : public Stage {
       return Next::go;
     const std::uint64_t ticket = keys::last_ticket(request_.metadata.callers);
     const State state = context_.key_service->with_turn(ticket, [this](keys::Transaction& turn) {
-      request_.turn.key = turn.key;
-      request_.turn.is_delivery = turn.is_delivery;
+      scope_.key = turn_key_ = turn.key;
+      scope_.is_delivery = turn.is_delivery;
     });
     if (state == State::aborted || state == State::unknown)
       return request_.is_read() ? Next::go : answer(turn_aborted(state));
-    if (state == State::committed || (!request_.is_send() && request_.turn.key != request_.key))
-      return Next::go;
+    if (state == State::committed || (!request_.is_send() && scope_.key != request_.key)) return Next::go;
 
     // The whole body is buffered, so that the call can still be forwarded if the turn ends during its upload.
-    request_.turn.ticket = ticket;
+    scope_.ticket = ticket;
     request_.here_only = true;
     exchange_.renew_routing();
     const auto most =
@@ -50,8 +49,8 @@ class StateApiStage final : public Stage {
 
   Next on_app() override {
     enter_step();
-    const bool needs_turn = request_.turn.ticket != 0 ||
-                            (request_.is_stream_call() && request_.here_only && !request_.from_member);
+    const bool needs_turn =
+        scope_.ticket != 0 || (request_.is_stream_call() && request_.here_only && !request_.from_member);
     if (needs_turn && !request_.is_read() && await_turn() == Next::stop) return Next::stop;
     if (request_.is_stream_call())
       request_.is_read() ? serve<PageCall>() : serve<StreamCall>();
@@ -73,7 +72,10 @@ class StateApiStage final : public Stage {
     return Next::stop;
   }
 
-  void on_end() override { timer_.cancel(); }
+  void on_end() override {
+    timer_.cancel();
+    scope_ = {};
+  }
 
  private:
   using State = keys::Transaction::State;
@@ -82,7 +84,8 @@ class StateApiStage final : public Stage {
   void serve() {
     auto& call = std::get<std::unique_ptr<Call>>(calls_);
     if (!call) call = std::make_unique<Call>(exchange_);
-    call->serve();
+    scope_.span = timing_.span();
+    call->serve(scope_);
   }
 
   // A key that has moved may still have a turn here. That handler's appends at the new owner would make it fail.
@@ -119,7 +122,7 @@ class StateApiStage final : public Stage {
       if (forwarding_.awaits_continue()) exchange_.send_continue();
       return Next::stop;
     }
-    const std::uint64_t ticket = request_.turn.ticket;
+    const std::uint64_t ticket = scope_.ticket;
     const State state =
         ticket != 0 ? context_.key_service->with_turn(ticket, [](auto&) {}) : State::committed;
     if (state == State::open || (ticket == 0 && has_turn_here())) return Next::go;
@@ -130,7 +133,7 @@ class StateApiStage final : public Stage {
       return Next::stop;
     }
     if (state != State::committed) return answer(turn_aborted(state));
-    request_.turn.ticket = 0;
+    scope_.ticket = 0;
     request_.here_only = false;
     exchange_.renew_routing();
     return act(forwarding_.start(exchange_.facts()));
@@ -145,6 +148,8 @@ class StateApiStage final : public Stage {
 
   TimingStage& timing_;
   StreamStage& stream_;
+  CallScope scope_;
+  std::string turn_key_;  // memory for scope_.key
   // Each is made on first use, because thousands of exchanges may only wait for a page.
   std::tuple<std::unique_ptr<StateCall>, std::unique_ptr<MessageCall>, std::unique_ptr<StreamCall>,
              std::unique_ptr<PageCall>>

@@ -12,9 +12,10 @@ namespace ringside::worker {
 // A part of AffinityStage, which calls it.
 class RequestStay {
  public:
-  explicit RequestStay(HttpExchange& exchange)
+  RequestStay(HttpExchange& exchange, Offers& offers)
       : context_(exchange.context()),
         request_(exchange.request()),
+        offers_(offers),
         routing_(exchange.forwarding().routing()),
         service_(*context_.key_service),
         lease_(service_) {}
@@ -46,7 +47,7 @@ class RequestStay {
   void accept(const Offer& offer) {
     const api::View& view = *context_.view;
     const keys::Load load = service_.loads.own();
-    request_.load = keys::to_text(load);
+    offers_.load = keys::to_text(load);
     const bool has_room = takes_offers(view) && load.keys < offer.bound && !service_.is_full();
     if (has_room && offer.ring == view.ring->digest())
       has_held_ = lease_.acquire(request_.key, keys::StayUse::request, [](keys::Stay&) { return true; });
@@ -86,9 +87,9 @@ class RequestStay {
       offer.bound = stay.grant_bound();
     });
     if (granted_.empty()) return;
-    request_.offered_to = to.address;
-    request_.offer = to_text(offer);
-    request_.offer_is_final = offer.bound == keys::no_bound;
+    offers_.to = to.address;
+    offers_.text = to_text(offer);
+    offers_.is_final = offer.bound == keys::no_bound;
   }
   [[nodiscard]] bool is_granting() const { return !granted_.empty(); }
   void end_attempt(keys::Stay::GrantEnd end) {
@@ -139,11 +140,11 @@ class RequestStay {
     service_.use_stay(request_.key, [&](keys::Stay& stay) { stay.end_grant(granted_, end, Clock::now()); });
     if (end == keys::Stay::GrantEnd::refused || end == keys::Stay::GrantEnd::not_sent) {
       context_.metrics.offers_refused.add();
-      refused_.push_back(request_.offered_to);
+      refused_.push_back(offers_.to);
     }
     granted_.clear();
-    request_.offered_to.clear();
-    request_.offer_is_final = false;
+    offers_.to.clear();
+    offers_.is_final = false;
   }
 
   // A read of /v1/state changes nothing. At the owner a visit keeps the key only for its state or its stream. A caller
@@ -153,7 +154,7 @@ class RequestStay {
     if ((request_.metadata.of_state && request_.is_read()) || routing_.preferred() || is_unchecked)
       return false;
     const bool lasts =
-        request_.keeps_state(context_) || request_.metadata.held || !request_.http().upgrade.empty();
+        request_.keeps_state(context_) || request_.metadata.awaits_news || !request_.http().upgrade.empty();
     return (lasts && may_name_stay()) || routing_.to_holder();
   }
 
@@ -177,7 +178,8 @@ class RequestStay {
   }
 
   Context& context_;
-  IncomingRequest& request_;
+  const IncomingRequest& request_;
+  Offers& offers_;
   const forward::Routing& routing_;
   keys::KeyService& service_;
   keys::StayLease lease_;

@@ -14,6 +14,7 @@ class TimingStage final : public Stage, TimedRequest {
   class Observer {
    public:
     virtual void on_step(obs::Step, Instant begins) = 0;
+    [[nodiscard]] virtual std::string_view span() const = 0;
 
    protected:
     ~Observer() = default;
@@ -22,6 +23,10 @@ class TimingStage final : public Stage, TimedRequest {
   explicit TimingStage(HttpExchange& exchange) : Stage(exchange), TimedRequest(exchange) {}
 
   void observe(Observer& observer) { observer_ = &observer; }  // until the end of this request
+  // The request's span at this node, as a traceparent; empty: it has none.
+  [[nodiscard]] std::string_view span() const {
+    return observer_ != nullptr ? observer_->span() : std::string_view();
+  }
 
   void enter(obs::Step next) {
     const bool needs_time = observer_ != nullptr || is_measured(step) || is_measured(next);
@@ -51,7 +56,7 @@ class TimingStage final : public Stage, TimedRequest {
   // With `turn: body` the key is taken until the end of the response, so all of that is the app's time.
   Next on_response(Response& response) override {
     enter(obs::Step::response);
-    if (counts && request_.metadata.turn != routes::Turn::body) count();
+    if (counts && request_.metadata.turn != routes::TurnMode::body) count();
     if (context_.config.observability.server_timing)
       response.head.fields.push_back({"Server-Timing", response.values.emplace_front(server_timing())});
     return Next::go;

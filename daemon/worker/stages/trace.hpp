@@ -25,7 +25,7 @@ class TraceStage final : public Stage, TimingStage::Observer {
     const auto wall = std::chrono::system_clock::now();
     whole_ = Whole{own, caller ? caller->span : 0, wall - Clock::now().time_since_epoch()};
     if (!caller) whole_->link = trace::parse_traceparent(request_.link);
-    request_.span = sent_;
+    span_ = sent_;
     timing_.observe(*this);
     return Next::go;
   }
@@ -49,7 +49,6 @@ class TraceStage final : public Stage, TimingStage::Observer {
     end_part(now);
     add_whole(now);
     whole_.reset();
-    request_.span.clear();
   }
 
  private:
@@ -95,6 +94,8 @@ class TraceStage final : public Stage, TimingStage::Observer {
                  step == obs::Step::forward ? forwarding_.routing().owner() : ""};
     if (is_attempt(step)) trace::print_traceparent(part_->context, sent_);
   }
+
+  [[nodiscard]] std::string_view span() const override { return span_; }
 
   void end_part(Instant now) {
     if (!part_) return;
@@ -145,6 +146,7 @@ class TraceStage final : public Stage, TimingStage::Observer {
   TimingStage& timing_;
   std::optional<Whole> whole_;  // nullopt: the request is not sampled
   std::optional<Part> part_;    // the step in progress
+  std::string span_;            // the traceparent of `whole_`
   std::string sent_;            // the traceparent for the present attempt
 };
 

@@ -19,7 +19,7 @@ class WaitsStage final : public Stage {
  public:
   using Stage::Stage;
 
-  // Starts the deadlock checks. GateStage calls it when the request begins to wait for its key, or to run.
+  // Starts the deadlock checks. TurnStage calls it when the request begins to wait for its key, or to run.
   void watch(std::uint64_t ticket) {
     if (request_.metadata.callers.empty()) return stop_watching();
     report({});

@@ -9,7 +9,7 @@ namespace ringside::worker {
 
 class Delivery;
 class ExchangeHandle;
-class GateStage;
+class TurnStage;
 
 // The requests of one connection or stream to the adapter's listener. The functions are as in ClientRequest.
 class AdapterRequest {
@@ -30,7 +30,7 @@ class AdapterRequest {
 
 // The stages for requests whose key the adapter owns, or that go to another app (IncomingRequest::other_app).
 struct AdapterStages {
-  std::unique_ptr<Stage> before_turn;  // runs before GateStage, and also for /v1/state calls
+  std::unique_ptr<Stage> before_turn;  // runs before TurnStage, and also for /v1/state calls
   std::unique_ptr<Stage> in_turn;
 };
 
@@ -44,7 +44,7 @@ class Adapter {
   [[nodiscard]] virtual std::optional<keys::Place> place(std::string_view key) const = 0;
 
   [[nodiscard]] virtual std::unique_ptr<AdapterRequest> make_request(Downstream& client) = 0;
-  [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, GateStage&) = 0;
+  [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, TurnStage&) = 0;
   virtual void deliver(Delivery&) = 0;              // a timer of one of the adapter's keys is due
   virtual void on_erase(std::string_view key) = 0;  // called before any key is erased, even if not owns(key)
   virtual void on_view() = 0;

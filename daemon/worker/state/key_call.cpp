@@ -20,10 +20,11 @@ std::optional<api::Problem> objection_to_key(const HttpExchange& exchange) {
                                 " bytes in Ringside-Key"};
 }
 
-void KeyCall::serve() {
+void KeyCall::serve(const CallScope& scope) {
   if (auto objection = objection_to_key(owner_)) return owner_.answer(std::move(*objection));
   if (context_.store == nullptr) return owner_.answer(no_store());
   attach(owner_.attempt());
+  scope_ = scope;
   replying_ = false;
   start(owner_.request(), owner_.request_body().empty());
   if (is_active()) owner_.send_buffered_body();

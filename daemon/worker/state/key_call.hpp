@@ -9,11 +9,19 @@
 
 namespace ringside::worker {
 
+// What a call is a part of. The views must be valid until the call ends.
+struct CallScope {
+  std::uint64_t ticket = 0;  // of the turn whose transaction the call joins; 0: the call is stored on its own
+  std::string_view key{};    // of that turn
+  bool is_delivery = false;  // that turn handles a message
+  std::string_view span{};   // the call's span at this node, as a traceparent; empty: it has none
+};
+
 class KeyCall : public Upstream {
  public:
   ~KeyCall() override = default;
 
-  void serve();  // serves the exchange's current attempt
+  void serve(const CallScope& = {});  // serves the exchange's current attempt
   [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
 
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }
@@ -34,6 +42,7 @@ class KeyCall : public Upstream {
   [[nodiscard]] const IncomingRequest& request() const { return owner_.request(); }
 
   Context& context_;
+  CallScope scope_;
 
  private:
   HttpExchange& owner_;  // the exchange that this call serves

@@ -20,8 +20,8 @@ std::string_view after_key(std::string_view target, std::string_view prefix) {
 
 }  // namespace
 
-const std::string& MessageCall::outbox_key() const {
-  return request().turn.ticket != 0 ? request().turn.key : request().key;
+std::string_view MessageCall::outbox_key() const {
+  return scope_.ticket != 0 ? scope_.key : std::string_view(request().key);
 }
 
 void MessageCall::start(const IncomingRequest& call, bool end) {
@@ -72,7 +72,7 @@ std::optional<api::Problem> MessageCall::read_message(std::string_view target) {
               .receiver = request().key,
               .name = std::string(http::find(head.fields, "ringside-name").value_or("")),
               .target = (target.starts_with('/') ? "" : "/") + std::string(target),
-              .has_sender = request().turn.ticket != 0};
+              .has_sender = scope_.ticket != 0};
   if (const auto span = caller_span(head)) trace::print_traceparent(*span, message_.trace);
   if (message_.name == keys::alarm_name)
     return bad_call("the name alarm is that of the message of Ringside-Alarm");
@@ -118,7 +118,7 @@ void MessageCall::send() {
       outbox_key(), RowEdit::Kind::change,
       [this, repeat](const keys::Seen& seen) { return add(seen, repeat); },
       [this](const RowEdit::End& end) { on_end(end); },
-      {.rereads = false, .repeat = repeat, .turn = request().turn.ticket});
+      {.rereads = false, .repeat = repeat, .turn = scope_.ticket});
 }
 
 // The stored response of an Idempotency-Key is a digest and the id of the first message. The digest omits the delay,
@@ -143,8 +143,7 @@ std::optional<keys::Change> MessageCall::add(const keys::Seen& seen, keys::Repea
     return std::nullopt;
   }
   keys::Change change{.messages = {{.message = message_}}};
-  const std::size_t factor =
-      message_.has_sender && request().turn.is_delivery ? limits::outbox_reserve_factor : 1;
+  const std::size_t factor = message_.has_sender && scope_.is_delivery ? limits::outbox_reserve_factor : 1;
   if (!keys::has_room(seen.outbox, change.messages, factor)) {
     refusal_ = {api::Code::outbox_full,
                 "the key " + quote(outbox_key()) + " can have " +
@@ -192,7 +191,7 @@ void MessageCall::change(std::string_view rest) {
     return std::nullopt;
   };
   row_.start(request().key, RowEdit::Kind::change, edit, [this](const RowEdit::End& end) { on_end(end); },
-             {.turn = request().turn.ticket});
+             {.turn = scope_.ticket});
 }
 
 // --- the response
@@ -202,7 +201,7 @@ void MessageCall::on_end(const RowEdit::End& end) {
   if (!end) return refuse(end.error());
   if (refusal_) return refuse(*refusal_);
   http::ResponseHead head;
-  head.status = request().is_send() || request().turn.ticket != 0 ? 202 : 204;
+  head.status = request().is_send() || scope_.ticket != 0 ? 202 : 204;
   if (!request().is_send()) return reply(std::move(head), {});
   if (is_grpc(request().http().fields) && request().http().takes_trailers) {
     head.status = 200;

@@ -20,7 +20,7 @@ class MessageCall final : public KeyCall {
   void cancel() override { row_.cancel(); }
 
  private:
-  [[nodiscard]] const std::string& outbox_key() const;
+  [[nodiscard]] std::string_view outbox_key() const;
   [[nodiscard]] std::optional<api::Problem> read_message(std::string_view target);
   [[nodiscard]] std::optional<api::Problem> read_times();
   [[nodiscard]] std::optional<keys::Change> add(const keys::Seen&, keys::RepeatId repeat);

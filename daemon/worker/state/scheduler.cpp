@@ -350,38 +350,27 @@ void Scheduler::send_message(Delivery& delivery) {
 }
 
 // Records the result in the outbox. The next message need not wait until a success is stored, because the receipt
-// covers its loss. A former owner records nothing: its write would fail a request at the new one.
+// covers its loss.
 void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
-  using End = OwnResult::End;
   const keys::Due& due = delivery.due;
-  const bool is_own = due.message->receiver == due.key, is_done = result.end == End::done;
-  if (is_own && result.end == End::stale) {
-    const bool was_tried = result.field != "1";  // Ringside-Attempts
-    if (was_tried && !due.message->is_alarm())
+  const bool is_done = result.end == OwnResult::End::done;
+  keys::Change change;
+  switch (end_of_delivery(due.key, *due.message, result, [&] { return serves(due.key); })) {
+    case DeliveryEnd::cancelled: return delivery.finish();
+    case DeliveryEnd::cancelled_after_attempt:
       report(due,
              {.cause = "an attempt stored nothing, and the message was cancelled or erased meanwhile",
               .remedy = "a handler that erases its own key must set neither a value nor an alarm"},
              false);
-    return delivery.finish();
-  }
-  if (is_own && result.end == End::moved) return delivery.finish(DueEnd::elsewhere);
-  if (due.message->is_alarm() || (is_own && is_done)) {
-    report(due, result, false);
-    return delivery.finish(is_done ? DueEnd::goes_on : DueEnd::failed);
-  }
-  if (!serves(due.key)) return delivery.finish(DueEnd::elsewhere);
-
-  keys::Change change{.delivered = is_done ? due.message->id : keys::RepeatId()};
-  if (!is_done) {
-    const WallTime now = service_.now().wall;
-    keys::Message next =
-        due.message->failed(result.cause.substr(0, limits::message_field_bytes), result.is_final, now);
-    // With growing pauses an overloaded app would be idle between bursts of retries.
-    if (result.cause == api::row(api::Code::overloaded).name && !next.is_dead()) {
-      next.due = now + keys::pause_after(1) + Millis(context_.rng.next() % 1000);
-      next.failures = std::max<std::int64_t>(due.message->failures, 1);
+      return delivery.finish();
+    case DeliveryEnd::elsewhere: return delivery.finish(DueEnd::elsewhere);
+    case DeliveryEnd::removed_by_turn: report(due, result, false); return delivery.finish();
+    case DeliveryEnd::alarm_failed: report(due, result, false); return delivery.finish(DueEnd::failed);
+    case DeliveryEnd::remove: change.delivered = due.message->id; break;
+    case DeliveryEnd::record_failure: {
+      const keys::Message next = after_failure(*due.message, result, service_.now().wall, context_.rng);
+      change.messages = {{next.id, next}};
     }
-    change.messages = {{next.id, next}};
   }
   report(due, result, !is_done && change.messages.front().message->is_dead());
   delivery.row.start(

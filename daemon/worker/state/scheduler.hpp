@@ -12,27 +12,12 @@
 #include <map>
 
 #include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/state/delivery_end.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
 
 class Scheduler;
-
-// The outcome of an OwnRequest.
-struct OwnResult {
-  enum class End : std::uint8_t {
-    done,    // the app responded with a success status
-    failed,  // any other outcome; `cause` says why
-    stale,   // the timer or the message was cancelled or replaced
-    moved,   // the key has another owner
-  };
-  End end = End::failed;
-  std::string cause = "the response broke off";
-  std::string_view remedy{};  // empty: none is known
-  bool was_not_run = false;   // the request failed, and certainly did not reach the app
-  bool is_final = false;      // the app has refused the request, and would do so again
-  std::string field{};        // value of the response field named by Delivery::send()'s `field`
-};
 
 // The handling of one due timer. The objects are reused, to avoid allocations for each timer.
 class Delivery final : Downstream {

@@ -61,7 +61,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   differs_ = false;
   key_ = request.key;
   callers_ = request.metadata.callers;
-  span_ = request.span;
+  span_ = scope_.span;
   const http::RequestHead& head = request.http();
   // A path outside /v1/ is meant for an adapter. Serving it as /v1/state could destroy the key's value.
   if (!head.target.starts_with("/v1/"))
@@ -82,7 +82,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   const auto method = method_of(head);
   if (!method) return refuse(method.error());
   method_ = *method;
-  turn_ = method_ == Method::erase ? 0 : request.turn.ticket;
+  turn_ = method_ == Method::erase ? 0 : scope_.ticket;
   const auto field = [&](std::string_view name) {
     return std::string(http::find(head.fields, name).value_or(""));
   };

@@ -59,7 +59,7 @@ void StreamCall::run() {
     respond(std::move(result));
   };
   row_.start(request().key, RowEdit::Kind::change, [this](const keys::Seen& seen) { return edit(seen); },
-             on_end, {.repeat = record_.id, .turn = request().turn.ticket});
+             on_end, {.repeat = record_.id, .turn = scope_.ticket});
 }
 
 std::optional<keys::Change> StreamCall::edit(const keys::Seen& seen) {
@@ -83,7 +83,7 @@ Result<api::Response, api::Problem> StreamCall::response() const {
     return api::Problem{api::Code::idempotency_mismatch,
                         "this Idempotency-Key has been sent with other data"};
   auto result = api::stream_response(change_, verdict_, keys::find_stream(streams_, change_.name));
-  if (request().turn.ticket != 0 && result) return api::Response{.status = 202};  // no offset is known yet
+  if (scope_.ticket != 0 && result) return api::Response{.status = 202};  // no offset is known yet
   const http::RequestHead& head = request().http();
   if (result && result->status == 201 && !head.authority.empty())
     result->headers.emplace_back(
@@ -116,7 +116,7 @@ void PageCall::start(const IncomingRequest& call, bool) {
   if (!wanted) return refuse(wanted.error());
   name_ = std::move(*name);
   offset_ = std::move(wanted->offset);
-  if (call.metadata.held) watch_.watch(call.key, name_);
+  if (call.metadata.awaits_news) watch_.watch(call.key, name_);
   read(RowEdit::Kind::read);
 }
 

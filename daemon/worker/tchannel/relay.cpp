@@ -11,7 +11,7 @@ Tunnel::Tunnel(Context& context) : context_(context), incoming_(context, *this, 
 
 void Tunnel::take(net::TunnelNews news) {
   answer_ = std::move(news.answer);
-  held_ += news.frames;
+  received_ += news.frames;
   unwritten_ -= std::min(unwritten_, news.written);
   if (has_room() && std::exchange(was_full_, false)) {
     incoming_.resume_callees();
@@ -22,14 +22,14 @@ void Tunnel::take(net::TunnelNews news) {
 
 void Tunnel::take_frames() {
   std::size_t used = 0;
-  while (!stalled_ && used < held_.size()) {
-    const auto* begin = reinterpret_cast<const std::uint8_t*>(held_.data());
-    const auto step = tchannel::next_frame({begin + used, held_.size() - used});
+  while (!stalled_ && used < received_.size()) {
+    const auto* begin = reinterpret_cast<const std::uint8_t*>(received_.data());
+    const auto step = tchannel::next_frame({begin + used, received_.size() - used});
     const auto& frame = std::get<tchannel::FrameView>(step);  // the control thread posts whole frames
     stalled_ = !incoming_.take(frame);
     if (!stalled_) used += frame.size;
   }
-  held_.erase(0, used);
+  received_.erase(0, used);
   taken_ += used;
   if (used > 0) wants_flush();
 }

@@ -41,11 +41,11 @@ class Tunnel final : public FrameSink, public net::Flushable, public net::Deleta
 
   Context& context_;
   std::function<void(std::string frames, std::size_t taken)> answer_;
-  std::string held_;           // received frames that no call has taken yet; the control thread bounds them
+  std::string received_;       // received frames that no call has taken yet; the control thread bounds them
   std::size_t taken_ = 0;      // bytes consumed since the last report to the control thread
   std::string pending_;        // response frames to post to the control thread after this loop iteration
   std::size_t unwritten_ = 0;  // response bytes that the control thread has yet to write to the peer
-  bool stalled_ = false;       // incoming_ had no space for the first frame of held_
+  bool stalled_ = false;       // incoming_ had no space for the first frame of received_
   bool was_full_ = false;      // has_room() has returned false, so senders wait for resume()
   IncomingCalls incoming_;
 };

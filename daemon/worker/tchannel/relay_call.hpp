@@ -30,7 +30,7 @@ class FrameSink {
   virtual void wants_flush() = 0;
   // Whether another frame fits. If not, the waiting senders' resume() is called once there is space.
   virtual bool has_room() = 0;
-  virtual void resume() = 0;  // retries the received frames that were held back for lack of space
+  virtual void resume() = 0;  // retries the received frames that were delayed for lack of space
   virtual void break_off(std::uint32_t id, const std::string& why) = 0;  // the other side broke the protocol
 
   template <class Message>

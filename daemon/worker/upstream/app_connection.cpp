@@ -132,7 +132,7 @@ void AppConnection::append_body(std::string_view data) {
   out().append(data);
 }
 
-// Sends the held-back head and the body so far. The head gets a Content-Length if the body is complete.
+// Sends the delayed head and the body so far. The head gets a Content-Length if the body is complete.
 void AppConnection::send_gathered() {
   if (request_ended_) {
     http::RequestHead& head = exchange()->head();

@@ -171,7 +171,7 @@ class AppPool {
 // One HTTP/1.1 connection to the app; one request at a time.
 //
 // Many apps read only as much of a body as Content-Length says. So if the client has sent no length, the head
-// is held back until the body ends and its length is known. If limits::app_body_time passes first, or the
+// is delayed until the body ends and its length is known. If limits::app_body_time passes first, or the
 // body fills the buffer for retries, the body is sent in chunks instead.
 class AppConnection final : public Upstream,
                             public net::StreamEvents,
@@ -223,7 +223,7 @@ class AppConnection final : public Upstream,
     closed,
   };
   enum class Request : unsigned char {
-    gathered,  // the request's head is held back until the body's length is known
+    gathered,  // the request's head is delayed until the body's length is known
     written,   // the head is in the output buffer
     sent,      // the head has been given to the kernel
   };
@@ -274,7 +274,7 @@ class AppConnection final : public Upstream,
   // --- state of the current request
   std::uint64_t number_ = 0;
   Request request_ = Request::written;
-  std::string gathered_;  // body bytes held back until the request's head is sent
+  std::string gathered_;  // body bytes delayed until the request's head is sent
   bool kept_ = false;     // the connection has served a request before
   bool last_ = false;
   bool chunked_request_ = false;

@@ -15,25 +15,25 @@ AppQueue::~AppQueue() {
   if (slots_) slots_->wait_no_more(worker_);  // other workers must not hand slots to this one
 }
 
-AppQueue::Entry AppQueue::enter(Request& request, std::optional<std::uint32_t> key_hash) {
+AppQueue::Verdict AppQueue::enter(Request& request, std::optional<std::uint32_t> key_hash) {
   if (key_hash && request.key_ == 0) {
     const std::size_t place = *key_hash % keys;
-    if (keys_[place] >= context_.config.forward.queue_per_key) return Entry::key_full;
+    if (keys_[place] >= context_.config.forward.queue_per_key) return Verdict::key_full;
     ++keys_[place];
     request.key_ = static_cast<std::uint16_t>(place + 1);
   }
-  if (!slots_ || request.has_slot_) return Entry::go;
+  if (!slots_ || request.has_slot_) return Verdict::go;
   if (queue_.empty() && (spare_ > 0 || slots_->take())) {
     if (spare_ > 0) --spare_;
     give_slot(request);
-    return Entry::go;
+    return Verdict::go;
   }
   slots_->missed(Clock::now());
-  if (std::ssize(queue_) >= context_.config.app.queue) return Entry::queue_full;
+  if (std::ssize(queue_) >= context_.config.app.queue) return Verdict::queue_full;
   queue_.push_back(request);
   count_waiting();
   if (slots_->wait(worker_)) slot_came_back();
-  return Entry::wait;
+  return Verdict::wait;
 }
 
 bool AppQueue::enter_share(Request& request, bool for_events) {

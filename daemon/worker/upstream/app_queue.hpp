@@ -149,7 +149,7 @@ class AppQueue final : public net::Flushable {
     Share share_ = Share::none;
   };
 
-  enum class Entry : std::uint8_t {
+  enum class Verdict : std::uint8_t {
     go,
     wait,        // queued until on_slot() or leave()
     key_full,    // refused: forward.queue_per_key is reached
@@ -160,7 +160,7 @@ class AppQueue final : public net::Flushable {
   AppQueue(Context&, std::shared_ptr<AppSlots> slots, std::size_t worker);
   ~AppQueue() override;
 
-  [[nodiscard]] Entry enter(Request&, std::optional<std::uint32_t> key_hash);
+  [[nodiscard]] Verdict enter(Request&, std::optional<std::uint32_t> key_hash);
   // Removes the request from its key's count. Call when the response head arrives or the client may be gone.
   void leave_key(Request& request) {
     if (request.key_ != 0) --keys_[std::exchange(request.key_, std::uint16_t{0}) - 1U];

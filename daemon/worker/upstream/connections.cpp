@@ -58,8 +58,8 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
 void Connections::to_member(HttpExchange& exchange, std::string_view owner_address) {
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
-  const bool is_offer = request.offered_to == owner_address && !request.offer_is_final;  // any member will do
-  const bool may_go_round = (request.node.empty() || !request.session_host.empty()) && !is_offer &&
+  const bool is_offer = exchange.attempt().has_alternative;
+  const bool may_go_round = (request.node.empty() || request.is_sticky) && !is_offer &&
                             request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);
   Attempt& attempt = exchange.attempt();

@@ -26,8 +26,8 @@ void LinkStream::begin(http2::StreamId id, HttpExchange& exchange, bool end) {
   replying_ = upgraded_ = reply_over_ = false;
   unanswered_ = true;
   ++link_.unanswered_;
-  held_ = exchange.request().metadata.held;
-  if (held_) ++link_.held_;
+  waiting_long_ = exchange.request().metadata.awaits_news;
+  if (waiting_long_) ++link_.waiting_long_;
   ++link_.unheard_;
   interim_ = 0;
   window_ =
@@ -91,7 +91,7 @@ void LinkStream::client_reads() {
 }
 
 void LinkStream::is_queued() {
-  if (!std::exchange(held_, true)) ++link_.held_;
+  if (!std::exchange(waiting_long_, true)) ++link_.waiting_long_;
 }
 
 // --- the link

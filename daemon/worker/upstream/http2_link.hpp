@@ -57,7 +57,8 @@ class LinkStream final : public Upstream {
   bool upgraded_ = false;       // the stream is a tunnel, open until both sides have ended it
   bool reply_over_ = false;     // the peer or app has ended its half of the tunnel; the client has not
   bool unanswered_ = true;      // no final response head yet; counted in Http2Link::unanswered_
-  bool held_ = false;           // counted in Http2Link::held_: a long poll, or a request queued for its key
+  bool waiting_long_ =
+      false;  // counted in Http2Link::waiting_long_: a long poll, or a request queued for its key
   int interim_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
 };
@@ -91,7 +92,7 @@ class Http2Link final : public net::StreamEvents,
   void retire();  // accepts no new streams, and closes when the open ones have ended
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
   // The number of streams without a response head, excluding long polls and requests queued for a key's turn.
-  [[nodiscard]] int unanswered() const { return unanswered_ - held_; }
+  [[nodiscard]] int unanswered() const { return unanswered_ - waiting_long_; }
   // Whether the other end may be gone: it has sent nothing since the oldest unanswered request began. In that
   // case this call also sends a PING on an open link, to find out whether the other end is merely busy.
   [[nodiscard]] bool doubtful();
@@ -140,7 +141,7 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] LinkStream* find(http2::StreamId id) const;
   void count_answer(LinkStream& stream) {
     if (std::exchange(stream.unanswered_, false)) --unanswered_;
-    if (std::exchange(stream.held_, false)) --held_;
+    if (std::exchange(stream.waiting_long_, false)) --waiting_long_;
   }
   void end_early(http2::StreamId id, bool request_ended);
   void interim(LinkStream&);
@@ -165,7 +166,7 @@ class Http2Link final : public net::StreamEvents,
   std::vector<http2::StreamId> unsent_;               // to the app: streams whose head is not yet written
   // Tunnels whose client has left. They are reset when the client's last bytes have been written.
   std::vector<http2::StreamId> leaving_;
-  int unanswered_ = 0, held_ = 0;
+  int unanswered_ = 0, waiting_long_ = 0;
   int unheard_ = 0;          // streams begun since the other end last sent something
   bool going_away_ = false;  // the other side accepts no new streams
   bool retired_ = false;     // retire() was called: this side starts no new streams

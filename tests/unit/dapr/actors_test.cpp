@@ -7,7 +7,7 @@ namespace ringside::dapr_actors_test {
 
 using namespace std::chrono_literals;
 using dapr::Actors;
-using Entry = Actors::Entry;
+using Verdict = Actors::Verdict;
 
 namespace {
 
@@ -47,15 +47,15 @@ struct Host {
     scan([this](keys::Key& key) { actors.forget(key); });
   }
   void call(std::uint64_t stamp = 0, std::string_view key = a) {
-    REQUIRE(actors.enter(key, 0, stamp, type, now.steady) == Entry::goes);
+    REQUIRE(actors.enter(key, 0, stamp, type, now.steady) == Verdict::goes);
     actors.leave(key, 0, 200, now.steady);
   }
   // Carries out a due timer or deactivation.
-  Entry carry_out(const Actors::Due& due, std::uint64_t stamp = 0, std::optional<int> status = 200) {
-    const Entry entry = actors.enter(due.key, due.number, stamp, type, now.steady);
-    if (entry == Entry::goes) actors.leave(due.key, due.number, status, now.steady);
+  Verdict carry_out(const Actors::Due& due, std::uint64_t stamp = 0, std::optional<int> status = 200) {
+    const Verdict verdict = actors.enter(due.key, due.number, stamp, type, now.steady);
+    if (verdict == Verdict::goes) actors.leave(due.key, due.number, status, now.steady);
     actors.ended(due, Actors::End::over, now);
-    return entry;
+    return verdict;
   }
   void set_timer(dapr::Times times) {
     REQUIRE_FALSE(actors.set_timer(a, {.name = "t", .registration = {.times = times}},
@@ -87,7 +87,7 @@ TEST_CASE("an idle actor is deactivated, and each call postpones the deactivatio
   const auto due = host.next();
   REQUIRE((due && !due->timer));
   CHECK(host.actors.is_active(a));  // until the deactivation has reached the app
-  CHECK(host.carry_out(*due) == Entry::goes);
+  CHECK(host.carry_out(*due) == Verdict::goes);
   CHECK_FALSE(host.actors.is_active(a));
   CHECK(host.wake_at() == never);
 }
@@ -99,14 +99,14 @@ TEST_CASE("a call that comes before the deactivation keeps the actor") {
   const auto due = host.next();
   REQUIRE(due);
   host.call();
-  CHECK(host.carry_out(*due) == Entry::stale);
+  CHECK(host.carry_out(*due) == Verdict::stale);
   CHECK(host.actors.is_active(a));
   CHECK(host.wake_at() <= host.now.steady + 10s);
 }
 
 TEST_CASE("an actor with a call in progress is not idle") {
   Host host;
-  REQUIRE(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
+  REQUIRE(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::goes);
   host.pass(60s);
   CHECK_FALSE(host.next());
   host.actors.leave(a, 0, 200, host.now.steady);
@@ -120,7 +120,7 @@ TEST_CASE("a timer fires at its period and keeps its actor active") {
     host.pass(pause);
     const auto due = host.next();
     REQUIRE((due && due->timer && due->timer->name == "t"));
-    CHECK(host.carry_out(*due) == Entry::goes);
+    CHECK(host.carry_out(*due) == Verdict::goes);
   }
   host.pass(10s);
   const auto due = host.next();
@@ -134,7 +134,7 @@ TEST_CASE("timers end with their actor") {
   host.pass(10s);
   const auto due = host.next();
   REQUIRE((due && !due->timer));
-  CHECK(host.carry_out(*due) == Entry::goes);
+  CHECK(host.carry_out(*due) == Verdict::goes);
   CHECK(host.wake_at() == never);
 }
 
@@ -149,7 +149,7 @@ TEST_CASE("a timer that was removed or replaced while its call waited does not f
   SECTION("replaced") {
     host.set_timer({.due_time = "5s"});
   }
-  CHECK(host.carry_out(*due) == Entry::stale);
+  CHECK(host.carry_out(*due) == Verdict::stale);
 }
 
 TEST_CASE("an actor whose state others have changed is deactivated before its next call") {
@@ -159,12 +159,12 @@ TEST_CASE("an actor whose state others have changed is deactivated before its ne
   host.actors.saves(a, 1, 2);
   host.call(2);
   host.call(1);  // the change may not be stored yet
-  CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Entry::outdated);
+  CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Verdict::outdated);
   CHECK_FALSE(host.actors.is_based_on(a, 3));
   const auto due = host.next();
   REQUIRE((due && !due->timer));
-  CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Entry::outdated);
-  CHECK(host.carry_out(*due, 3) == Entry::goes);
+  CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Verdict::outdated);
+  CHECK(host.carry_out(*due, 3) == Verdict::goes);
   host.call(3);
 }
 
@@ -189,7 +189,7 @@ TEST_CASE("actors that have moved are deactivated, and all actors are forgotten 
   CHECK(due->key == a);
   CHECK_FALSE(host.next());
   host.replace_process();
-  CHECK(host.carry_out(*due) == Entry::stale);
+  CHECK(host.carry_out(*due) == Verdict::stale);
   CHECK(host.actors.count().empty());
   CHECK(host.table.find(a) == nullptr);
 }
@@ -206,21 +206,21 @@ TEST_CASE("an actor that has only timers is dropped at once when it moves") {
 
 TEST_CASE("the depth of a chain of actor calls is limited") {
   Host host;
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::goes);
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::too_deep);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::goes);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::goes);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::too_deep);
   CHECK(host.actors.count() == Actors::Counts{{"dapr/T/", 1}});
 }
 
 TEST_CASE(
     "an actor that the app may have from an earlier run is deactivated once, and keeps its new timers") {
   Host host(Actors::History::unknown);
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::too_early);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::too_early);
   host.actors.set_history(Actors::History::inherited);
-  host.actors.set_history(Actors::History::fresh);  // a later read of the row finds this run's own entry
+  host.actors.set_history(Actors::History::fresh);  // a later read of the row finds this run's own verdict
   host.set_timer({.due_time = "2s"});
   for (const auto& [activates, status] : {std::pair{true, 503}, {true, 500}, {false, 200}}) {
-    CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Entry::outdated);
+    CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::outdated);
     const auto due = host.deactivation();
     CHECK(due.activates == activates);
     if (!activates) CHECK_FALSE(host.actors.is_based_on(a, 0));
@@ -231,12 +231,12 @@ TEST_CASE(
   host.pass(1s);
   const auto timer = host.next();
   REQUIRE((timer && timer->timer));
-  CHECK(host.carry_out(*timer) == Entry::goes);
+  CHECK(host.carry_out(*timer) == Verdict::goes);
   host.pass(10s);
   host.carry_out(host.deactivation());
   host.call();
 
-  CHECK(host.actors.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Entry::outdated);
+  CHECK(host.actors.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Verdict::outdated);
   host.replace_process();
   host.call(0, "dapr/T/b");
 }
@@ -292,7 +292,7 @@ TEST_CASE("a deactivation takes effect if the app responds after its timeout") {
   host.call();
   host.pass(10s);
   const auto due = host.deactivation();
-  REQUIRE(host.actors.enter(a, due.number, 0, host.type, host.now.steady) == Entry::goes);
+  REQUIRE(host.actors.enter(a, due.number, 0, host.type, host.now.steady) == Verdict::goes);
   host.actors.ended(due, Actors::End::over, host.now);
   host.pass(10s);
   CHECK_FALSE(host.next());
@@ -326,9 +326,9 @@ TEST_CASE("the limits of actors and of timer bytes apply to all tables together"
   CHECK(other.set_timer("dapr/T/b", {.name = "t", .registration = {.data = std::string(6000, '1')}},
                         {.due = host.now.wall, .calls_left = 1}, host.now));
   for (int i = 1; i < 10; ++i) host.call(0, "dapr/T/" + std::to_string(i));
-  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Entry::full);
+  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Verdict::full);
   host.replace_process();
-  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Entry::goes);
+  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Verdict::goes);
 }
 
 TEST_CASE("an actor keeps its stamp until its deactivation has reached the app") {
@@ -336,12 +336,12 @@ TEST_CASE("an actor keeps its stamp until its deactivation has reached the app")
   host.call(1);
   host.pass(10s);
   for (const auto status : {std::optional<int>(), {503}, {429}, {502}, {503}}) {
-    CHECK(host.carry_out(host.deactivation(), 2, status) == Entry::goes);
-    CHECK(host.actors.enter(a, 0, 2, host.type, host.now.steady) == Entry::outdated);
+    CHECK(host.carry_out(host.deactivation(), 2, status) == Verdict::goes);
+    CHECK(host.actors.enter(a, 0, 2, host.type, host.now.steady) == Verdict::outdated);
     CHECK_FALSE(host.actors.is_based_on(a, 2));
     host.pass(1s);
   }
-  CHECK(host.carry_out(host.deactivation(), 2) == Entry::goes);
+  CHECK(host.carry_out(host.deactivation(), 2) == Verdict::goes);
   host.call(2);
 }
 
@@ -364,7 +364,7 @@ TEST_CASE("an actor that becomes outdated during its deactivation is deactivated
   const auto due = host.deactivation();
   host.actors.lose(a, host.now.steady);
   CHECK_FALSE(host.next());
-  CHECK(host.carry_out(due) == Entry::goes);
+  CHECK(host.carry_out(due) == Verdict::goes);
   CHECK(host.wake_at() == never);
 }
 
@@ -388,7 +388,7 @@ TEST_CASE(
   host.call(0, key(9));
   const auto due = host.deactivation();
   CHECK(due.key == key(1));
-  CHECK(host.actors.enter(key(10), 0, 0, host.type, host.now.steady) == Entry::full);
+  CHECK(host.actors.enter(key(10), 0, 0, host.type, host.now.steady) == Verdict::full);
   CHECK_FALSE(host.add_timer(key(10), "t"));
   host.call(0, key(9));
   host.carry_out(due);

@@ -17,8 +17,8 @@ forward::BodyPace started() {
 TEST_CASE("the time in which the app holds a body up does not count against its client") {
   auto pace = started();
   pace.arrived(zero + 500ms, 100);
-  pace.held_up_until(zero + 30s);
-  pace.held_up_until(zero + 60s);
+  pace.delayed_until(zero + 30s);
+  pace.delayed_until(zero + 60s);
   CHECK(pace.pause(zero + 60s + 1ms) == 1ms);
   CHECK(pace.stalled_at() == zero + 60s + limits::stall_time - 500ms);
   CHECK_FALSE(pace.is_too_slow(zero + 79s, 20s));
@@ -29,7 +29,7 @@ TEST_CASE("a body that trickles stalls, although the app takes each piece") {
   auto pace = started();
   for (Instant now = zero; now < zero + 30s; now += 1s) {
     pace.arrived(now, 1);
-    pace.held_up_until(now);
+    pace.delayed_until(now);
   }
   CHECK(pace.stalled_at() == zero + limits::stall_time);
   CHECK(pace.is_too_slow(zero + 30s, 20s));

@@ -114,8 +114,8 @@ void World::runs(Request& request, const Seen& seen) {
 
 // The table decides whether a read shares its turn. It needs a reason not to.
 void World::take_turn(Request& request) {
-  const auto& running = record_of(request).traffic->running;
-  request.shares = std::ranges::find(running, request.access.id, &Traffic::Running::id)->shares;
+  const auto& running = record_of(request).traffic->queue.running;
+  request.shares = std::ranges::find(running, request.access.id, &TurnQueue::Running::id)->shares;
   OfKey& local = of(request);
   if (request.shares && !request.access.may_share) judge_.violated("an exclusive request shares its turn");
   if (!request.shares && request.access.may_share && !local.has_changing_reads)

@@ -996,7 +996,7 @@ class World {
     });
   }
 
-  // --- worker/stages/gate.hpp and commit.hpp, and the app
+  // --- worker/stages/turn.hpp, and the app
 
   void await_turn(Exchange& x) {
     const Request& request = x.request;

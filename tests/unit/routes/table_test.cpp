@@ -19,7 +19,7 @@ std::size_t taken(const Rules& rules, std::string_view target, std::string_view 
   head.method = method;
   head.target = target;
   Values values{};
-  const Entry* entry = table->find(head, values);
+  const CompiledRule* entry = table->find(head, values);
   return entry == nullptr ? 0 : entry->number;
 }
 

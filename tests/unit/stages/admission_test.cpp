@@ -15,7 +15,7 @@ TEST_CASE("a request above forward.in_flight is refused until an earlier one has
   CHECK(rig.sent() == "app/1 app/3");
 }
 
-TEST_CASE("a held request counts as a stream, and as in flight only if there are too many streams") {
+TEST_CASE("a long poll counts as a stream, and as in flight only if there are too many streams") {
   Rig rig([](Config& config) { config.forward.in_flight = config.forward.streams = 1; });
   const Ask events{.method = "GET", .fields = {{"Accept", "text/event-stream"}}};
   rig.send(events);

@@ -6,7 +6,7 @@ using namespace stages_rig;
 
 void with_body_turn(Config& config) {
   with_store(config);
-  config.routes = {{.match = "/**", .key = {"k"}, .turn = routes::Turn::body}};
+  config.routes = {{.match = "/**", .key = {"k"}, .turn = routes::TurnMode::body}};
 }
 
 TEST_CASE("with turn: body the change is stored before the head leaves, and the turn lasts to the end") {
@@ -69,7 +69,8 @@ TEST_CASE("with turn: body a response without a client is read for at most the t
   Rig rig([](Config& config) {
     with_turns(config);
     config.forward.timeout = 10ms;
-    config.routes = {{.match = "/**", .key = {"k"}, .timeout = Millis::zero(), .turn = routes::Turn::body}};
+    config.routes = {
+        {.match = "/**", .key = {"k"}, .timeout = Millis::zero(), .turn = routes::TurnMode::body}};
   });
   Caller& first = rig.send({.path = "/1"});
   rig.send({.path = "/2"});

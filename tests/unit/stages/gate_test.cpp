@@ -84,7 +84,7 @@ TEST_CASE("reads do not share if their route has a turn, or if app.key_concurren
   using Configure = void (*)(Config&);
   const Configure exclusive = [](Config& config) {
     with_store(config);
-    config.routes = {{.match = "/**", .key = {"k"}, .turn = routes::Turn::exclusive}};
+    config.routes = {{.match = "/**", .key = {"k"}, .turn = routes::TurnMode::exclusive}};
   };
   const Configure limited = [](Config& config) {
     with_store(config);
@@ -113,7 +113,7 @@ TEST_CASE("an upgrade does not share a turn") {
 TEST_CASE("the turn of a route is passed to the owner, which also obeys a word that it does not know") {
   Rig entry([](Config& config) {
     with_store(config);
-    config.routes = {{.match = "/**", .key = {"k"}, .turn = routes::Turn::body}};
+    config.routes = {{.match = "/**", .key = {"k"}, .turn = routes::TurnMode::body}};
   });
   entry.set_ring("b");
   entry.send();

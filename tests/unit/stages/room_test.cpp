@@ -122,7 +122,7 @@ TEST_CASE("the next request is a grant too if the client of a grant has left") {
   rig.join();
   CHECK(rig.receivers() == "b b");
   CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
-  CHECK(rig.at(1).exchange()->request().offer_is_final);
+  CHECK(!rig.at(1).exchange()->attempt().has_alternative);
 }
 
 TEST_CASE("a key is not granted while a route without stay has a tunnel for it at the owner") {

@@ -23,7 +23,7 @@ TEST_CASE("changed labels are announced with a higher incarnation, and unchanged
   Bench bench(named("a"));
   bench.join_cluster({"10.0.0.2:7601"});
   const auto before = bench.node.incarnation();
-  bench.node.set_words(bench.now, {{"zone", "eu"}}, 1, bench.fresh());
+  bench.node.set_labels_and_weight(bench.now, {{"zone", "eu"}}, 1, bench.fresh());
   CHECK(bench.node.incarnation() > before);
   CHECK(labels_of(*bench.row(me)) == "__identity=a zone=eu");
   CHECK(bench.notices<MemberChanged>().size() == 1);
@@ -34,7 +34,7 @@ TEST_CASE("changed labels are announced with a higher incarnation, and unchanged
   CHECK(told.back().labels == bench.row(me)->labels);
 
   const auto now = bench.node.incarnation();
-  bench.node.set_words(bench.now, {{"zone", "eu"}}, 1, bench.fresh());
+  bench.node.set_labels_and_weight(bench.now, {{"zone", "eu"}}, 1, bench.fresh());
   CHECK(bench.node.incarnation() == now);
   CHECK(is_empty(bench.out));
 }
@@ -42,7 +42,7 @@ TEST_CASE("changed labels are announced with a higher incarnation, and unchanged
 TEST_CASE("a changed weight changes the ring on this node and on the nodes that receive it") {
   Bench bench(named("a"));
   bench.join_cluster({"10.0.0.2:7601"});
-  bench.node.set_words(bench.now, {}, 3, bench.fresh());
+  bench.node.set_labels_and_weight(bench.now, {}, 3, bench.fresh());
   CHECK(bench.notices<RingInputChanged>().size() == 1);
   CHECK(bench.row(me)->weight == 3);
 
@@ -56,7 +56,7 @@ TEST_CASE("a changed weight changes the ring on this node and on the nodes that 
   const auto found = std::ranges::find(servers, "c", &ring::Server::name);
   REQUIRE(found != servers.end());
   CHECK(found->weight == 3);
-  bench.node.set_words(bench.now, {}, 1, bench.fresh());
+  bench.node.set_labels_and_weight(bench.now, {}, 1, bench.fresh());
   CHECK(labels_of(*bench.row(me)) == "__identity=a");
 }
 
@@ -64,7 +64,7 @@ TEST_CASE("labels and weight that change while a member is out of the ring apply
   Bench bench(named("a"));
   bench.join_cluster({"10.0.0.2:7601"});
   bench.node.set_app(bench.now, App::down, bench.fresh());
-  bench.node.set_words(bench.now, {{"zone", "eu"}}, 2, bench.fresh());
+  bench.node.set_labels_and_weight(bench.now, {{"zone", "eu"}}, 2, bench.fresh());
   CHECK(labels_of(*bench.row(me)) == "__app=down __identity=a __weight=2 zone=eu");
   CHECK(bench.notices<RingInputChanged>().empty());
   bench.pass(Millis(3000));

@@ -317,7 +317,7 @@ TEST_CASE("on ingress the first matching route gives the key, or decides on a re
   head.fields = row.fields;
   const Route route = routed_on_ingress(head, {}, table);
   REQUIRE(route.kind == row.kind);
-  CHECK((route.entry == nullptr ? 0 : route.entry->number) == row.route);
+  CHECK((route.matched == nullptr ? 0 : route.matched->number) == row.route);
   if (row.kind == Kind::refused) {
     CHECK_THAT(route.problem.detail, Catch::Contains(row.key));
   } else {

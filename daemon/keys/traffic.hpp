@@ -1,0 +1,217 @@
+// The requests and store operations in progress for one key, in four parts. Each part has one rule. Key (key.hpp)
+// has the row, and passes the results of one part to the others. Pure values.
+#pragma once
+
+#include <utility>
+
+#include "daemon/keys/access.hpp"
+
+namespace ringside::keys {
+
+struct Key;
+
+struct Settings {
+  bool stored = true;                    // false: there is no store, and keys only have turns and holders
+  int concurrency = 1;                   // most concurrent turns per key that are not shared; 0: no limit
+  std::size_t queue = 64;                // maximum number of waiting requests per key
+  std::size_t sharing = 64;              // most requests that share a turn
+  std::size_t memory = 64 << 20;         // bytes per table above which unused rows are evicted
+  std::size_t failing_alarms = 100'000;  // most retrying alarms per table; others wait for the next poll
+  std::int64_t response_bytes = 0;  // state.answers_per_key; 0: no limit, so no request waits for a Listing
+};
+
+// The lookup of one waiting request's stored response.
+struct Lookup {
+  Key* key;
+  AccessId id;
+  RepeatId repeat;
+  bool is_message;
+  std::uint64_t others_changes;  // the count of Repeats::note_others_change() when the lookup began
+};
+
+// The accesses of a key. Rule: turns are given in arrival order, to reads together or to other requests alone.
+struct TurnQueue {
+  // Who has changed the value since a request began to run: its own calls, this node, or another member.
+  enum class Changed : std::uint8_t { no, by_own_call, here, elsewhere };
+
+  struct Running {
+    AccessId id;
+    Version saw;
+    std::uint64_t ticket, turn;
+    bool takes_turn, reads_only;
+    RepeatId repeat;
+    WallTime began;
+    bool may_share, shares;     // Access::may_share, and whether the turn is in fact shared
+    bool replays;               // the request gets a stored response
+    bool is_stale = false;      // the request saw a change that was later refused, or an erased response
+    bool is_erased = false;     // the key was erased during the request; the response may hold erased data
+    OutboxPtr erased_outbox{};  // with has_erased(): the messages that the erasure has removed
+    Changed changed = Changed::no;
+    bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
+
+    [[nodiscard]] bool is_among(std::string_view callers) const;
+    [[nodiscard]] bool has_erased() const { return is_erased && changed == Changed::by_own_call; }
+    // Whether the request is in a shared turn, and an unrelated request has changed the value that it saw.
+    [[nodiscard]] bool is_outdated() const { return shares && changed > Changed::by_own_call; }
+    [[nodiscard]] bool comes_too_late(const Change&, Version latest) const;
+  };
+  struct Count {  // counts the requests that have the key's turn
+    std::size_t alone = 0, shared = 0;
+
+    void add(bool shares) { ++(shares ? shared : alone); }
+    [[nodiscard]] bool have_room(bool shares, const Settings&) const;
+  };
+  struct Waiting : Access {
+    std::uint64_t read = 0;           // number of the row read that the request awaits (CacheReads); 0: none
+    std::uint64_t lookup = 0;         // number of the request's response lookup; 0: none yet, or invalidated
+    StoredResponsePtr response{};     // the stored response to replay; null: none has been found
+    bool has_sharing_caller = false;  // the request is a call within a shared turn
+    bool wants_lookup = false;        // the next batch of lookups includes this request
+    bool is_looked_up = false;        // the lookup has finished
+    bool was_late = false;            // the message was late before its lookup began
+    bool unchecked = false;           // the store cannot be read, so the request gets the cached row
+  };
+  struct Committing {  // a response that waits until its version is stored
+    AccessId id;
+    Version saw;
+  };
+
+  std::vector<Running> running;
+  std::vector<Waiting> waiting;  // in arrival order
+  std::vector<Committing> committing;
+
+  [[nodiscard]] bool is_busy() const { return !running.empty() || !waiting.empty() || !committing.empty(); }
+  [[nodiscard]] const Running* find_caller(std::string_view callers) const;
+  [[nodiscard]] Count turns() const;
+  [[nodiscard]] bool is_running(RepeatId) const;
+  [[nodiscard]] bool mark_stale_callers(const Change&);
+  Running stop(std::vector<Running>::iterator);
+  void note(Changed, std::string_view callers = {});
+  void note_erasure(std::string_view callers, const OutboxPtr& removed);
+  void remove(AccessId);
+};
+
+// The reads that fill the cached row, numbered from 1. Rule: a read serves only the requests that came before it began.
+class CacheReads {
+ public:
+  [[nodiscard]] bool is_wanted() const { return is_wanted_; }
+  [[nodiscard]] bool is_busy() const { return is_wanted_ || is_reading_; }
+  [[nodiscard]] bool has_begun(std::uint64_t read) const { return read <= begun_; }
+  [[nodiscard]] bool is_done(std::uint64_t read) const { return read <= done_; }
+  [[nodiscard]] std::int64_t tenure() const { return tenure_reading_; }  // in which the last read is valid
+  // The read may have run before a write that has completed meanwhile; its row is then outdated.
+  [[nodiscard]] bool is_outdated(Version found, Version stored) const {
+    return written_since_ && found.count() < stored.count();
+  }
+
+  void want() { is_wanted_ = true; }
+  [[nodiscard]] std::uint64_t join_next(std::int64_t tenure);  // returns the number of the next read
+  void start();
+  void finish();  // the requests of all reads so far may run
+  // Ends a read whose row conflicts with the unstored change. Its requests wait until take_set_aside().
+  void set_aside(const Row&);
+  [[nodiscard]] std::optional<Row> take_set_aside();  // nullopt: there is none, or a newer read is in flight
+  void note_write() { written_since_ = true; }
+  void doubt_current() { tenure_reading_ = 0; }
+  void doubt_all() { tenure_wanted_ = tenure_reading_ = 0; }
+  void clear();
+
+ private:
+  std::uint64_t begun_ = 0, done_ = 0;
+  bool is_wanted_ = false, is_reading_ = false;
+  bool written_since_ = false;  // a write has completed since the read began
+  std::optional<Row> set_aside_;
+  std::int64_t tenure_wanted_ = 0, tenure_reading_ = 0;
+};
+
+// The writes of the row. Rule: one write is in flight at a time, and a write without a reply may be in the store.
+class RowWrites {
+ public:
+  [[nodiscard]] bool is_busy() const { return state_ != State::idle; }
+  [[nodiscard]] bool has_tried(Version) const;
+  [[nodiscard]] bool was_delivered(RepeatId) const;
+  [[nodiscard]] bool in_doubt() const { return in_doubt_; }
+  [[nodiscard]] Instant locked_since() const { return locked_since_; }
+  [[nodiscard]] const std::string& lock_cause() const { return lock_cause_; }
+
+  void note_delivered(RepeatId message) { delivered_.push_back(message); }
+  [[nodiscard]] bool want();  // returns true if the caller must add the key to a CommitQueue
+  void start(Write&);         // adds what the store has to the write
+  // One of these three ends the write in flight.
+  [[nodiscard]] Version answered(const Written&);            // returns the version that the store has
+  void found_locked(const std::string& cause, Instant now);  // the write is wanted again
+  void failed();
+  void forget_tries();  // call when the store's version is known
+  void clear();
+
+  // What the store has, while a change is unstored. Key sets them before the first such change.
+  OutboxPtr stored_outbox;
+  StreamsPtr stored_streams;
+
+ private:
+  enum class State : std::uint8_t { idle, wanted, writing };
+
+  void end();
+
+  State state_ = State::idle;
+  // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
+  std::vector<Version> tried_;
+  OutboxPtr writing_outbox_;         // of the last write
+  StreamsPtr writing_streams_;       // likewise
+  std::vector<RepeatId> delivered_;  // the messages of stored_outbox that have been delivered
+  bool in_doubt_ = false;            // a write got no reply, so the store may or may not have its row
+  Instant locked_since_ = never;     // when writes began to find the row locked; never: not locked
+  std::string lock_cause_;
+};
+
+// The responses for repeated requests. Rule: a response stays in memory until every lookup would find it in the store.
+class Repeats {
+ public:
+  [[nodiscard]] bool wants_lookups() const { return lookup_wanted_; }
+  [[nodiscard]] bool is_busy() const { return lookup_wanted_ || looking_up_ != 0; }
+  [[nodiscard]] StoredResponsePtr response_to(RepeatId) const;  // null: none is in memory
+
+  const StoredResponse& record(StoredResponsePtr, Version made);
+  void erase(Version);
+  void note_others_change(std::span<TurnQueue::Waiting>);
+  void clear() { recorded_.clear(); }
+
+  void want_lookups() { lookup_wanted_ = true; }
+  void start_lookups(Key&, std::span<TurnQueue::Waiting>, const CacheReads&, std::vector<Lookup>& into);
+  void looked_up(const Lookup&, const StoredResponsePtr& found, std::span<TurnQueue::Waiting>);
+  void lookup_failed() { --looking_up_; }
+
+  [[nodiscard]] std::size_t unstored_bytes(std::size_t key_bytes) const;
+  void add_unstored(Write&) const;
+  void confirm(Version stored, std::span<const TurnQueue::Waiting>);
+  void drop_unstored();
+
+ private:
+  struct Recorded {  // a response of this node's app, kept to answer repeats of its request
+    StoredResponsePtr response;
+    Version made;
+    std::uint64_t first_lookup = 0;  // number of the first lookup after the response was stored; 0: unstored
+  };
+
+  std::vector<Recorded> recorded_;
+  std::uint64_t lookups_taken_ = 0;
+  std::uint64_t others_changes_ = 0;          // times that another member was found to have changed the row
+  std::optional<Version> erasure_;            // version of the latest erasure, until stored or dropped
+  std::uint64_t lookups_before_erasure_ = 0;  // lookups_taken_ when the latest erasure was stored
+  bool lookup_wanted_ = false;
+  int looking_up_ = 0;
+};
+
+// A key that is not in use has no Traffic.
+struct Traffic {
+  TurnQueue queue;
+  CacheReads cache;
+  RowWrites writes;
+  Repeats repeats;
+  ServerId reader = 0;  // the server whose queue has the key's reads and lookups
+
+  [[nodiscard]] bool idle() const;
+  void clear();  // resets an idle Traffic for reuse by another key; the vectors keep their capacity
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,510 @@
+// The shell around keys::Turn, on the node whose app serves the request.
+//
+// The request waits for its key's turn and value. Reads share a turn (decisions/0088). The turn ends with the app's
+// response, with the app's connection, or with forward.timeout. It does not end when the client leaves
+// (decisions/0078). The change in the response is committed, and the response waits until the store has
+// everything that the request has seen and changed.
+//
+// Usually the head is enough for the commit. The whole response is gathered (buffered) first if it is stored
+// for repeats (replay.hpp), or if its gRPC status is still to come. If the response turns out to be too large
+// or a stream, the gathering stops and the change is committed at once.
+//
+// With `turn: body` an heir keeps the key from the commit to the end of the response, so that two streamed responses
+// of a key do not interleave. If the client leaves, the handler may go on. The rest of the response is then read
+// and dropped, for at most the time of a turn.
+#pragma once
+
+#include "daemon/base/hex.hpp"
+#include "daemon/worker/stages/replay.hpp"
+#include "daemon/worker/stages/waits.hpp"
+#include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+
+namespace ringside::worker {
+
+class TurnStage final : public Stage, keys::Lease::Listener {
+ public:
+  TurnStage(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing)
+      : Stage(exchange), affinity_(affinity), waits_(waits), timing_(timing) {}
+
+  [[nodiscard]] const keys::Turn& turn() const { return turn_; }
+  void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }  // for a stage above this one
+
+  // Gives up the turn without a commit.
+  void release() {
+    check_.cancel();
+    transaction_.release();
+    lease_.release();
+    turn_.released();
+  }
+
+  [[nodiscard]] bool blocks_others() const {
+    return (is_running() && lease_.has_waiting()) ||
+           (heir_.is_active() && forwarding_.has_response() && heir_.has_waiting());
+  }
+
+  // The longer of forward.timeout and the route's timeout, if the route has one.
+  [[nodiscard]] Millis length_of_turn() const {
+    const Millis usual = context_.config.forward.timeout, own = request_.response_time(context_);
+    return own < limits::timeout_max ? std::max(own, usual) : usual;
+  }
+
+  // --- the request
+
+  Next on_app() override {
+    if (turn_.is(State::idle) && acquire() == Next::stop) return Next::stop;
+    if (lasts_for_body() && !heir_.is_active()) heir_.inherit(lease_);
+    using enum keys::Turn::Start;
+    switch (turn_.start()) {
+      case run: return Next::go;
+      case run_and_record: {
+        replay_.begin();
+        auto refusal = refuse_new_response(context_, *turn_.seen());
+        return refusal ? answer(std::move(*refusal)) : Next::go;
+      }
+      case replay:
+        replay_.begin();
+        replay_.replay();
+        break;
+      case confirm_message: {
+        http::ResponseHead head;
+        head.status = 204;
+        context_.metrics.replays.add();
+        send_stored({OwnedReply(head)});
+        break;
+      }
+      case refuse_message:
+        return answer({api::Code::state_differs, "the message has been cancelled or replaced"});
+    }
+    return Next::stop;
+  }
+
+  void on_send(UpstreamHead& head) override {
+    turn_.sent(Clock::now());
+    // The app's server would obey grpc-timeout by ending the stream, and so the turn, while the handler runs.
+    head.remove(http::Name::grpc_timeout);
+    // The response timeout counts from the last piece of the body, and a caller may set a long one. Without a limit
+    // for the upload a client could hold its key indefinitely.
+    if (!exchange_.body_finished())
+      check_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
+    else if (turn_.joins_others())
+      check_.after(limits::queued_grace);
+    open_transaction(head);
+    value_.add_to(head);
+  }
+
+  Next on_body(std::string_view data) override {
+    replay_.add_body(data);
+    return Next::go;
+  }
+
+  Next on_body_end() override {
+    if (!gathers()) return Next::go;
+    if (pending_->has_ended()) return gathered_all();
+    time_gathering();
+    return Next::go;
+  }
+
+  Next on_timeout(const forward::Facts& facts) override {
+    // If the client's deadline has passed but not the turn's, the client gets an error and the turn goes on.
+    const bool is_uploading = exchange_.body_room() > 0 && !request_.is_limited();
+    if (!exchange_.has_client() || is_uploading || facts.now < forwarding_.deadline() || !is_running() ||
+        end_of_turn(facts.now) <= facts.now + limits::wait_margin)
+      return Next::go;
+    exchange_.fail_client(forward::Failure::no_answer);
+    return Next::stop;
+  }
+
+  void on_client_left(std::optional<Instant>& until) override {
+    if (is_running() && (exchange_.body_finished() || (!gathers() && exchange_.attempt().break_off_body())))
+      until = end_of_turn(Clock::now());
+    const bool is_replying = forwarding_.is<forward::Replying>();
+    if (until || !heir_.is_active() || !exchange_.attempt().active() || !exchange_.body_finished()) return;
+    if (!is_replying && !forwarding_.is<forward::AwaitingStore>()) return;
+    until = Clock::now() + length_of_turn();
+    if (!is_replying) return;
+    exchange_.divert(this);
+    resume_.after({});  // the app's connection may be paused for the client; it must not be re-entered here
+  }
+
+  Next on_action(const forward::Action& action) override {
+    // Another attempt takes a new turn.
+    if (heir_.is_active() && (leaves_app(action) || std::holds_alternative<forward::SendToApp>(action)))
+      heir_.release();
+    if (leaves_app(action)) release();
+    return Next::go;
+  }
+
+  void on_failure(forward::Failure why, api::Problem& problem) override {
+    if (why == forward::Failure::not_stored && gathers())
+      problem.detail = "the app's answer was not complete within the request's time";
+    if (why == forward::Failure::maybe_executed && turn_.has_had_conflict())
+      problem = {api::Code::state_changed,
+                 "the app of " + context_.view->name +
+                     " has answered, and the key's state had changed since it was asked"};
+    if (why == forward::Failure::maybe_executed && problem.code == api::Code::app_error)
+      problem.detail += value_.note_on_size(false);
+  }
+
+  void on_end() override {
+    replay_.end();
+    gather_timer_.cancel();
+    pending_.reset();
+    if (lasts_for_body()) {
+      resume_.cancel();
+      heir_.release();
+    }
+    release();
+    turn_.clear();
+  }
+
+  // --- the response
+
+  Next on_response(Response& response) override {
+    http::ResponseHead& head = response.head;
+    if (auto problem = value_.objection_to_status(head.status)) return answer(std::move(*problem));
+    if (turn_.request().message && (response.end || head.framing.kind == http::BodyKind::length))
+      exchange_.downstream().app_is_done();
+    // If the client has left during its upload, nothing is committed.
+    if (turn_.is(State::idle) || (!exchange_.has_client() && !exchange_.body_finished()))
+      return drop_if_unwanted(response);
+    if (turn_.responded(head.status, !response.end && is_grpc(head.fields)))
+      return gather(head, response.end);
+
+    http::Trailers none;
+    const auto change = value_.take_change(head, none, is_failure(head, response.end ? &none : nullptr));
+    if (!change) return answer(change.error());
+    const End end = commit(*change);
+    if (end == End::wait) keep_pending({OwnedReply(head)}, response.end);
+    return end == End::pass_on ? drop_if_unwanted(response) : Next::stop;
+  }
+
+  void on_trailers(http::Trailers& trailers) override { value_.refuse_late_fields(trailers); }
+
+  // In the next four hooks, a response that is not pending is being dropped (`turn: body`).
+  [[nodiscard]] std::optional<std::size_t> backlog() const override {
+    return !pending_ || gathers() ? 0 : pending_->body.size();
+  }
+
+  Next on_response_body(std::string_view data) override {
+    if (!pending_) return Next::stop;
+    if (gathers() && request_.is_delivery()) return Next::stop;  // only its final status is needed
+    pending_->body.append(data);
+    if (!gathers()) return Next::stop;
+    auto most = static_cast<std::size_t>(context_.config.state.answer_max);
+    if (is_grpc(pending_->head.get().fields)) {
+      most = limits::rpc_message_bytes + empty_grpc_message.size();
+      const Instant latest = Clock::now() + limits::answer_gather_time;  // data came: shorten the wait
+      if (gather_timer_.pending() && gather_timer_.due() > latest) gather_timer_.at(latest);
+    }
+    if (pending_->body.size() > most) end_gathering(Replayable::too_large);
+    return Next::stop;
+  }
+
+  Next on_response_end(const http::Trailers& trailers) override {
+    if (!pending_) return finish();
+    pending_->trailers.emplace().assign(trailers);
+    return gathers() ? gathered_all() : Next::stop;
+  }
+
+  Next on_response_broken() override {
+    if (!pending_) return finish();
+    pending_->is_broken = true;
+    if (!gathers()) return Next::stop;
+    turn_.gathering_ended();
+    take_pending();  // discards the truncated response without committing its change
+    exchange_.failed(forward::Outcome::maybe_executed, "the app's answer broke off");
+    return Next::stop;
+  }
+
+ private:
+  using State = keys::Turn::State;
+  using End = keys::Turn::End;
+
+  struct Pending : WholeResponse {
+    bool is_bodyless = false;
+    bool is_broken = false;
+    std::string_view repeat{};  // the Ringside-Repeat value to send; empty: none
+    [[nodiscard]] bool has_ended() const { return is_bodyless || trailers; }
+  };
+
+  [[nodiscard]] bool gathers() const { return turn_.is(State::gathering); }
+  [[nodiscard]] bool lasts_for_body() const { return request_.metadata.turn == routes::TurnMode::body; }
+  [[nodiscard]] bool is_running() const {
+    return turn_.occupies_app(forwarding_.is<forward::Attempting>() && exchange_.attempt().sent());
+  }
+  [[nodiscard]] Instant end_of_turn(Instant now) const {
+    return turn_.ends_at(now, forwarding_.deadline(), length_of_turn(), context_.config.forward.timeout);
+  }
+
+  // --- the wait for the turn, and the turn
+
+  Next acquire() {
+    const bool has_store = context_.store != nullptr;
+    if (auto objection = has_store ? objection_to_key(exchange_) : std::nullopt)
+      return answer(std::move(*objection));
+
+    const keys::Turn::Rules& rules = turn_.rules();
+    const Metadata& metadata = request_.metadata;
+    keys::Turn::Request asked{
+        .ticket = rules.chain_ticket != 0 ? rules.chain_ticket : transaction_.new_ticket(),
+        .is_own_message = request_.ends_message,
+        .is_read = request_.is_read(),
+        .awaits_news = metadata.awaits_news};
+    // Reads do not share if the operator has set a limit for a key's requests.
+    asked.runs_alone =
+        !request_.http().upgrade.empty() || metadata.turn || context_.config.app.key_concurrency != 0;
+    if (has_store && rules.has_state_fields && context_.config.state.answer_ttl > Millis::zero())
+      asked.repeat = repeat_id(request_.http(), request_.key);
+    if (has_store) asked.message = keys::parse_repeat_id(metadata.message).value_or(keys::RepeatId());
+    keys::Seen seen;
+    switch (lease_.acquire(request_.key, turn_.ask(asked, metadata.callers), false, seen)) {
+      case keys::Begun::runs: begin_turn(std::move(seen)); return Next::go;
+      case keys::Begun::waits:
+        turn_.queued();
+        forwarding_.key_awaited(Clock::now());
+        exchange_.set_timer();
+        waits_.watch(turn_.request().ticket);
+        timing_.enter(obs::Step::turn);
+        break;
+      case keys::Begun::queue_full:
+        exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
+                                "too many requests wait for the key's turn (forward.queue_per_key)");
+        break;
+      case keys::Begun::store_unavailable: on_store_unavailable(); break;
+    }
+    return Next::stop;
+  }
+
+  // Deadlock checks continue during the turn. They are not needed if all calls of the chain share one ticket.
+  void begin_turn(keys::Seen&& seen) {
+    turn_.granted(std::move(seen), context_.store != nullptr);
+    if (turn_.rules().chain_ticket != 0) return waits_.stop_watching();
+    waits_.watch(turn_.request().ticket);
+  }
+
+  void on_granted(keys::Seen&& seen) override {
+    const forward::Action next = forwarding_.key_free(exchange_.facts());
+    begin_turn(std::move(seen));
+    if (!std::holds_alternative<forward::Proceed>(next)) release();
+    act(next);
+  }
+
+  void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
+
+  // A request that waits for the turn is routed again. If its key has not moved, it keeps its queue position.
+  void on_ring_change(bool has_new_tenure) override {
+    if (!forwarding_.is<forward::AwaitingKey>()) return;
+    const forward::Facts facts = exchange_.facts();
+    if (!has_new_tenure && forwarding_.routing().is_ours(facts.cluster)) return;
+    release();
+    act(forwarding_.key_free(facts));
+  }
+
+  // Fails a slow upload if others wait for the key. A slow read beside others counts like one in the queue,
+  // so that a slow key has one request in flight, and a few such keys cannot close this node.
+  void check() {
+    if (!is_running()) return;
+    if (exchange_.body_finished() && turn_.joins_others()) act(forward::CountAsQueued{});
+    if (exchange_.body_finished()) return;
+    if (!lease_.has_waiting()) return check_.after(limits::upload_check_pause);
+    answer(
+        {.code = api::Code::timeout,
+         .detail = "the body was not complete within the time of a turn, and other requests wait for the key",
+         .remedy = "Send the body faster, or give its route a longer timeout."});
+  }
+
+  // Gives the app the ticket by which its calls join the transaction (keys/transaction.hpp).
+  void open_transaction(UpstreamHead& head) {
+    // Each attempt has its own ticket, or the calls of a handler that has lost its connection would count twice.
+    if (transaction_.is_active()) {
+      turn_.renew_ticket(transaction_.new_ticket());
+      lease_.set_ticket(turn_.request().ticket);
+      waits_.watch(turn_.request().ticket);
+    }
+    if (turn_.has_state())
+      transaction_.open(turn_.request().ticket, request_.key, *turn_.seen(),
+                        static_cast<bool>(turn_.request().message));
+    if (request_.metadata.awaits_news)
+      transaction_.confirm();  // it has no turn, so its calls are stored on their own
+    chain_ = request_.metadata.callers;
+    if (!chain_.empty()) chain_ += ' ';
+    // A chain's shared ticket is among the callers already, and no ledger knows it.
+    append_hex(chain_, turn_.rules().chain_ticket != 0 ? transaction_.new_ticket() : turn_.request().ticket,
+               16);
+    head.add("Ringside-Call-Chain", chain_);
+  }
+
+  // --- the pending response
+
+  // Sends a stored response in place of the app's.
+  void send_stored(WholeResponse response) {
+    const bool is_bodyless = !response.trailers;
+    keep_pending(std::move(response), is_bodyless);
+    pending_->repeat = "replayed";
+    commit_pending(std::nullopt);
+  }
+
+  void keep_pending(WholeResponse response, bool is_bodyless) {
+    pending_.reset(new Pending{std::move(response), is_bodyless});
+    exchange_.divert(this);
+    forwarding_.response_waits();
+    exchange_.set_timer();
+  }
+
+  std::unique_ptr<Pending> take_pending() {
+    if (pending_) forwarding_.response_settled();
+    gather_timer_.cancel();
+    exchange_.divert(nullptr);
+    return std::move(pending_);
+  }
+
+  // --- gathering: the whole response is buffered before the commit
+
+  Next gather(const http::ResponseHead& head, bool end) {
+    keep_pending({OwnedReply(head)}, end);
+    if (end) return gathered_all();
+    // The body of a delivery's response is dropped, so its head must not announce a length.
+    if (request_.is_delivery()) pending_->head.get().framing = {http::BodyKind::chunked};
+    const auto type = http::find(head.fields, http::Name::content_type).value_or("");
+    if (http::is_event_stream(type) || head.status == 101) return end_gathering(Replayable::stream);
+    const auto most = static_cast<std::uint64_t>(context_.config.state.answer_max);
+    if (head.framing.kind == http::BodyKind::length && head.framing.length > most && !is_grpc_type(type))
+      return end_gathering(Replayable::too_large);
+    return time_gathering();
+  }
+
+  // Sets the time at which buffering stops and the response counts as a stream. No time is set for a message,
+  // because only the final gRPC status tells whether the app has handled it.
+  Next time_gathering() {
+    if (request_.is_delivery()) return Next::stop;
+    const Instant now = Clock::now();
+    Duration time = (end_of_turn(now) - now) / 2;  // leaves time for the commit
+    if (!exchange_.body_finished() && !pending_->has_ended() && is_grpc_call(exchange_))
+      time = std::min<Duration>(time, limits::duplex_gather_time);
+    else if (!awaits_first_message(pending_->head.get(), pending_->body, bool(turn_.request().repeat)))
+      time = std::min<Duration>(time, limits::answer_gather_time);
+    gather_timer_.at(now + time);
+    return Next::stop;
+  }
+
+  // Called when the whole response is buffered. Over HTTP/2 the app may respond before the frame that ends
+  // the request body has arrived. With an Idempotency-Key the commit waits for that frame, because a repeat
+  // is recognised by the digest of the complete body.
+  Next gathered_all() {
+    const auto& framing = request_.http().framing;
+    const bool has_all =
+        framing.kind == http::BodyKind::length && framing.length == exchange_.request_body().received();
+    if (turn_.request().repeat && !exchange_.body_finished() && (has_all || is_grpc_call(exchange_)))
+      return time_gathering();
+    return end_gathering(Replayable::yes);
+  }
+
+  Next end_gathering(Replayable replayable) {
+    turn_.gathering_ended();
+    gather_timer_.cancel();
+    http::ResponseHead& head = pending_->head.get();
+    // State fields in trailers count only for gRPC. Other responses must have them in the head.
+    const bool takes_trailers = pending_->trailers && is_grpc(head.fields);
+    http::Trailers trailers = takes_trailers ? pending_->trailers->get() : http::Trailers();
+    const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
+    auto change = value_.take_change(head, trailers, failed);
+    if (!change) return answer(change.error());
+    if (takes_trailers) {
+      http::OwnedTrailers rest;
+      rest.assign(trailers);
+      pending_->trailers = std::move(rest);
+    }
+    // A response that changes the state is always stored, because a second run would change the state again.
+    if (turn_.request().repeat && !failed &&
+        (*change || is_stored_unchanged(head.status, *turn_.seen(), context_.config.state.answers_per_key))) {
+      if (!*change) change->emplace();
+      (*change)->response = replay_.record(*pending_, replayable);
+      pending_->repeat = repeat_note(replayable);
+    }
+    commit_pending(*change);
+    return Next::stop;
+  }
+
+  // --- the commit result
+
+  // Ends the turn. On a conflict this function retries or fails the request, so the caller must stop.
+  End commit(const std::optional<keys::Change>& change) {
+    waits_.stop_watching();
+    const keys::Committed committed = lease_.commit(change ? &*change : nullptr);
+    const End end = turn_.committed(committed);
+    switch (end) {
+      case End::pass_on: transaction_.confirm(); break;
+      case End::wait: timing_.enter(obs::Step::commit); break;
+      case End::run_again: run_again(); break;
+      case End::fail:
+        answer(committed == keys::Committed::caller_is_stale ? stale_caller() : value_changed_twice());
+    }
+    return end;
+  }
+
+  void commit_pending(const std::optional<keys::Change>& change) {
+    if (commit(change) == End::pass_on) pass_on();
+  }
+
+  void on_settled(const keys::Settled& settled) override {
+    const End end = turn_.settled(settled.result);
+    if (end == End::run_again) return run_again();
+    if (end == End::fail) return exchange_.answer(not_committed(context_, request_.key, settled));
+    transaction_.confirm();
+    pass_on();
+    exchange_.attempt().more_reply();  // not in pass_on(), which may run inside an Upstream callback
+  }
+
+  void pass_on() {
+    const auto pending = take_pending();
+    Response response{.head = pending->head.get(), .end = pending->is_bodyless, .repeat = pending->repeat};
+    if (drop_if_unwanted(response) == Next::go) exchange_.resume(*this, response);
+    if (exchange_.active() && !pending->body.empty()) exchange_.reply_body(pending->body);
+    if (!exchange_.active()) return;
+    if (pending->is_broken) return exchange_.reply_broken();
+    if (pending->trailers) exchange_.reply_end(pending->trailers->get());
+  }
+
+  // Drops the response if its client has left. Its change has been handled by now.
+  Next drop_if_unwanted(const Response& response) {
+    if (exchange_.has_client()) return Next::go;
+    if (!lasts_for_body() || response.end || response.head.status == 101) return finish();
+    timing_.enter(obs::Step::response);  // the stages above do not get this response
+    exchange_.divert(this);
+    return Next::stop;
+  }
+
+  Next finish() {
+    exchange_.finish();
+    return Next::stop;
+  }
+
+  // The app's response is based on outdated state. The request is retried if a second run is harmless.
+  void run_again() {
+    take_pending();
+    transaction_.release();
+    exchange_.failed(turn_.conflicted() ? forward::Outcome::outdated : forward::Outcome::maybe_executed,
+                     "the key's state had changed");
+  }
+
+  AffinityStage& affinity_;
+  WaitsStage& waits_;
+  TimingStage& timing_;
+  keys::Turn turn_;
+  keys::TurnLease transaction_{*context_.leases};
+  keys::Lease lease_{*context_.leases, *this};  // is active unless turn_ is idle
+  keys::Lease heir_{*context_.leases, *this};   // never waits, so it gets no events
+  TurnValue value_{exchange_, turn_, lease_, transaction_, affinity_, timing_};
+  Replay replay_{exchange_, turn_, timing_, [this](WholeResponse stored) { send_stored(std::move(stored)); }};
+  std::unique_ptr<Pending> pending_;  // null: no response waits
+  std::string chain_;                 // the value of Ringside-Call-Chain
+  net::Timer check_{context_.timers, [this] { check(); }};
+  // Limits the gathering. When it fires, an incomplete response counts as a stream.
+  net::Timer gather_timer_{context_.timers, [this] {
+                             end_gathering(pending_->has_ended() ? Replayable::yes : Replayable::stream);
+                           }};
+  net::Timer resume_{context_.timers, [this] { exchange_.attempt().more_reply(); }};
+};
+
+}  // namespace ringside::worker
