@@ -25,6 +25,9 @@ net: {io: epoll}
 security: {insecure: true}
 routes:
   - {match: "/keys/{key}/**", key: "{key}"}
+)";
+// With such a route a member hands all its keys over in another way, so only some plans have them.
+constexpr std::string_view routes_that_stay = R"(
   - {match: "/stay/{key}/**", key: "{key}", stay: 3s}
   - match: "/learn/**"
     key: "{path ~ ^/learn/keys/([^/]+)}"
@@ -94,10 +97,12 @@ void Cluster::start_daemon(Member& member) {
 }
 
 void Cluster::run_daemon(Member& member) {
+  std::string file(configuration);
+  if (plan_.has(Work::stay) || plan_.has(Work::learn)) file += routes_that_stay;
   app::Surroundings surroundings{.arguments = {"-c", "simulated.yaml", "--name", member.host.name,
                                                "--listen-peer", peer_address(member.index), "--workers",
                                                std::to_string(plan_.workers), "--state-store", store_file_},
-                                 .read_file = [](const std::string&) { return std::string(configuration); },
+                                 .read_file = [file](const std::string&) { return file; },
                                  .connect_store = std::bind_front(remote_store, std::cref(member.store))};
   for (const Member& seed : members_)
     surroundings.arguments.insert(surroundings.arguments.end(), {"--join", peer_address(seed.index)});

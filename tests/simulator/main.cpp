@@ -56,7 +56,7 @@ void measure_speed() {
                              .tasks_a_second = 22,
                              .network = {1ms, 1 << 20},
                              .store_latency = 1ms,
-                             .work = ~0ULL}));
+                             .work = ~(1ULL << static_cast<int>(Work::few_writes))}));
   std::ranges::sort(runs, {}, &Outcome::real_for_load);
   const Outcome& median = runs[runs.size() / 2];
   std::cout << "5 members, " << median.requests / (load / 1s)

@@ -38,8 +38,8 @@ Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
     fault.members = all;
   else
     fault.members.set(rng.below(members));
-  if (kind == join || ((kind == restart || kind == kill || kind == power_loss) && rng.chance(1, 4)))
-    fault.lasts = forever;
+  const bool may_last = kind == restart || kind == kill || kind == power_loss;
+  if (kind == join || (may_last && rng.chance(1, kind == power_loss ? 2 : 4))) fault.lasts = forever;
   return fault;
 }
 
@@ -65,6 +65,9 @@ Plan draw_plan(std::uint64_t seed) {
             .clock_error = one_of<Duration>(rng, {0s, 200ms, 10min}),
             .work = rng.next()};
 
+  if (rng.chance(1, 3))
+    for (const Work kind : {Work::stay, Work::learn}) plan.work.reset(static_cast<std::size_t>(kind));
+
   // A third of the seeds have only planned changes, because most is promised for those.
   std::vector<Fault::Kind> kinds;
   const std::size_t choices =
@@ -72,7 +75,7 @@ Plan draw_plan(std::uint64_t seed) {
   for (auto left = 1 + rng.below(4); left > 0; --left)
     kinds.push_back(static_cast<Fault::Kind>(rng.below(choices)));
   std::size_t members = plan.members;
-  for (auto left = rng.below(9); left > 0; --left) {
+  for (auto left = rng.below(13); left > 0; --left) {
     const Fault::Kind kind = kinds[rng.below(kinds.size())];
     Fault fault = draw_fault(rng, kind, members);
     // The second of two faults often meets what the first has begun.
