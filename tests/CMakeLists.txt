@@ -30,6 +30,7 @@ add_subdirectory(simulator)
 
 # What CTest runs. scripts/test chooses by label.
 set(RINGSIDE_FUZZ_SECONDS 30 CACHE STRING "For how long CTest runs each fuzz target")
+set(RINGSIDE_SIMULATOR_SECONDS 60 CACHE STRING "For how long CTest runs the simulator of whole daemons")
 set(patient nice -n 19)  # leaves the processors to the tests that wait for real clocks
 
 # check(NAME LABELS SECONDS COMMAND...): a command that runs in the root of the checkout, and passes with exit code 0.
@@ -61,7 +62,13 @@ foreach(name test_proto test_service test_fuzz)
   cases(${name} unit ${patient} $<TARGET_FILE:${name}>)
 endforeach()
 
+# The seeds are fixed, so that a change is not judged by luck or by the speed of the machine.
+set(daemons $<TARGET_FILE:ringside_simulator>)
+set(daemons_for_a_while ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
+
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
+  check(whole_daemons optimised 1800 ${daemons_for_a_while})
+  check(whole_daemons_same_twice optimised 1800 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
   cases(test_core optimised ${patient} $<TARGET_FILE:test_core>)
   cases(test_core_slow nightly ${patient} $<TARGET_FILE:test_core> "[.]")  # the hidden cases
   cases(test_allocations optimised $<TARGET_FILE:test_allocations>)  # short, and its workers have real clocks
@@ -92,6 +99,9 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   check(overload alone 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
   check(demo alone 600 ${CMAKE_SOURCE_DIR}/scripts/demo)
 else()
+  check(whole_daemons unit 1800 ${daemons_for_a_while})
+  check(whole_daemons_same_as_release unit 1800 ${patient} tests/simulator/same_traces.sh ${daemons}
+        ${CMAKE_BINARY_DIR}/../release/ringside_simulator)
   cases(test_core unit ${patient} $<TARGET_FILE:test_core>)
 endif()
 

@@ -103,6 +103,8 @@ PARTS = {
     "nemesis-patroni": Part("200 faults of members, etcd and Patroni in synchronous mode: nothing confirmed is lost",
                             ["scripts/dev", "nemesis", "patroni", "--faults", "200"]),
     "seeds": Part("5,000 simulated clusters with faults, of seeds that no other night had", ["scripts/dev", "seeds", "5000"]),
+    "simulator": Part("whole daemons in virtual time for an hour, with seeds that no other night had",
+                      ["scripts/dev", "simulator", "--seed", str(int(time.time())), "--seconds", "3600"]),
     "budgets": Part("1,000 simulated members: how soon they agree, and what gossip costs, also while they come and go",
                     ["scripts/dev", "budgets", "--nightly"]),
     "mutations": Part("whether the simulator finds the faults planted in the core", ["scripts/dev", "sim", "--mutations"]),

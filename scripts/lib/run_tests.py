@@ -35,10 +35,10 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve()
 RESULTS = BUILDS / "results"
 UNIT_TESTS = ["test_proto", "test_state", "test_service", "test_net", "test_fuzz"]  # and test_core, which wants an optimised build
-OPTIMISED = ["test_core", "test_allocations", "ringside_sim_tool"]
+OPTIMISED = ["test_core", "test_allocations", "ringside_sim_tool", "ringside_simulator"]
 BENCHMARKS = ["bench_actor_app", "bench_app", "bench_load", "bench_open_load", "bench_relay", "bench_ring", "bench_ring_change",
               "bench_tchannel_app", "bench_tchannel_load"]
-SANITIZED = {"asan": [*UNIT_TESTS, "test_core", "fuzzers", "ringside"], "tsan": ["ringside"]}
+SANITIZED = {"asan": [*UNIT_TESTS, "test_core", "fuzzers", "ringside", "ringside_simulator"], "tsan": ["ringside"]}
 PATIENT = ["nice", "-n", "19"]
 
 found = []  # the results of all steps
@@ -85,6 +85,10 @@ def configure(preset, *settings):
     dapr = f"-DRINGSIDE_DAPR={'OFF' if os.environ.get('RINGSIDE_WITHOUT_DAPR') else 'ON'}"
     shutil.rmtree(BUILDS / preset / "catch", ignore_errors=True)  # results of an earlier run; CMake makes the folder again
     return prepare(f"configure {preset}", ["cmake", "--preset", preset, "-B", BUILDS / preset, werror, dapr, *settings])
+
+
+def simulator_time(everything):
+    return f"-DRINGSIDE_SIMULATOR_SECONDS={180 if everything else 60}"
 
 
 def build(preset, targets, under=()):
@@ -148,7 +152,7 @@ def plain_units():
 
 
 def sanitized_build(preset, fuzz_seconds):
-    return configure(preset, f"-DRINGSIDE_FUZZ_SECONDS={fuzz_seconds}") and build(preset, SANITIZED[preset], PATIENT)
+    return configure(preset, f"-DRINGSIDE_FUZZ_SECONDS={fuzz_seconds}", simulator_time(True)) and build(preset, SANITIZED[preset], PATIENT)
 
 
 def sanitized_units(built):
@@ -180,7 +184,7 @@ def run_steps(everything, nightly, fuzz_seconds):
     by_day = "" if nightly else " and not nightly"
     with ThreadPoolExecutor(1) as beside:
         peers = beside.submit(missing_peers)
-        configured = configure("release")
+        configured = configure("release", simulator_time(everything))
         others = [beside.submit(ctest, "release", "style")] if configured else []
         released = configured and build("release", ["ringside", "ringside_pages"])
         if released and everything:  # the sanitized builds have the other unit tests

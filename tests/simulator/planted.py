@@ -52,7 +52,13 @@ def main():
         parser.error(f"the faults have the numbers 1 to {len(FAULTS)}")
     copy = BUILDS / "planted-simulator"
     tree = copy / "build" / "release"  # the same relative paths as in the project, so that the compiler's cache has most files
-    copy_sources(copy, planted_files())
+    # The build joins files by their sizes. Each keeps its size, so that only one group is compiled again.
+    stubs = {}
+    for path, text in planted_files().items():
+        (copy / "planted" / path).parent.mkdir(parents=True, exist_ok=True)
+        (copy / "planted" / path).write_text(text)
+        stubs[path] = f'#include "planted/{path}"\n'.ljust((ROOT / path).stat().st_size)
+    copy_sources(copy, stubs)
     werror = f"-DRINGSIDE_WERROR={'ON' if os.environ.get('CI') else 'OFF'}"
     if (configured := run(["cmake", "--preset", "release", "-B", tree, werror], cwd=copy)).returncode != 0:
         sys.exit(f"planted: {configured.stdout}")
