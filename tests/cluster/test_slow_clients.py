@@ -511,6 +511,13 @@ class Memory(SlowClients):
                 self.send("/json", f'Content-Type: application/json\r\nContent-Length: {MIB}\r\n\r\n{{"x": "' + "x" * size)
         self.assertEqual(self.status("/json", "POST", b'{"x": "' + b"x" * 50 * KIB + b'", "id": "k"}'), 200)
 
+    def test_small_bodies_in_front_of_the_large_ones_keep_no_other_small_one_out(self):
+        self.start_without_turns()
+        for size, count in (1, 64), (1000 * KIB, 70), (30 * KIB, 40):
+            for _ in range(count):
+                self.send("/json", f'Content-Type: application/json\r\nContent-Length: {MIB}\r\n\r\n{{"x": "' + "x" * size)
+        self.assertEqual(self.status("/json", "POST", b'{"x": "' + b"x" * 50 * KIB + b'", "id": "k"}'), 200)
+
     def test_a_call_that_claims_to_be_grpc_has_the_timeouts_of_a_body_if_the_app_speaks_http1(self):
         self.start_without_turns("--forward-idle-timeout", "2s")
         self.connect(http2_start(MIB) + http2_head(1, "POST", "/any/x", False, GRPC) + frame(DATA, 0, 1, b"x"))

@@ -67,6 +67,8 @@ void Clients::learn(const std::string& key) {
 void Clients::use_session(const std::string& key, const std::string& prefix, std::string holder, Time used) {
   for (const Time end = now() + between(rng_, 1s, 12s); now() < end; sleep(between(rng_, 0s, 2s))) {
     const Duration longest = sometimes(Work::long_turns, 5) ? 5000ms : 20ms;
+    if (!holder.empty() && sometimes(Work::messages, 3))
+      send(history_.add({.kind = Operation::Kind::message, .key = key, .delay = Millis(rng_.below(2000))}));
     const bool renews = holder.empty() || rng_.chance(3, 4);
     const Operation& operation = history_.add({Operation::Kind::post, key, {between(rng_, 0s, longest)}});
     const Call& served = route(operation, renews ? prefix : "");

@@ -133,7 +133,8 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
 }
 
 // If the memory is used up, an incomplete body gives way that is old or holds twice as much. The latter matters
-// because HPACK lets a client fill the memory with heads that cost it almost nothing.
+// because HPACK lets a client fill the memory with heads that cost it almost nothing. A small body gets room in any
+// case, from the oldest: only the first bodies are compared, and a client could choose those.
 bool ClientRequest::reserve_for_search(std::size_t bytes) {
   // A large body begins small, and must not displace its equals.
   const http::Framing& framing = search_->head.get().framing;
@@ -145,9 +146,13 @@ bool ClientRequest::reserve_for_search(std::size_t bytes) {
            (other.began < search_->began && Clock::now() - other.began >= limits::stall_time);
   };
   while (!search_->reserve(bytes)) {
-    auto other = context_.open_searches.begin();
-    for (auto left = limits::connections_compared; !gives_way(*other);)
-      if (--left == 0 || ++other == context_.open_searches.end()) return false;
+    auto& all = context_.open_searches;
+    const auto last = std::ranges::next(all.begin(), limits::connections_compared, all.end());
+    auto other = std::find_if(all.begin(), last, gives_way);
+    if (other == last) {
+      other = all.begin();
+      if (needed > limits::replay_bytes || &*other == search_.get()) return false;
+    }
     static_cast<BodySearch&>(*other).request.refuse_search();
   }
   return true;

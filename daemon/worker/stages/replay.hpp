@@ -85,6 +85,9 @@ class Replay final : Upstream {
                       "Send a new request with a new Idempotency-Key if it is to run again.");
     const auto body = http::find(stored.fields, Fingerprint::body_field),
                why = http::find(stored.fields, repeat_field);
+    if (!body && !why)
+      return not_kept("the stored answer is damaged",
+                      "Read what the request has changed with another request.");
     if (http::find(stored.fields, Fingerprint::credentials_field) != fingerprint_->credentials())
       return not_kept(
           "a request with this Idempotency-Key and other headers, which may be credentials, has been "

@@ -208,7 +208,7 @@ class World final : Cluster {
     at_owner(account, [=, this](Member& owner) { serve(owner, {account}); });
   }
 
-  // --- turns, as in the stages TurnStage, StateStage, TurnStage and StateApiStage
+  // --- turns, as in the stages TurnStage and StateApiStage
 
   void serve(Member& member, const Request& request) {
     if (!member.owns(request.account)) return request.reply(End::moved);
