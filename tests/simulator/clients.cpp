@@ -9,7 +9,8 @@ namespace {
 using Kind = Operation::Kind;
 using std::to_string;
 
-constexpr int tasks_per_key = 3;  // so that no queue is long enough to excuse a failure
+// No queue gets long enough to excuse a failure. Reads have more room, so that they go on during a long turn.
+constexpr int tasks_per_key = 3, reads_per_key = 20;
 constexpr std::size_t keys_with_stream = 3;
 constexpr Time last_try = Plan::load_ends + 2 * healing_time;
 
@@ -69,7 +70,7 @@ void Clients::make_load() {
   for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.tasks_a_second))) {
     const Choice choice = choices[rng_.below(choices.size())];
     const std::string key = choice.is_story ? "story" + to_string(tasks_.size()) : any_key();
-    if (busy_[key] == tasks_per_key) continue;
+    if (busy_[key] >= (choice.task == &Clients::get ? reads_per_key : tasks_per_key)) continue;
     ++busy_[key];
     start([this, choice, key] {
       (this->*choice.task)(key);

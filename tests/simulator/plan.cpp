@@ -68,12 +68,15 @@ Plan draw_plan(std::uint64_t seed) {
   if (rng.chance(1, 3))
     for (const Work kind : {Work::stay, Work::learn}) plan.work.reset(static_cast<std::size_t>(kind));
 
-  // A third of the seeds have only planned changes, because most is promised for those.
-  std::vector<Fault::Kind> kinds;
-  const std::size_t choices =
-      rng.chance(1, 3) ? static_cast<std::size_t>(Fault::Kind::drain) + 1 : Fault::kinds;
-  for (auto left = 1 + rng.below(4); left > 0; --left)
-    kinds.push_back(static_cast<Fault::Kind>(rng.below(choices)));
+  // A third of the seeds have only planned changes, because most is promised for those. The others mix
+  // failures into them. A pause is the most common failure of real hosts.
+  constexpr std::size_t planned = static_cast<std::size_t>(Fault::Kind::drain) + 1;
+  const bool has_failures = rng.chance(2, 3);
+  std::vector<Fault::Kind> kinds{static_cast<Fault::Kind>(rng.below(planned))};
+  if (has_failures && rng.chance(1, 3)) kinds.push_back(Fault::Kind::pause);
+  for (auto left = 1 + rng.below(3); left > 0; --left)
+    kinds.push_back(static_cast<Fault::Kind>(has_failures ? planned + rng.below(Fault::kinds - planned)
+                                                          : rng.below(planned)));
   std::size_t members = plan.members;
   for (auto left = rng.below(13); left > 0; --left) {
     const Fault::Kind kind = kinds[rng.below(kinds.size())];
