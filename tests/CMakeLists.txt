@@ -62,7 +62,7 @@ foreach(name test_proto test_service test_fuzz)
   cases(${name} unit ${patient} $<TARGET_FILE:${name}>)
 endforeach()
 
-# The seeds are fixed, so that a change is not judged by luck or by the speed of the machine.
+# The seeds are fixed, so that a change is not judged by luck. A slow machine gets through fewer of them.
 set(daemons $<TARGET_FILE:ringside_simulator>)
 set(daemons_for_a_while ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
 

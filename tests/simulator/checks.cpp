@@ -92,6 +92,13 @@ class Judge {
                " returned " + call->response.body + ", which was never stored");
         continue;
       }
+      const bool is_foreign = value == 0 ? writes
+                              : writes   ? history_.run(value).operation != operation.id
+                                         : operation_of(history_.run(value)).key != call->key;
+      if (is_foreign) {
+        report("wrong_response", *call, " returned " + call->response.body + ", which is another's result");
+        continue;
+      }
       const std::size_t position = value == 0 ? 0 : positions_[value];
       const Call* newest = nullptr;
       std::size_t least = position;
@@ -102,7 +109,7 @@ class Judge {
       if (newest == nullptr) continue;
       // A write cannot get here: a later value has seen it, and so was returned after it had begun.
       const Run& missed = *key.commits.at(least - 1);
-      report_outdated(history_, *call, {missed.span.begin, newest->span.end}, name_of(missed));
+      report_outdated(history_, *call, {missed.span.begin, newest->span.end}, missed.host, name_of(missed));
     }
   }
 
@@ -116,7 +123,12 @@ class Judge {
         const auto is_read = [&](const Run* each) {
           return operation_of(*each).kind == Operation::Kind::get;
         };
-        if ((is_read(run) && is_read(other)) || history_.has_failure(both)) continue;
+        if (is_read(run) && is_read(other)) continue;
+        // A fault of the store gives no app two turns of a key.
+        const auto excuses = [&](const Fault& fault) {
+          return !fault.is_planned() && (run->host != other->host || !fault.is_of_store());
+        };
+        if (history_.has_fault(both, excuses)) continue;
         const bool is_move =
             run->host != other->host && history_.has_move(both) && both.end - both.begin > handover_wait;
         report(is_move ? "long_turn_overlaps_in_move" : "turns_overlap", *run,
@@ -203,10 +215,16 @@ class Judge {
     if (!call.has_failed() || call.client_left || is_late || call.span.end == forever ||
         history_.has_failure(call.span))
       return;
-    if (error == "deadlock" && call.caller != 0) return;  // the scripts of two keys may call each other
+    if (error == "deadlock" && call.caller != 0 && call.operation != 0 &&
+        history_.operation(call.operation).has_turn)
+      return;  // the scripts of two keys may call each other
+    const auto is_long = [&](const Run* run) {
+      return run->span.overlaps(call.span) && run->span.end - run->span.begin > handover_wait / 2;
+    };
     // A repeat that meets a second conflict gets 502 with these words.
     const bool is_conflict = call.response.body.find("the key's state had changed") != std::string::npos &&
-                             history_.has_move(call.span);
+                             history_.has_move(call.span) &&
+                             std::ranges::any_of(keys_[call.key].runs, is_long);
     report(is_conflict ? "conflict_in_move" : "request_failed", call,
            ": " + call.response.outcome() + " " + call.response.body);
   }
@@ -228,21 +246,21 @@ void check_history(History& history, const std::function<std::string(const std::
   Judge(history, has_settled).check(stored_value);
 }
 
-void report_outdated(History& history, const Call& read, Span write, const std::string& what) {
+void report_outdated(History& history, const Call& read, Span write, const std::string& writer,
+                     const std::string& what) {
   const std::string owner = read.response.field("ringside-owner");
+  // A statement that has begun during the fault fails up to 3 s later, and the next try follows a pause.
   for (const auto& [fault, span] : history.faults)
-    for (std::size_t i = 0; i < most_members; ++i)
-      // A statement that has begun during the fault fails up to 3 s later, and the next try follows a pause.
-      if (fault.is_of_store() && fault.members[i] && member_name(i) == owner &&
-          read.span.overlaps({span.begin, span.end + 5s}))
-        return;
+    if (fault.is_of_store() && fault.hits(owner) && read.span.overlaps({span.begin, span.end + 5s})) return;
   // After a long pause the others have declared the member faulty, as in a split.
   const auto splits = [](const Fault& fault) {
     return fault.is_silence() && (fault.kind != Fault::Kind::pause || fault.lasts > 5s);
   };
-  const char* const check = history.has_fault(write, splits) ? "outdated_read_in_split"
-                            : history.has_move(write)        ? "outdated_read_after_handover"
-                                                             : "outdated_read";
+  const bool has_two_owners = owner != writer && history.has_move({Plan::load_begins, write.end});
+  const char* const check = !has_two_owners                    ? "outdated_read"
+                            : history.has_fault(write, splits) ? "outdated_read_in_split"
+                            : history.has_move(write)          ? "outdated_read_after_handover"
+                                                               : "outdated_read";
   history.violations.push_back(
       {check, read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});
 }

@@ -102,7 +102,11 @@ const Call* Clients::try_all_keys() {
 void Clients::finish_streams() {
   for (auto& [key, stream] : history_.streams) {
     insist({key}, {"POST", "/v1/stream/" + key, {{"stream-closed", "true"}}});
-    stream.contents = insist({key}, {"GET", "/v1/stream/" + key}).response.body;
+    const HttpMessage& read = insist({key}, {"GET", "/v1/stream/" + key}).response;
+    if (read.is_success())
+      stream.contents = read.body;
+    else
+      report("not_healed", key, "its stream gives " + read.outcome());
   }
   const Time deadline = now() + 30s;
   for (Thread* reader : readers_)

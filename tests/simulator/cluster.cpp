@@ -115,9 +115,15 @@ void Cluster::run_daemon(Member& member) {
     scheduler_.spawn(member.daemon->process,
                      [&, number] { boost::asio::post(io, [&, number] { daemon->on_signal(number); }); });
   };
-  if (!daemon->serve())
-    history_.violations.push_back({"daemon_failed", "", now(), member.host.name + " has failed"});
+  if (!daemon->serve() || !member.is_out)
+    history_.violations.push_back(
+        {"daemon_failed", "", now(), member.host.name + " has failed, or has left by itself"});
   member.send_signal = nullptr;
+}
+
+void Cluster::terminate(Member& member) {
+  member.is_out = true;
+  member.send_signal(SIGTERM);
 }
 
 void Cluster::await_exit(Member& member) {
@@ -130,7 +136,7 @@ void Cluster::await_exit(Member& member) {
 
 void Cluster::stop() {
   for (Member& member : members_)
-    if (member.runs()) member.send_signal(SIGTERM);
+    if (member.runs()) terminate(member);
   for (Member& member : members_)
     if (member.runs()) await_exit(member);
 }
@@ -181,8 +187,10 @@ void Cluster::play(Fault fault) {
 }
 
 bool Cluster::is_spared(const Member& member, const Fault& fault) const {
-  if (fault.kind == Fault::Kind::pause) return !member.runs();
-  if (fault.kind == Fault::Kind::join || fault.is_silence() || fault.is_of_store()) return false;
+  if (fault.kind == Fault::Kind::join) return false;
+  if (!member.runs()) return true;
+  if (fault.kind == Fault::Kind::pause) return member.daemon->process.state == Process::State::paused;
+  if (fault.is_silence() || fault.is_of_store()) return false;
   const auto remains = [&](const Member& other) {
     return &other != &member && !other.is_out && other.is_ready;
   };
@@ -197,7 +205,7 @@ void Cluster::begin(Member& member, const Fault& fault) {
       spawn([this, &member] { check_readiness(member); });
       start_app(member);
       return start_daemon(member);
-    case restart: return member.send_signal(SIGTERM);
+    case restart: return terminate(member);
     case drain: return order_drain(member, "POST");
     case kill: return scheduler_.kill(member.daemon->process);
     case power_loss:
@@ -240,7 +248,11 @@ void Cluster::end(Member& member, const Fault& fault) {
 
 // A daemon that has just started does not listen yet.
 void Cluster::order_drain(const Member& member, const std::string& method) {
-  while (!fetch({member.host.ip, api_port}, {method, "/v1/drain"}, 5min).is_complete) sleep(100ms);
+  HttpMessage response;
+  while (!(response = fetch({member.host.ip, api_port}, {method, "/v1/drain"}, 5min)).is_complete)
+    sleep(100ms);
+  if (!response.is_success())
+    history_.violations.push_back({"request_failed", "", now(), method + " /v1/drain: " + response.body});
 }
 
 // Clients and the store reach both sides.

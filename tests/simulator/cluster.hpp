@@ -35,12 +35,13 @@ class Cluster {
   void start_app(Member&);
   void start_daemon(Member&);
   void run_daemon(Member&);
+  void terminate(Member&);
   void await_exit(Member&);
   void check_readiness(Member&);
   [[nodiscard]] bool is_spared(const Member&, const Fault&) const;
   void begin(Member&, const Fault&);
   void end(Member&, const Fault&);
-  static void order_drain(const Member&, const std::string& method);
+  void order_drain(const Member&, const std::string& method);
   void change_links(const Member&, const Fault&, void (Network::*)(const Host&, const Host&));
 
   const Plan& plan_;

@@ -12,6 +12,15 @@ Id id_in(std::string_view text) {
   return id;
 }
 
+bool Call::has_failed() const {
+  if (!response.is_complete) return true;
+  const auto is = [this](std::string_view start) { return request.starts_with(start); };
+  if (response.status == 404)
+    return !is("GET /v1/state/") && !is("GET /v1/stream/") && !is("DELETE /v1/messages/");
+  if (response.status == 412) return !is("PUT /v1/state/");
+  return response.fields.contains("ringside-error");
+}
+
 Operation& History::add(Operation operation) {
   operation.id = operations.size() + 1;
   operation.began = now();
@@ -35,7 +44,8 @@ Call& History::call(Call about, Endpoint to, const HttpMessage& request, Duratio
 
 bool History::has_fault(Span span, const std::function<bool(const Fault&)>& is_such) const {
   return std::ranges::any_of(faults, [&](const Played& each) {
-    return is_such(each.fault) && span.overlaps({each.span.begin, each.span.end + healing_time});
+    return is_such(each.fault) &&
+           span.overlaps({each.span.begin, never_healed ? forever : each.span.end + healing_time});
   });
 }
 

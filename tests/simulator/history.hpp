@@ -56,11 +56,8 @@ struct Call {
   bool client_left = false;  // on purpose, before the response
   Id caller = 0;             // the run that has made it; 0: a client
 
-  // No response, or an error of ringside that is no answer to the request as 404 and 412 are.
-  [[nodiscard]] bool has_failed() const {
-    return !response.is_complete ||
-           (response.fields.contains("ringside-error") && response.status != 404 && response.status != 412);
-  }
+  // No response, or an error of ringside. Only the API may say that something is missing, or differs.
+  [[nodiscard]] bool has_failed() const;
   [[nodiscard]] bool had_no_effect() const { return response.field("ringside-executed") == "no"; }
 };
 
@@ -118,6 +115,7 @@ struct History {
   std::deque<Played> faults;
   std::vector<std::pair<Time, std::string>> ring_changes;  // with the member's name
   std::vector<Violation> violations;
+  bool never_healed = false;  // then the effect of each fault lasts, and later failures say nothing new
 };
 
 // How long after its last fault a cluster may take to serve all keys again.

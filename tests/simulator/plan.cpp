@@ -49,6 +49,10 @@ std::string member_name(std::size_t index) {
   return {static_cast<char>('a' + index)};
 }
 
+bool Fault::hits(const std::string& member) const {
+  return !member.empty() && members.test(static_cast<std::size_t>(member.front() - 'a'));
+}
+
 std::string seconds(Duration time) {
   return std::to_string(time / 1s) + "." + std::to_string(1000 + time / 1ms % 1000).substr(1);
 }

@@ -40,6 +40,7 @@ struct Fault {
   Time at;
   Duration lasts;  // may be `forever`
 
+  [[nodiscard]] bool hits(const std::string& member) const;
   [[nodiscard]] bool is_planned() const { return kind <= Kind::drain; }
   [[nodiscard]] bool is_silence() const { return kind >= Kind::pause && kind <= Kind::one_way_cut; }
   [[nodiscard]] bool is_of_store() const { return kind >= Kind::slow_store; }

@@ -51,8 +51,7 @@ class Director {
       clients_.finish_streams();
       if (has_settled) within(idle_time, &Director::leak);
     } else {
-      for (History::Played& each : history_.faults)
-        each.span.end = forever;  // later failures say nothing new
+      history_.never_healed = true;
     }
     cluster_.stop();
     check_history(
@@ -81,14 +80,18 @@ class Director {
 
   Trouble unhealed() {
     const auto running = cluster_.running();
-    const char* const check = running.size() == 1 ? "lone_survivor_not_healed" : "not_healed";
-    for (const Host* host : running)
-      if (const auto metrics = metrics_of(*host);
-          !shows(metrics, "ready", 1) || !shows(metrics, "ring_servers", running.size()))
-        return Violation{check, "", now(), host->name + " is not ready with a ring of the running members"};
+    for (const Host* host : running) {
+      const std::string metrics = metrics_of(*host);
+      const bool is_alone = running.size() == 1 && history_.has_failure({0s, now()});
+      if (!shows(metrics, "ring_servers", running.size()))
+        return Violation{is_alone ? "lone_survivor_not_healed" : "not_healed", "", now(),
+                         "the ring of " + host->name + " is not that of the running members"};
+      if (!shows(metrics, "ready", 1))
+        return Violation{"not_healed", "", now(), host->name + " is not ready"};
+    }
     const Call* const failed = clients_.try_all_keys();
     if (failed == nullptr) return {};
-    return Violation{check, failed->key, now(), failed->request + ": " + failed->response.outcome()};
+    return Violation{"not_healed", failed->key, now(), failed->request + ": " + failed->response.outcome()};
   }
 
   Trouble undelivered() {
@@ -117,6 +120,7 @@ class Director {
 [[noreturn]] void run_as_child(const Plan& plan, bool prints_log, const std::string& folder) noexcept {
   const rlimit limit{processor_seconds, processor_seconds + 1};
   ::setrlimit(RLIMIT_CPU, &limit);
+  ::clearenv();
   Rng rng(~plan.seed);
   Scheduler& scheduler = Scheduler::create(rng.next());
   constexpr Duration since_1970 = 1'800'000'000s;

@@ -29,7 +29,7 @@ void Clients::erase(const std::string& key) {
   for (const std::string& target : {value, stream}) {
     sleep(between(rng_, 0s, 3s));
     if (const Call& read = call({key}, {"GET", target}); read.response.is_success())
-      report_outdated(history_, read, erasure.span, "the erasure");
+      report_outdated(history_, read, erasure.span, erasure.response.field("ringside-owner"), "the erasure");
   }
 }
 
@@ -41,7 +41,7 @@ void Clients::expire(const std::string& key) {
     const Call& read = call({key}, {"GET", "/v1/state/" + key});
     const Duration error = clock_error(history_, read.span);
     if (read.response.status == 404 && read.span.end < put.span.begin + 4s - error)
-      report_outdated(history_, read, put.span, "the PUT");
+      report_outdated(history_, read, put.span, put.response.field("ringside-owner"), "the PUT");
     if (read.response.is_success() && read.span.begin > put.span.end + 4s + error)
       report("expired_value_read", key, "a value with a TTL of 4 s is still there");
   }
@@ -107,14 +107,14 @@ void Clients::repeat_message(const std::string& key) {
   message.promise = Operation::Promise::none;
   if (!sent.response.is_success()) return;
   sleep(8s);
-  const Call& cancelled = insist({key}, {"DELETE", message_path(sent)});
-  if (!history_.is_calm(cancelled.span)) return;
+  insist({key}, {"DELETE", message_path(sent)});
+  if (!history_.is_calm({sent.span.begin, now()})) return;
 
   std::vector<Time> delivered;
   for (const Run& run : history_.runs)
     if (run.operation == message.id && run.status == 200) delivered.push_back(run.span.begin);
-  if (delivered.size() < 3)
-    return report("period_missed", key, "a message came less than three times in 8 periods");
+  if (delivered.size() < (script.failing_runs == 0 ? 8 : 4))
+    return report("period_missed", key, "a message has skipped some of 8 periods");
   // The second delivery may have waited for the first.
   const Time origin = sent.span.begin - clock_error(history_, sent.span);
   for (const Time at : std::span(delivered).subspan(2))

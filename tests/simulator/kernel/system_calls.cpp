@@ -2,11 +2,13 @@
 // named in a REPLACE to this file (ld --wrap; CMakeLists.txt reads the names here). Shared libraries, such as SQLite,
 // keep the real functions. So does code outside a simulated thread, and a call for a real descriptor.
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
 
@@ -126,6 +128,25 @@ REPLACE(_ZNSt13random_device9_M_getvalEv, unsigned, void*) {
 REPLACE(RAND_bytes, int, unsigned char* bytes, int count) {
   std::generate_n(bytes, count, [] { return static_cast<unsigned char>(this_process().chance.next()); });
   return 1;
+}
+
+// --- the host
+
+REPLACE(getrlimit, int, int resource, rlimit* limit) {
+  if (!is_simulated()) return __real_getrlimit(resource, limit);
+  *limit = {65536, 65536};
+  return 0;
+}
+
+REPLACE(gethostname, int, char* name, std::size_t room) {
+  if (!is_simulated()) return __real_gethostname(name, room);
+  name[this_process().host.name.copy(name, room - 1)] = '\0';
+  return 0;
+}
+
+// Like sock_diag(7), it needs a netlink socket.
+REPLACE(getifaddrs, int, ifaddrs**) {
+  return with_errno(-EAFNOSUPPORT);
 }
 
 REPLACE(getpid, pid_t, void) {
