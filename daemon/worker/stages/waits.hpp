@@ -8,6 +8,7 @@
 // running call waits for everything that its own calls wait for.
 #pragma once
 
+#include "daemon/base/hex.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/worker/stages/app_slot.hpp"
@@ -72,7 +73,7 @@ class WaitsStage final : public Stage {
   void check() {
     keys::KeyService& service = *context_.key_service;
     const bool waits = forwarding_.is<forward::AwaitingKey>();
-    const auto paths = waits ? service.waits_for(request_.key) : service.waits_of(call_->ticket);
+    const auto paths = waits ? awaited_turns() : service.waits_of(call_->ticket);
     if (waits && refuse_if_deadlocked(paths) == Next::stop) return;
     report(write_waits(paths));
     // report() stops after limits::deadlock_changes updates, so checks slow down once half of those are used.
@@ -80,6 +81,16 @@ class WaitsStage final : public Stage {
     call_->pause = std::min<Duration>(
         2 * call_->pause, saves ? Duration(limits::deadlock_check_longest) : limits::deadlock_check_usual);
     call_->next_check.after(call_->is_in_deadlock ? limits::deadlock_check : call_->pause);
+  }
+
+  // A call that comes back to the key of one of its callers needs no turn. It may still wait for the key's row.
+  [[nodiscard]] keys::WaitPaths awaited_turns() const {
+    auto paths = context_.key_service->waits_for(request_.key);
+    const auto begins_with_caller = [this](const keys::WaitPath& path) {
+      return request_.metadata.callers.find(hex(path.front().ticket, 16)) != std::string::npos;
+    };
+    if (std::ranges::any_of(paths, begins_with_caller)) paths.clear();
+    return paths;
   }
 
   // Two consecutive checks must find the deadlock: a call that has just resumed may still seem to wait.

@@ -60,4 +60,14 @@ TEST_CASE("of two calls that wait for each other's key, one is refused and the o
   CHECK(rig.held() == "");
 }
 
+TEST_CASE("a call that comes back to its caller's key and waits for the row is in no deadlock") {
+  Rig rig(with_turns);
+  rig.send({.key = "x"});
+  const std::string chain = rig.at(0)["Ringside-Call-Chain"];
+  rig.service.set_handover({"x"}, keys::Handover::awaited);
+  Caller& back = rig.send({.key = "x", .fields = {{"Ringside-Call-Chain", chain}}});
+  rig.run_until([&] { return back.ended || rig.metrics.streams.value() == 1; });  // it has waited long
+  CHECK_FALSE(back.ended);
+}
+
 }  // namespace waits_test
