@@ -215,9 +215,13 @@ class Judge {
     if (!call.has_failed() || call.client_left || is_late || call.span.end == forever ||
         history_.has_failure(call.span))
       return;
-    if (error == "deadlock" && call.caller != 0 && call.operation != 0 &&
-        history_.operation(call.operation).has_turn)
-      return;  // the scripts of two keys may call each other
+    if (error == "deadlock" && call.caller != 0 && call.operation != 0) {
+      if (history_.operation(call.operation).has_turn) return;  // the scripts of two keys may call each other
+      const Run* turn = &history_.run(call.caller);
+      if (operation_of(*turn).key != call.key) turn = &history_.run(operation_of(*turn).parent);
+      if (turn->host != call.response.field("ringside-owner"))
+        return report("deadlock_in_move", call, " comes back to the key of " + name_of(*turn));
+    }
     const auto is_long = [&](const Run* run) {
       return run->span.overlaps(call.span) && run->span.end - run->span.begin > handover_wait / 2;
     };
