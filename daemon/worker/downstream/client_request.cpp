@@ -99,7 +99,8 @@ void ClientRequest::search(std::string_view data) {
   const std::size_t before = text.size(), after = before + data.size();
   if (after > text.capacity()) {
     // The limit counts the capacity. That is a power of two, so that other bodies can use the blocks that are freed.
-    const std::size_t capacity = after > limits::key_body_bytes ? after : std::bit_ceil(after);
+    // Little follows once the body is long enough, but that may come in tiny pieces.
+    const std::size_t capacity = after > limits::key_body_bytes ? after + after / 16 : std::bit_ceil(after);
     if (!reserve_for_search(capacity - text.capacity())) return refuse_search();
     text.reserve(capacity);
   }
