@@ -16,6 +16,14 @@ sys.path.append(str(ROOT / "scripts" / "lib"))
 from mutations import BUILDS, build, copy_sources, run  # noqa: E402
 
 SECONDS = 60
+# The variable is read before main(), because the simulator clears its environment.
+SELECTION = """#ifndef HAS_PLANTED_FAULT
+#define HAS_PLANTED_FAULT
+#pragma GCC diagnostic ignored "-Wunused-variable"
+#include <cstdlib>
+inline const int planted_fault = std::atoi(std::getenv("PLANTED_FAULT"));
+#endif
+"""
 FORGET = ("worker/exchange/attempt.hpp", "  void cancel() {\n", "  void forget() { if (active()) upstream_->release(); }\n  void cancel() {\n")
 
 # What is wrong, and its edits: the file in daemon, the text that is there, and the text that replaces it. PLANTED is true
@@ -70,16 +78,16 @@ FAULTS = {
 }
 
 
-def planted_files():
-    """The text of each file that has faults, by its path from the root."""
+def planted_files(first=1):
+    """The text of each file that has faults, by its path from the root. `first` is the number of the first fault."""
     files = {}
-    for number, (title, edits) in enumerate(FAULTS.items(), 1):
+    for number, (title, edits) in enumerate(FAULTS.items(), first):
         for name, there, planted in edits:
             path = f"daemon/{name}"
-            text = files.get(path) or "#include <cstdlib>\n" + (ROOT / path).read_text()
+            text = files.get(path) or SELECTION + (ROOT / path).read_text()
             if text.count(there) != 1:
                 sys.exit(f"planted: '{title}' fits {text.count(there)} places in {path}; bring the list up to date")
-            files[path] = text.replace(there, planted.replace("PLANTED", f'(std::atoi(std::getenv("PLANTED_FAULT")) == {number})'))
+            files[path] = text.replace(there, planted.replace("PLANTED", f"(planted_fault == {number})"))
     return files
 
 

@@ -13,33 +13,34 @@ import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.append(str(ROOT / "scripts" / "lib"))
+sys.path += [str(ROOT / "scripts" / "lib"), str(ROOT)]
 from mutations import BUILDS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run  # noqa: E402
+from tests.monkey import planted as monkey  # noqa: E402
 
 FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS]
-SELECTED = '[] { static const int number = std::atoi(std::getenv("PLANTED_FAULT")); return number; }()'
+TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS]
 
 
-def body_around(text, place):
-    """The start and end of the body of the function that has this place. Its definition must not be indented."""
+def function_around(text, place):
+    """The head and the body of the function that has this place. Its definition must not be indented."""
     head = [found.start() for found in re.finditer(r"^[\w\[]", text[:place], re.MULTILINE)][-1]
-    return text.index("{\n", head) + 2, text.index("\n}\n", place) + 1
+    body = text.index("{\n", head) + 2
+    return text[head:body], text[body:text.index("\n}\n", place) + 1]
 
 
 def planted_files():
     """The text of each file that has faults, by its path from the root. A function has a copy of its body for each of its faults."""
-    variants = collections.defaultdict(lambda: collections.defaultdict(str))
+    variants = collections.defaultdict(str)
     for number, (_, name, there, planted) in enumerate(FAULTS, 1):
         path = f"daemon/keys/{name}"
         text = (ROOT / path).read_text()
-        start, end = body_around(text, text.index(there))
-        variants[path][start, end] += f"if ({SELECTED} == {number}) {{\n{text[start:end].replace(there, planted)}}} else "
-    files = {}
-    for path, bodies in variants.items():
-        text = (ROOT / path).read_text()
-        for (start, end), faulty in sorted(bodies.items(), reverse=True):
-            text = f"{text[:start]}{faulty}{{\n{text[start:end]}}}\n{text[end:]}"
-        files[path] = '#include <cstdlib>\n#pragma GCC diagnostic ignored "-Wunused-variable"\n' + text
+        head, body = function_around(text, text.index(there))
+        variants[path, head] += f"if (planted_fault == {number}) {{\n{body.replace(there, planted)}}} else "
+    files = monkey.planted_files(len(FAULTS) + 1)
+    for (path, head), faulty in variants.items():
+        text = files.get(path) or monkey.SELECTION + (ROOT / path).read_text()
+        _, body = function_around(text, text.index(head) + len(head))
+        files[path] = text.replace(head + body, f"{head}{faulty}{{\n{body}}}\n")
     return files
 
 
@@ -48,15 +49,17 @@ def main():
     parser.add_argument("numbers", nargs="*", type=int, help="only these faults; 0 is the run without a fault (all)")
     parser.add_argument("--count", type=int, default=300, help="seeds for each fault (300)")
     options = parser.parse_args()
-    if any(not 0 <= number <= len(FAULTS) for number in options.numbers):
-        parser.error(f"the faults have the numbers 1 to {len(FAULTS)}")
+    if any(not 0 <= number <= len(TITLES) for number in options.numbers):
+        parser.error(f"the faults have the numbers 1 to {len(TITLES)}")
     copy = BUILDS / "planted-simulator"
     tree = copy / "build" / "release"  # the same relative paths as in the project, so that the compiler's cache has most files
     # The build joins files by their sizes. Each keeps its size, so that only one group is compiled again.
     stubs = {}
     for path, text in planted_files().items():
-        (copy / "planted" / path).parent.mkdir(parents=True, exist_ok=True)
-        (copy / "planted" / path).write_text(text)
+        file = copy / "planted" / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        if not file.exists() or file.read_text() != text:
+            file.write_text(text)
         stubs[path] = f'#include "planted/{path}"\n'.ljust((ROOT / path).stat().st_size)
     copy_sources(copy, stubs)
     werror = f"-DRINGSIDE_WERROR={'ON' if os.environ.get('CI') else 'OFF'}"
@@ -64,7 +67,7 @@ def main():
         sys.exit(f"planted: {configured.stdout}")
     build(tree, "ringside_simulator")
     wrong = 0
-    for number, (title, *_) in enumerate([["no fault: the simulator must find nothing"], *FAULTS]):
+    for number, title in enumerate(["no fault: the simulator must find nothing", *TITLES]):
         if options.numbers and number not in options.numbers:
             continue
         began = time.monotonic()
