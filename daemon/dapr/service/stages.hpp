@@ -22,12 +22,16 @@ class DestinationStage final : public Stage {
   DestinationStage(HttpExchange& exchange, Sidecar& sidecar, TurnStage& turn_stage)
       : Stage(exchange), sidecar_(sidecar), turn_stage_(turn_stage), call_(sidecar, exchange) {}
 
+  void on_source(RequestSource source) override {
+    if (request_.for_other_app) other_app_ = source.route->other_app;
+  }
+
   // Refuses the request if no member hosts the actor's type any more. The ring owner must not get it: its app
   // lacks the type, and a member without the adapter could mistake a reminder request for a /v1/state call.
   Next on_action(const forward::Action& action) override {
     const bool is_sent = std::holds_alternative<forward::SendToPeer>(action) ||
                          std::holds_alternative<forward::SendToApp>(action);
-    if (!is_sent || !request_.follows_ring() || !request_.other_app.empty() || !needs_host() ||
+    if (!is_sent || !request_.follows_ring() || request_.for_other_app || !needs_host() ||
         place_of_actor(*context_.view, request_.key).rule != keys::Place::Rule::no_host)
       return Next::go;
     return answer({.code = api::Code::no_owner,
@@ -36,7 +40,7 @@ class DestinationStage final : public Stage {
   }
 
   Next on_app() override {
-    if (!request_.other_app.empty()) return send_to_other_app();
+    if (request_.for_other_app) return send_to_other_app();
     if (!request_.metadata.of_state) return join_chain();
     if (!request_.http().target.starts_with(actors_path)) return Next::go;
     call_.serve();
@@ -44,8 +48,8 @@ class DestinationStage final : public Stage {
   }
 
   Next on_unreachable(const std::string& why, bool) override {
-    if (request_.other_app.empty()) return Next::go;
-    return answer({api::Code::peer_unreachable, "the ringside of " + request_.other_app + ": " + why});
+    if (!request_.for_other_app) return Next::go;
+    return answer({api::Code::peer_unreachable, "the ringside of " + other_app_ + ": " + why});
   }
 
  private:
@@ -57,9 +61,8 @@ class DestinationStage final : public Stage {
 
   Next send_to_other_app() {
     exchange_.compose(UpstreamHead::Towards::app);
-    if (!sidecar_.other_apps.start(exchange_, request_.other_app))
-      return answer(
-          {api::Code::overloaded, "the ringside of " + request_.other_app + " takes no more streams"});
+    if (!sidecar_.other_apps.start(exchange_, other_app_))
+      return answer({api::Code::overloaded, "the ringside of " + other_app_ + " takes no more streams"});
     exchange_.send_buffered_body();
     return Next::stop;
   }
@@ -88,6 +91,7 @@ class DestinationStage final : public Stage {
   Sidecar& sidecar_;
   TurnStage& turn_stage_;
   ActorStorage call_;
+  std::string other_app_;  // the id of the app, if the request is for_other_app
 };
 
 // Runs in the actor's turn. Reports each call to Actors, and holds it back if the app caches outdated state.
@@ -96,6 +100,8 @@ class InstanceStage final : public Stage {
   InstanceStage(HttpExchange& exchange, Service& service, TurnStage& turn_stage)
       : Stage(exchange), service_(service), turn_stage_(turn_stage) {}
 
+  void on_source(RequestSource source) override { timer_ = source.own != nullptr ? source.own->timer : 0; }
+
   Next on_app() override {
     using api::Code;
     if (has_entered_) return Next::go;
@@ -103,7 +109,7 @@ class InstanceStage final : public Stage {
     const std::uint64_t stamp = value == nullptr ? 0 : stamp_of(value->bytes());
     const ActorType& type = type_of_actor(*context_.view, request_.key);
     const auto verdict = service_.use(request_.key, [&](Actors& actors) {
-      return actors.enter(request_.key, request_.timer, stamp, type, Clock::now());
+      return actors.enter(request_.key, timer_, stamp, type, Clock::now());
     });
     switch (verdict) {
       case Actors::Verdict::goes: has_entered_ = true; return Next::go;
@@ -158,11 +164,12 @@ class InstanceStage final : public Stage {
   void leave(std::optional<int> status) {
     if (!std::exchange(has_entered_, false)) return;
     service_.use(request_.key,
-                 [&](Actors& actors) { actors.leave(request_.key, request_.timer, status, Clock::now()); });
+                 [&](Actors& actors) { actors.leave(request_.key, timer_, status, Clock::now()); });
   }
 
   Service& service_;
   TurnStage& turn_stage_;
+  std::uint64_t timer_ = 0;  // as OwnRequest::timer
   bool has_entered_ = false;
 };
 

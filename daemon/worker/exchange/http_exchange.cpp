@@ -41,7 +41,7 @@ void HttpExchange::start_from_client(const http::RequestHead& head, const Route&
                                      bool end) {
   request_.from_client(context_, head, route, client);
   if (request_.route != nullptr) stages().read_route(route, client);
-  start(end, route.body_read);
+  start(end, {.route = &route}, route.body_read);
 }
 
 void HttpExchange::start_from_peer(const http::RequestHead& head, bool end) {
@@ -59,7 +59,7 @@ void HttpExchange::start_from_ringpop(const http::RequestHead& head, std::string
 
 void HttpExchange::start_from_node(const OwnRequest& request) {
   request_.from_node(context_, request);
-  start(request.body.empty());
+  start(request.body.empty(), {.own = &request});
 }
 
 Pipeline& HttpExchange::stages() {
@@ -67,7 +67,7 @@ Pipeline& HttpExchange::stages() {
   return *stages_;
 }
 
-void HttpExchange::start(bool end, std::size_t body_read) {
+void HttpExchange::start(bool end, RequestSource source, std::size_t body_read) {
   started_ = Clock::now();
   reply_bytes_ = 0;
   body_.begin(end, std::max(context_.replay_bytes(), body_read));
@@ -76,7 +76,7 @@ void HttpExchange::start(bool end, std::size_t body_read) {
   last_failure_.clear();
   request_.prepare(forwarding_, context_, started_, request_.http().expect_continue && !end);
   context_.retry_budget.count_request(started_);
-  stages().choose();
+  stages().on_source(source);
   if (stages_->on_start() == Next::stop) return;
   forward::Facts known{.now = started_};
   stages_->on_facts(known);

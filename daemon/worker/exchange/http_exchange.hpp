@@ -106,8 +106,9 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] bool client_may_be_silent() const;
 
  private:
-  [[nodiscard]] Pipeline& stages();                 // makes them on first use
-  void start(bool end, std::size_t body_read = 0);  // the buffer for retries holds at least `body_read` bytes
+  [[nodiscard]] Pipeline& stages();  // makes them on first use
+  // The buffer for retries holds at least `body_read` bytes.
+  void start(bool end, RequestSource = {}, std::size_t body_read = 0);
   void carry_out(const forward::SendToPeer& to) { context_.dispatcher->to_member(*this, to.to.address); }
   void carry_out(const forward::Deliver& end) { context_.dispatcher->after_delay(*this, end.lost); }
   void carry_out(const forward::SendToApp&);

@@ -26,14 +26,10 @@ api::Problem problem_of(api::Code code, std::string detail) {
 void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
-  from_member = here_only = begins = spills = is_own_ = ends_message = false;
+  from_member = here_only = seeks_room = for_other_app = is_own_ = false;
   node.clear();
   node_address.clear();
-  other_app.clear();
   route = nullptr;
-  link.clear();
-  timer = 0;
-  path_prefix.clear();
   is_sticky = false;
 }
 
@@ -45,7 +41,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   const bool is_redirected = wanted.kind == Route::Kind::local && wanted.matched != nullptr &&
                              api::has_drained(context.view->drain) && !context.view->ring->servers().empty();
   here_only = wanted.kind == Route::Kind::local && !is_redirected;
-  other_app = wanted.other_app;
+  for_other_app = !wanted.other_app.empty();
   head.assign(from);
   http::RequestHead& request = head.get();
   const bool replaces = client.forwarded == config::ForwardedFields::replace;
@@ -72,21 +68,19 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     metadata.response_timeout = route->rule.timeout;
     metadata.turn = route->rule.turn;
     if (route->rule.keeps_keys()) keep_keys(wanted.kind == Route::Kind::key);
-    spills = route->rule.spill && wanted.kind == Route::Kind::key;
-    begins = wanted.kind == Route::Kind::begin;
+    seeks_room = wanted.kind == Route::Kind::begin || (wanted.kind == Route::Kind::key && route->rule.spill);
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
     if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
   }
   if (wanted.of_state) take_state_call();
   metadata.awaits_news = awaits_news();
   if (metadata.awaits_news) metadata.response_timeout = Millis::zero();
-  if (wanted.kind == Route::Kind::any || begins || is_redirected) {
+  if (wanted.kind == Route::Kind::any || wanted.kind == Route::Kind::begin || is_redirected) {
     make_request_id(context.rng, key);  // a random key selects any member of the ring
     metadata.keyless = true;
   }
   if (wanted.kind == Route::Kind::node) find_node(*context.view, wanted.node);
   target_ = wanted.target;
-  path_prefix = wanted.prefix;
   request.target = target_;
 }
 
@@ -141,9 +135,6 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   clear();
   is_own_ = true;
   key = request.message.empty() ? request.key : request.receiver;
-  ends_message = !request.message.empty() && key == request.key;
-  link = request.link;
-  timer = request.timer;
   here_only = request.pinned;
   http::RequestHead own;
   own.method = request.method;
@@ -161,7 +152,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   metadata.response_timeout = request.timeout;
   metadata.repeatable = !request.message.empty() || request.of_state;
   make_request_id(context.rng, metadata.request_id);
-  if (ends_message) overrides.place = forward::Place::local_only;
+  if (request.is_own_message()) overrides.place = forward::Place::local_only;
   metadata.message = request.message;
   http::encode_value(request.sender, metadata.sender);
 }
@@ -231,7 +222,7 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
       .named = {node, node_address},
       .place = place(context),
       .sticky = is_sticky,
-      .stays = metadata.stays || begins || spills || keeps_state(context)};
+      .stays = metadata.stays || seeks_room || keeps_state(context)};
   forwarding.renew(policy, subject, context.self_address,
                    {.response = time, .limited = is_limited(), .idle = config.idle_timeout}, awaits_continue);
 }
@@ -299,7 +290,7 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
 // A callback is a path of the app that only ringside may call. Every member that the request passes checks
 // for one, because the entry node may have other settings than the owner, or no app.
 const routes::Callback* IncomingRequest::forbidden_callback(const api::View& view) const {
-  if (is_own_ || metadata.of_state || !other_app.empty()) return nullptr;
+  if (is_own_ || metadata.of_state || for_other_app) return nullptr;
   const routes::Callback* callback = routes::find_callback(view.callbacks, http());
   // Actor calls may use the actors' path. Only they have actor_chain, which the entry strips from all others.
   const bool calls_actor = callback != nullptr && callback->path() == routes::actors_folder &&

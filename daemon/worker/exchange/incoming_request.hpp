@@ -1,6 +1,6 @@
 // A parsed request: its head without hop-by-hop fields, the key or member that it names, and the options of
 // its route and its caller. Consecutive requests of a connection reuse the object, so it stops allocating
-// once its buffers have grown. What a feature finds out while the request runs belongs to its stage.
+// once its buffers have grown. The data of a feature belongs to its stage (Stage::on_source).
 #pragma once
 
 #include <optional>
@@ -28,6 +28,9 @@ struct OwnRequest {
   bool pinned = false;              // served on this node, regardless of the key's owner
   bool of_state = false;            // a read of /v1/state or /v1/stream, at whichever member serves the key
   bool awaits_news = false;         // as Metadata::awaits_news
+
+  // Whether the key has sent the message to itself. The request's turn then removes the message.
+  [[nodiscard]] bool is_own_message() const { return !message.empty() && receiver == key; }
 };
 
 struct IncomingRequest {
@@ -98,21 +101,15 @@ struct IncomingRequest {
 
   OwnedHead head;
   Metadata metadata;
-  Overrides overrides;       // per-request options of an API client
-  std::string key;           // empty: the request is for a member, not for a key
-  bool from_member = false;  // another ringside has sent the request
-  bool here_only = false;    // for this node's app, regardless of the key's owner
-  // At the entry: the request may begin a session or a key, or its route has `spill` (stages/room.hpp).
-  bool begins = false, spills = false;
+  Overrides overrides;         // per-request options of an API client
+  std::string key;             // empty: the request is for a member, not for a key
+  bool from_member = false;    // another ringside has sent the request
+  bool here_only = false;      // for this node's app, regardless of the key's owner
+  bool seeks_room = false;     // for a member with room, regardless of the key's owner; set only at the entry
+  bool for_other_app = false;  // for the app of another cluster, which the adapter calls
   std::string node, node_address;  // the remote member that the request names; empty: none
   bool is_sticky = false;          // the ring places the request if the member of find_node() stops serving
-  std::string other_app;           // id of another app that the adapter calls; empty: none
   const routes::CompiledRule* route = nullptr;  // the matched route; null: none matched, or from_member
-  std::string path_prefix;                      // prefix of the client's path that the app does not see
-  // The next three are from the OwnRequest. No stage changes them.
-  std::string link;           // the span that has sent the message which this node delivers; empty: none
-  bool ends_message = false;  // the key has sent the message to itself, so the request's turn removes it
-  std::uint64_t timer = 0;    // the adapter's id of the timer that is due; 0: none
 
  private:
   void clear();

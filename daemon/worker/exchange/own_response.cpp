@@ -48,7 +48,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   const api::View& view = *context.view;
   // If an earlier attempt may have run, an error that says `executed: no` is replaced by app_error. An
   // outdated message keeps state_differs, because the Scheduler recognises it by that code.
-  const bool is_stale_message = request.ends_message && problem.code == Code::state_differs;
+  const bool is_stale_message = request.is_delivery() && problem.code == Code::state_differs;
   if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_message &&
       !request.refuses_all_attempts(problem.code)) {
     problem.code = Code::app_error;

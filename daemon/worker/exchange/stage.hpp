@@ -15,6 +15,12 @@ class HttpExchange;
 
 enum class Next : bool { go, stop };
 
+// What a request was made from on this node. Both are null if another member has sent it.
+struct RequestSource {
+  const Route* route = nullptr;  // of a client's request
+  const OwnRequest* own = nullptr;
+};
+
 // A response head on its way to the client. Values of added fields must live until it has been sent.
 struct Response {
   http::ResponseHead& head;
@@ -34,6 +40,8 @@ class Stage {
   Stage& operator=(const Stage&) = delete;
 
   // --- hooks that are called in the order of the stages. A new hook needs a line in stages/pipeline.cpp.
+  // The first hook, which is never skipped. The source is valid only during the call, so a stage copies its part.
+  virtual void on_source(RequestSource) {}
   // Called at every member that the request passes, before it is routed.
   virtual Next on_start() { return Next::go; }
   virtual void on_facts(forward::Facts&) {}  // adds what routing needs to know
@@ -83,12 +91,12 @@ class Stage {
 };
 
 // Owns the stages of one HttpExchange, and passes each hook on to them, except the hooks for divert().
+// Its on_source() first chooses the stages for the request.
 class Pipeline : public Stage {
  public:
   using Stage::Stage;
-  // Call before choose() if a client's request matches a route. It may direct the request to a member.
+  // Call before on_source() if a client's request matches a route. It may direct the request to a member.
   virtual void read_route(const Route&, const Client&) = 0;
-  virtual void choose() = 0;                               // call before the first hook of each request
   virtual Next resume(const Stage& after, Response&) = 0;  // continues on_response() past the stage `after`
 };
 

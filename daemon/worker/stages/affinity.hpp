@@ -81,7 +81,7 @@ class AffinityStage final : public Stage {
   // Records the key as served, so that a drain can list it in its notice to the app (drain.app_path).
   void on_send(UpstreamHead&) override {
     if (stay_.matters()) stay_.note_sent();
-    if (context_.config.drain.app_path.empty() || !request_.has_key() || !request_.other_app.empty()) return;
+    if (context_.config.drain.app_path.empty() || !request_.has_key() || request_.for_other_app) return;
     context_.key_service->with_key(request_.key,
                                    [this](keys::Table& table) { table.note_served(request_.key); });
   }

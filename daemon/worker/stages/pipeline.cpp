@@ -35,12 +35,11 @@ class Stages {
   auto choose(const Context& context, const IncomingRequest& request) {
     affinity_.reset();
     const bool is_adapters =
-        context.adapter != nullptr && (!request.other_app.empty() || context.adapter->owns(request.key));
-    const bool is_for_app = !request.metadata.of_state && request.other_app.empty();
+        context.adapter != nullptr && (request.for_other_app || context.adapter->owns(request.key));
+    const bool is_for_app = !request.metadata.of_state && !request.for_other_app;
     const bool has_turn = is_for_app && context.key_service->gives_turns() && request.has_key();
     const Metadata& metadata = request.metadata;
-    const bool has_offers =
-        request.begins || request.spills || metadata.stays || metadata.offer || metadata.learns;
+    const bool has_offers = request.seeks_room || metadata.stays || metadata.offer || metadata.learns;
     // A body of unknown length may be a dialogue with the app, so only a turn waits for it.
     const http::Framing& framing = request.http().framing;
     const bool slot_awaits_body = is_for_app && context.config.app.max_concurrency > 0 &&
@@ -141,8 +140,11 @@ class TypedPipeline final : public Pipeline {
   void read_route(const Route& route, const Client& client) override {
     stages_.sessions().read_ids(route, client);
   }
-  void choose() override { chosen_ = stages_.choose(context_, request_); }
 
+  void on_source(RequestSource source) override {
+    chosen_ = stages_.choose(context_, request_);
+    in_order(HOOK(on_source(source)));
+  }
   Next on_start() override { return in_order(HOOK(on_start())); }
   void on_facts(forward::Facts& facts) override { in_order(HOOK(on_facts(facts))); }
   Next on_app() override { return in_order(HOOK(on_app())); }

@@ -32,6 +32,11 @@ class ReportStage final : public Stage {
  public:
   using Stage::Stage;
 
+  void on_source(RequestSource source) override {
+    path_prefix_.clear();
+    if (source.route != nullptr && !source.route->prefix.empty()) path_prefix_ = source.route->prefix;
+  }
+
   Next on_interim(http::ResponseHead& head) override {
     warn_of_unused(head.fields, "it is in an interim response");
     take_reply(head);
@@ -49,10 +54,10 @@ class ReportStage final : public Stage {
 
     // Rewrites links to the app itself, such as redirects, to use the route that the client came by.
     if (at_app) hide_app_address(response.head, context_.view->app_settings.address, response.values);
-    if (!request_.path_prefix.empty()) {
+    if (!path_prefix_.empty()) {
       const std::string_view authority = request_.http().authority;
-      add_path_prefix(response.head, request_.path_prefix,
-                      authority.empty() ? context_.view->name : authority, response.values);
+      add_path_prefix(response.head, path_prefix_, authority.empty() ? context_.view->name : authority,
+                      response.values);
     }
     return Next::go;
   }
@@ -70,12 +75,12 @@ class ReportStage final : public Stage {
 
   [[nodiscard]] bool may_name_stream(int status) const {
     return (status == 200 || status == 204) && request_.is_read() && request_.has_key() &&
-           request_.other_app.empty();
+           !request_.for_other_app;
   }
 
   void warn_of_unused(const std::vector<http::Field>& fields, std::string_view why_not_state,
                       int status = 0) {
-    if (!forwarding_.at_app() || request_.metadata.of_state || !request_.other_app.empty()) return;
+    if (!forwarding_.at_app() || request_.metadata.of_state || request_.for_other_app) return;
     for (const auto& field : fields) {
       if (!http::is_ringside(field.known)) continue;
       if (!http::equals_ignore_case(field.name, "ringside-stream"))
@@ -114,6 +119,7 @@ class ReportStage final : public Stage {
       fields.push_back({"X-Request-Id", request_.metadata.request_id, http::Name::x_request_id});
   }
 
+  std::string path_prefix_;      // prefix of the client's path that the app does not see
   std::string hops_, attempts_;  // memory for the values of added fields
 };
 

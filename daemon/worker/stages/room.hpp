@@ -36,7 +36,7 @@ class RoomStage final : public Stage {
       offers_.load = keys::to_text(loads_.own());
       return answer({api::Code::not_owner, context_.view->name + " has no room for the request"});
     }
-    if ((request_.begins || request_.spills) && api::ringpop_member(*context_.view) == nullptr) choose();
+    if (request_.seeks_room && api::ringpop_member(*context_.view) == nullptr) choose();
     return Next::go;
   }
 
@@ -81,11 +81,12 @@ class RoomStage final : public Stage {
   // Sets Offers::to. Without a choice the ring places the request.
   void choose() {
     const api::View& view = *context_.view;
+    const bool spills = !request_.metadata.keyless;  // a request without a key begins a session or a key
     for (;; note_refusal()) {
-      const auto choice = request_.spills ? choose_by_key() : choose_for_session();
+      const auto choice = spills ? choose_by_key() : choose_for_session();
       offers_.to = choice ? view.ring->server(choice->member).address : "";
       if (!choice) return;
-      const Offer offer{request_.spills, choice->bound, view.ring->digest()};
+      const Offer offer{spills, choice->bound, view.ring->digest()};
       offers_.text = to_text(offer);
       if (offers_.to != view.address || take(offer)) return;
     }

@@ -83,7 +83,7 @@ class SessionStage final : public Stage {
     // New sessions of one connection share a key, because a browser sends several requests before it has the
     // cookie, and they must all reach the same member.
     request_.metadata.stays = !id_.empty();
-    request_.begins = id_.empty();
+    request_.seeks_room = id_.empty();
     request_.key = id_.empty() ? "session of " + std::to_string(client.number) : session_key(id_);
   }
 

@@ -69,7 +69,7 @@ class TurnValue {
       warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");
     for (auto& [id, message] : change->messages)
       if (!id && !timing_.span().empty()) message->trace = timing_.span();
-    if (request_.ends_message)
+    if (turn_.request().is_own_message)
       change->delivered = turn_.request().message;
     else if (turn_.request().message)
       change->response = keys::receipt_of(turn_.request().message, context_.key_service->now().wall);

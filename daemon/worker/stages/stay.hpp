@@ -30,7 +30,8 @@ class RequestStay {
   }
   // Call at the start of each request. A request that does not matter() needs no other call.
   void begin() {
-    may_name_stay_ = !request_.spills && context_.routes.back().may_stay(request_.key) && request_.has_key();
+    may_name_stay_ =
+        !request_.seeks_room && context_.routes.back().may_stay(request_.key) && request_.has_key();
     matters_ = may_name_stay_ || request_.metadata.stays || request_.metadata.to_holder ||
                request_.keeps_state(context_);
   }

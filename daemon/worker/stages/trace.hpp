@@ -12,6 +12,10 @@ class TraceStage final : public Stage, TimingStage::Observer {
   TraceStage(HttpExchange& exchange, TimingStage& timing) : Stage(exchange), timing_(timing) {}
 
   // A new trace is passed on even if it is not sampled, so that the next member and the app follow the decision.
+  void on_source(RequestSource source) override {
+    link_ = source.own != nullptr ? trace::parse_traceparent(source.own->link) : std::nullopt;
+  }
+
   Next on_start() override {
     const auto caller = caller_span(request_.http());
     trace::SpanContext own =
@@ -24,7 +28,7 @@ class TraceStage final : public Stage, TimingStage::Observer {
 
     const auto wall = std::chrono::system_clock::now();
     whole_ = Whole{own, caller ? caller->span : 0, wall - Clock::now().time_since_epoch()};
-    if (!caller) whole_->link = trace::parse_traceparent(request_.link);
+    if (!caller) whole_->link = link_;
     span_ = sent_;
     timing_.observe(*this);
     return Next::go;
@@ -148,6 +152,8 @@ class TraceStage final : public Stage, TimingStage::Observer {
   std::optional<Part> part_;    // the step in progress
   std::string span_;            // the traceparent of `whole_`
   std::string sent_;            // the traceparent for the present attempt
+  // The span that has sent the message which this node delivers.
+  std::optional<trace::SpanContext> link_;
 };
 
 }  // namespace ringside::worker

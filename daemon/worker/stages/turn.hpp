@@ -51,6 +51,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
 
   // --- the request
 
+  void on_source(RequestSource source) override {
+    is_own_message_ = source.own != nullptr && source.own->is_own_message();
+  }
+
   Next on_app() override {
     if (turn_.is(State::idle) && acquire() == Next::stop) return Next::stop;
     if (lasts_for_body() && !heir_.is_active()) heir_.inherit(lease_);
@@ -248,7 +252,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     const Metadata& metadata = request_.metadata;
     keys::Turn::Request asked{
         .ticket = rules.chain_ticket != 0 ? rules.chain_ticket : transaction_.new_ticket(),
-        .is_own_message = request_.ends_message,
+        .is_own_message = is_own_message_,
         .is_read = request_.is_read(),
         .awaits_news = metadata.awaits_news};
     // Reads do not share if the operator has set a limit for a key's requests.
@@ -491,6 +495,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   AffinityStage& affinity_;
   WaitsStage& waits_;
   TimingStage& timing_;
+  bool is_own_message_ = false;
   keys::Turn turn_;
   keys::TurnLease transaction_{*context_.leases};
   keys::Lease lease_{*context_.leases, *this};  // is active unless turn_ is idle

@@ -28,7 +28,7 @@ class AdapterRequest {
   [[nodiscard]] virtual ExchangeHandle& exchange() = 0;  // idle unless the request is being forwarded
 };
 
-// The stages for requests whose key the adapter owns, or that go to another app (IncomingRequest::other_app).
+// The stages for requests whose key the adapter owns, or that go to another app (Route::other_app).
 struct AdapterStages {
   std::unique_ptr<Stage> before_turn;  // runs before TurnStage, and also for /v1/state calls
   std::unique_ptr<Stage> in_turn;
