@@ -37,7 +37,8 @@ using net::now;
 
 inline std::uint64_t random_bits() {
   std::random_device device;
-  return (std::uint64_t{device()} << 32) | device();
+  const std::uint64_t high = device();  // the order of two draws in one expression depends on the compiler
+  return (high << 32) | device();
 }
 
 // Called when swim::Node has completed a long-running task, such as healing a partition.

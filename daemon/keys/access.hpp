@@ -9,6 +9,7 @@
 #include <string_view>
 #include <variant>
 
+#include "daemon/base/hex.hpp"
 #include "daemon/base/ids.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/keys/outbox.hpp"
@@ -30,13 +31,18 @@ struct Access {
   std::int64_t tenure = 0;
   // `ticket` identifies this access in calls that the app makes while it runs; 0: no ticket. `callers` lists
   // the tickets of the accesses that called this one, 16 hex digits each; only begin() reads it. A call from
-  // a request that holds the key does not wait for that request.
+  // a request that has the key's turn does not wait for that request.
   std::uint64_t ticket = 0;
   std::string_view callers{};
   RepeatId repeat{};        // derived from the Idempotency-Key, to find a stored response; needs a store
   std::uint64_t turn = 0;   // set by begin(): ticket of the access (this or a caller) with the turn; 0: none
   bool is_message = false;  // `repeat` is the id of a message, and its stored response is the receipt
 };
+
+// Whether the access with this ticket is one of Access::callers.
+[[nodiscard]] inline bool is_caller(std::uint64_t ticket, std::string_view callers) {
+  return ticket != 0 && !callers.empty() && callers.find(hex(ticket, 16)) != callers.npos;
+}
 
 // The state that a request sees.
 struct Seen {

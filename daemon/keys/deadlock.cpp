@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "daemon/base/hex.hpp"
+#include "daemon/keys/access.hpp"
 
 namespace ringside::keys {
 namespace {
@@ -14,16 +14,16 @@ constexpr std::size_t longest = 16, most = 8;
 }  // namespace
 
 void CallWaits::set(std::uint64_t caller, std::uint64_t call, WaitPaths paths) {
-  if (paths.empty())
-    waits_.erase({caller, call});
-  else
-    waits_[{caller, call}] = std::move(paths);
+  auto [at, end] = waits_.equal_range(caller);
+  while (at != end && at->second.call != call) ++at;
+  if (at != end) at = waits_.erase(at);
+  if (!paths.empty()) waits_.emplace_hint(at, caller, Waiting{call, std::move(paths)});
 }
 
 WaitPaths CallWaits::of(std::uint64_t ticket) const {
   WaitPaths found;
-  for (auto at = waits_.lower_bound({ticket, 0}); at != waits_.end() && at->first.first == ticket; ++at)
-    for (const WaitPath& path : at->second) {
+  for (auto [at, end] = waits_.equal_range(ticket); at != end; ++at)
+    for (const WaitPath& path : at->second.paths) {
       if (found.size() == most) return found;
       found.push_back(path);
     }
@@ -48,11 +48,9 @@ WaitPaths CallWaits::from(std::span<const Hold> holds) const {
 
 // All calls in a cycle must agree which one is refused. They pick the one whose caller's ticket is greatest.
 Deadlock find_deadlock(const WaitPaths& paths, std::string_view callers) {
-  const auto is_caller = [callers](const Hold& hold) {
-    return callers.find(hex(hold.ticket, 16)) != callers.npos;
-  };
+  const auto is_of_caller = [callers](const Hold& hold) { return is_caller(hold.ticket, callers); };
   for (const WaitPath& path : paths) {
-    const auto end = std::ranges::find_if(path, is_caller);
+    const auto end = std::ranges::find_if(path, is_of_caller);
     if (end == path.end()) continue;
     Deadlock deadlock{.keys = {end->key}, .is_victim = true};
     for (auto hold = path.begin(); hold != end; ++hold) {

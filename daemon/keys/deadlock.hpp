@@ -29,15 +29,19 @@ using WaitPaths = std::vector<WaitPath>;
 class CallWaits {
  public:
   // Sets the current wait paths of a call made by the request `caller`. Empty `paths`: the call no longer
-  // waits. `call` is a number that identifies the call.
+  // waits. `call` identifies the call. It may be an address, so no order depends on it.
   void set(std::uint64_t caller, std::uint64_t call, WaitPaths paths);
-  // The wait paths of all calls that the request with this ticket has made.
+  // The wait paths of all calls that the request with this ticket has made, the longest waiting first.
   [[nodiscard]] WaitPaths of(std::uint64_t ticket) const;
   // The wait paths of a call that is queued behind all these holds. Each path begins with one of them.
   [[nodiscard]] WaitPaths from(std::span<const Hold>) const;
 
  private:
-  std::map<std::pair<std::uint64_t, std::uint64_t>, WaitPaths> waits_;  // key: (caller, call) of set()
+  struct Waiting {
+    std::uint64_t call;
+    WaitPaths paths;
+  };
+  std::multimap<std::uint64_t, Waiting> waits_;  // by caller
 };
 
 // The result of find_deadlock() for a call that waits for `paths`. `callers`: tickets of Ringside-Call-Chain.

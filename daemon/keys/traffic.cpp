@@ -2,13 +2,7 @@
 
 #include <algorithm>
 
-#include "daemon/base/hex.hpp"
-
 namespace ringside::keys {
-
-bool TurnQueue::Running::is_among(std::string_view callers) const {
-  return ticket != 0 && !callers.empty() && callers.find(hex(ticket, 16)) != callers.npos;
-}
 
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool TurnQueue::Running::comes_too_late(const Change& change, Version latest) const {

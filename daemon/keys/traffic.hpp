@@ -49,7 +49,7 @@ struct TurnQueue {
     Changed changed = Changed::no;
     bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
 
-    [[nodiscard]] bool is_among(std::string_view callers) const;
+    [[nodiscard]] bool is_among(std::string_view callers) const { return is_caller(ticket, callers); }
     [[nodiscard]] bool has_erased() const { return is_erased && changed == Changed::by_own_call; }
     // Whether the request is in a shared turn, and an unrelated request has changed the value that it saw.
     [[nodiscard]] bool is_outdated() const { return shares && changed > Changed::by_own_call; }

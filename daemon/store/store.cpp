@@ -286,7 +286,8 @@ std::string key_of(std::string_view text) {
 
 std::string new_id() {
   std::random_device device;
-  return hex((std::uint64_t{device()} << 32) | device(), 16);
+  const std::uint64_t high = device();  // the order of two draws in one expression depends on the compiler
+  return hex((high << 32) | device(), 16);
 }
 
 std::optional<std::string> path_of(const Options& options) {

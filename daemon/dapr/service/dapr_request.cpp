@@ -220,7 +220,8 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
     // Calls are not idempotent, so one that may have run is not repeated. One that has not run still is.
     sent.fields.push_back({"Ringside-Retry", "0", http::Name::ringside_retry});
     if (!http::find(sent.fields, http::Name::actor_chain)) {
-      chain_ = hex(context_.rng.next(), 16) + hex(context_.rng.next(), 16);
+      chain_ = hex(context_.rng.next(), 16);
+      append_hex(chain_, context_.rng.next(), 16);
       sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});
     }
   }

@@ -8,7 +8,6 @@
 // running call waits for everything that its own calls wait for.
 #pragma once
 
-#include "daemon/base/hex.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/worker/stages/app_slot.hpp"
@@ -87,7 +86,7 @@ class WaitsStage final : public Stage {
   [[nodiscard]] keys::WaitPaths awaited_turns() const {
     auto paths = context_.key_service->waits_for(request_.key);
     const auto begins_with_caller = [this](const keys::WaitPath& path) {
-      return request_.metadata.callers.find(hex(path.front().ticket, 16)) != std::string::npos;
+      return keys::is_caller(path.front().ticket, request_.metadata.callers);
     };
     if (std::ranges::any_of(paths, begins_with_caller)) paths.clear();
     return paths;

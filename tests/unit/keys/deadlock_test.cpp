@@ -45,8 +45,8 @@ TEST_CASE("a cycle of waiting calls is detected as a deadlock, and one call is t
 
 TEST_CASE("a request that calls several keys at once waits for each of them") {
   CallWaits waits;
-  waits.set(2, 1, {{c}});
-  waits.set(2, 2, {{d, a}});
+  waits.set(2, 9, {{c}});
+  waits.set(2, 2, {{d, a}});  // comes second, although its number is lower
   CHECK(behind(waits, b) == WaitPaths{{b, c}, {b, d, a}});
   CHECK(find_deadlock(behind(waits, b), chain({1})).keys == std::vector<std::string>{"a", "b", "d"});
 }
