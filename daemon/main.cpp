@@ -1,4 +1,4 @@
-// The program's entry point. The command `agent` (the daemon) is in app/; all others are in cli/ and tools/.
+// The program begins here. The command `agent` (the daemon) is in app/; all others are in cli/ and tools/.
 #include <span>
 
 #include "daemon/app/agent.hpp"

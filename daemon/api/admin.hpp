@@ -40,7 +40,7 @@ struct SelfPatch {
 };
 
 // The body of PUT /v1/app, by which an app registers. Omitted settings keep their configured values.
-struct AppEntry {
+struct AppOverrides {
   std::string id{};
   std::vector<std::pair<std::string, std::string>> settings{};  // option name ("app.address") and value text
 };
@@ -53,9 +53,9 @@ class Configuration {
   virtual void reload(std::string by, Reply) = 0;
   // Sets the log level until the next reload or restart.
   [[nodiscard]] virtual Response set_log_level(obs::Level) = 0;
-  // Returns the configured app settings, overridden by those in the AppEntry. Each error is one line.
+  // Returns the configured app settings, overridden by the given ones. Each error is one line.
   [[nodiscard]] virtual Result<config::AppSettings, std::vector<std::string>> read_app(
-      const AppEntry&) const = 0;
+      const AppOverrides&) const = 0;
   // The result of change_keys(): the ids of this member's cluster keys, once the change is on disk. Outgoing
   // connections use the first key. The error is one sentence and means that nothing was changed.
   using KeyIds = Result<std::vector<std::string>, std::string>;
@@ -79,7 +79,7 @@ class Admin {
   [[nodiscard]] virtual Response evict(const std::string& member) = 0;
   [[nodiscard]] virtual Response reap() = 0;
   virtual void heal(Reply) = 0;
-  // Joins the cluster of `peers`, which are written like the entries of join.seeds.
+  // Joins the cluster of `peers`, which are written like the items of join.seeds.
   virtual void join(const std::vector<std::string>& peers, Reply) = 0;
   virtual void find_partitions(Reply) = 0;
   virtual void report_cluster(Reply) = 0;
@@ -89,7 +89,7 @@ class Admin {
   virtual void change_keyring(const KeyringVerb&, Reply) = 0;
 
   [[nodiscard]] virtual Response change_self(const SelfPatch&) = 0;
-  [[nodiscard]] virtual Response register_app(const AppEntry&) = 0;
+  [[nodiscard]] virtual Response register_app(const AppOverrides&) = 0;
   [[nodiscard]] virtual Response unregister_app() = 0;
   // Injects a test fault towards the address `peer`; "*" sets the default for all peers. nullopt clears it.
   [[nodiscard]] virtual Response set_fault(const std::string& peer, const std::optional<Fault>&) = 0;

@@ -15,8 +15,8 @@ double tenths_of_ms(Duration time) {
   return std::round(std::chrono::duration<double, std::milli>(time).count() * 10) / 10;
 }
 
-Json key_load_json(const View& view, const KeyLoads::value_type& entry) {
-  const auto& [key, load] = entry;
+Json key_load_json(const View& view, const KeyLoads::value_type& item) {
+  const auto& [key, load] = item;
   Json json;
   put_key(json, key.second);
   json.update({{"bytes", load.bytes},
@@ -63,16 +63,16 @@ void append_objects(std::vector<Json>& all, const Json& list) {
 
 Json slow_keys_json(const View& view, const KeyLoads& loads) {
   std::vector<const KeyLoads::value_type*> keys;
-  for (const auto& entry : loads)
-    if (entry.second.bytes > 0) keys.push_back(&entry);
-  const auto slowness = [](const KeyLoads::value_type* entry) {
-    const obs::KeyTimes& times = entry->second.times;
+  for (const auto& item : loads)
+    if (item.second.bytes > 0) keys.push_back(&item);
+  const auto slowness = [](const KeyLoads::value_type* item) {
+    const obs::KeyTimes& times = item->second.times;
     return times.mean_waited() + times.mean_app() + times.mean_commit();
   };
   stable_sort(keys, [&](const auto* a, const auto* b) { return slowness(a) > slowness(b); });
   keys.resize(std::min(keys.size(), limits::slow_keys_shown));
   Json list = Json::array();
-  for (const auto* entry : keys) list.push_back(key_load_json(view, *entry));
+  for (const auto* item : keys) list.push_back(key_load_json(view, *item));
   return list;
 }
 

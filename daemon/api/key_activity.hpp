@@ -26,7 +26,7 @@ struct OpenRequest {
   Duration age, in_step;
 };
 
-// A question about one key, which each worker answers in turn.
+// A question about one key, which the workers answer one after the other.
 struct KeyInquiry {
   std::string key;
   bool is_held = false;                 // the key is placed at this member by `stay` or as an actor

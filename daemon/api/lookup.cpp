@@ -69,7 +69,7 @@ Json around_json(const ring::Snapshot& ring, std::size_t position) {
   return around;
 }
 
-// Walks the ring from `position` and lists the first point of each server, up to `servers` entries.
+// Walks the ring from `position` and lists the first point of each server, up to `servers` items.
 Json walk_json(const ring::Snapshot& ring, std::size_t position, std::size_t servers) {
   const std::size_t count = ring.points().size();
   std::vector<bool> met(ring.servers().size());
@@ -140,7 +140,7 @@ struct Batch {
   bool percent = false;
 };
 
-// Decodes and validates the entry at `index` of the request's "keys" array.
+// Decodes and validates the item at `index` of the request's "keys" array.
 Result<std::string, Response> batch_key(const Json& item, std::size_t index, bool percent) {
   const std::string where = "keys[" + std::to_string(index) + "]";
   if (!item.is_string()) return problem(Code::bad_request, where + " is not a string");

@@ -18,12 +18,12 @@ struct PlanRequest {
   std::vector<MemberId> removed;
 };
 
-// Parses one entry of a plan request's "add" array. `where`, such as "add[0]", begins each error message.
-Result<ring::Server, std::string> read_newcomer(const View& view, const Json& entry,
+// Parses one item of a plan request's "add" array. `where`, such as "add[0]", begins each error message.
+Result<ring::Server, std::string> read_newcomer(const View& view, const Json& item,
                                                 const std::string& where) {
-  if (!entry.is_object()) return where + R"( is not like {"name": "d", "weight": 2})";
+  if (!item.is_object()) return where + R"( is not like {"name": "d", "weight": 2})";
   ring::Server newcomer;
-  for (const auto& [key, value] : entry.items()) {
+  for (const auto& [key, value] : item.items()) {
     if (key == "name" && value.is_string()) {
       newcomer.name = value.get<std::string>();
     } else if (key == "address" && value.is_string()) {

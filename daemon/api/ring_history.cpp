@@ -59,17 +59,17 @@ class Successors {
     for (const ring::Server& server : view.ring->servers()) add(server);
   }
 
-  void add(const ring::Server& server) { all_.insert(entry_of(server)); }
-  void remove(const ring::Server& server) { all_.erase(entry_of(server)); }
+  void add(const ring::Server& server) { all_.insert(item_of(server)); }
+  void remove(const ring::Server& server) { all_.erase(item_of(server)); }
   [[nodiscard]] std::string owner() const {
     return all_.empty() ? "" : std::get<2>(*all_.begin());
   }  // its name
 
  private:
-  using Entry = std::tuple<std::uint32_t, std::string,
-                           std::string>;  // distance, address, name; as the ring breaks ties
+  using Item = std::tuple<std::uint32_t, std::string,
+                          std::string>;  // distance, address, name; as the ring breaks ties
 
-  [[nodiscard]] Entry entry_of(const ring::Server& server) {
+  [[nodiscard]] Item item_of(const ring::Server& server) {
     const auto [distance, is_new] = distances_.try_emplace(server, ~std::uint32_t{0});
     std::vector<ring::Point> points;
     if (is_new)
@@ -79,7 +79,7 @@ class Successors {
   }
 
   std::uint32_t points_each_, hash_;
-  std::set<Entry> all_;
+  std::set<Item> all_;
   std::map<ring::Server, std::uint32_t> distances_;  // a server that comes and goes is hashed once
 };
 

@@ -58,7 +58,7 @@ constexpr std::array health_fields{Field{"path", Is::text},    Field{"host", Is:
                                    Field{"pass", Is::number},  Field{"required", Is::flag}};
 
 std::string read_field(std::span<const Field> fields, const std::string& folder, const std::string& name,
-                       const Json& value, AppEntry& into) {
+                       const Json& value, AppOverrides& into) {
   const auto field = std::ranges::find(fields, name, &Field::name);
   if (field == fields.end()) return "there is no field '" + name + "'";
   if (field->is == Is::text && !value.is_string()) return name + " is a text";
@@ -68,18 +68,18 @@ std::string read_field(std::span<const Field> fields, const std::string& folder,
   return "";
 }
 
-std::string read_entry(const Json& body, AppEntry& entry) {
+std::string read_overrides(const Json& body, AppOverrides& overrides) {
   for (const auto& [name, value] : body.items()) {
     if (name == "id") {
-      entry.id = text_at(body, "id");
-      if (!value.is_string() || entry.id.size() > limits::name_bytes)
+      overrides.id = text_at(body, "id");
+      if (!value.is_string() || overrides.id.size() > limits::name_bytes)
         return "id is a text of at most " + std::to_string(limits::name_bytes) + " bytes";
     } else if (name == "health") {
       if (!value.is_object()) return R"(health is not like {"path": "/health", "interval": "2s"})";
       for (const auto& [part, of_it] : value.items())
-        if (auto wrong = read_field(health_fields, "app.health.", part, of_it, entry); !wrong.empty())
+        if (auto wrong = read_field(health_fields, "app.health.", part, of_it, overrides); !wrong.empty())
           return "health: " + wrong;
-    } else if (auto wrong = read_field(app_fields, "app.", name, value, entry); !wrong.empty()) {
+    } else if (auto wrong = read_field(app_fields, "app.", name, value, overrides); !wrong.empty()) {
       return wrong;
     }
   }
@@ -151,10 +151,10 @@ Response register_app(const Call& call) {
   const Json body = parse_json(call.request.body);
   if (!body.is_object())
     return problem(Code::bad_request, R"(the body is not like {"address": "127.0.0.1:5000"})");
-  AppEntry entry;
-  if (auto wrong = read_entry(body, entry); !wrong.empty())
+  AppOverrides overrides;
+  if (auto wrong = read_overrides(body, overrides); !wrong.empty())
     return problem(Code::bad_request, std::move(wrong));
-  return by_control(&Admin::register_app, entry);
+  return by_control(&Admin::register_app, overrides);
 }
 
 Response bad_app_answer(std::vector<std::string> errors) {

@@ -153,7 +153,7 @@ Response members_page(const Call& call) {
                                     {"members", std::move(members)}});
 }
 
-// A member that changes its address is briefly listed twice. find_member() prefers the entry in the ring.
+// A member that changes its address is briefly listed twice. find_member() prefers the one in the ring.
 Result<const MemberView*, Response> member_in_path(const View& view, std::string_view raw) {
   const auto name = http::percent_decode(raw);
   if (!name) return problem(Code::bad_request, "in the path, a % stands without two hex digits");

@@ -10,7 +10,7 @@
 
 namespace ringside::api {
 
-// These functions render one page as JSON. A full page, with `limit` entries, links to the next page.
+// These functions render one page as JSON. A full page, with `limit` items, links to the next page.
 [[nodiscard]] std::string state_keys(const std::vector<store::Listed>&, std::string_view prefix, int limit);
 // The page has only those of the keys that begin with `prefix`, so it may be empty and still have a next one.
 [[nodiscard]] std::string answered_keys(const std::vector<std::string>&, std::string_view prefix, int limit);

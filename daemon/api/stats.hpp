@@ -44,7 +44,7 @@ struct Reported {
   std::string address;
   std::optional<std::string> report{};  // the member's report() JSON; nullopt: no response
 };
-// The response to GET /v1/cluster: all members of the view. `reports` has an entry for each member asked.
+// The response to GET /v1/cluster: all members of the view. `reports` has an item for each member asked.
 [[nodiscard]] Response cluster_answer(const View&, std::span<const Reported> reports);
 
 // For GET /v1/keys/{key}, a node asks the other members for their key_report() at this endpoint.

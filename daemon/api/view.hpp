@@ -195,7 +195,7 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] std::string_view session_mark_of(const View&, std::string_view name) noexcept;
 
 // The member with that name or address, or null. A member that changes its address is briefly listed twice by
-// name. The entry in the ring is preferred, then this node's own, then one that is no tombstone.
+// name. The one in the ring is preferred, then this node's own, then one that is no tombstone.
 [[nodiscard]] const MemberView* find_member(const View&, std::string_view name) noexcept;
 // The member at that address, or null. Uses a binary search.
 [[nodiscard]] const MemberView* member_at(const View&, std::string_view address) noexcept;

@@ -11,7 +11,7 @@ namespace ringside::app {
 
 class DataFolder {
  public:
-  // Creates and locks the folder. The lock is held until this object is destroyed or the process exits.
+  // Creates and locks the folder. The lock lasts until this object is destroyed or the process exits.
   // The error is one sentence that names the folder and the cause.
   [[nodiscard]] Result<void, std::string> open(const std::string& path);
 

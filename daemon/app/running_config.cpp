@@ -206,10 +206,10 @@ api::Response RunningConfig::set_log_level(obs::Level level) {
 }
 
 Result<config::AppSettings, std::vector<std::string>> RunningConfig::read_app(
-    const api::AppEntry& entry) const {
+    const api::AppOverrides& overrides) const {
   config::Loaded wanted = in_force_;
   std::vector<std::string> errors;
-  for (const auto& [path, text] : entry.settings) {
+  for (const auto& [path, text] : overrides.settings) {
     const auto* option = config::find_option(path);
     if (auto wrong = config::assign(*option, wanted.config, text)) errors.push_back(path + ": " + *wrong);
     wanted.origins[static_cast<std::size_t>(option - config::options().data())] = {config::Source::flag,

@@ -55,7 +55,7 @@ class RunningConfig final : public api::Configuration {
   void reload(std::string by, api::Reply) override;
   [[nodiscard]] api::Response set_log_level(obs::Level) override;
   [[nodiscard]] Result<config::AppSettings, std::vector<std::string>> read_app(
-      const api::AppEntry&) const override;
+      const api::AppOverrides&) const override;
   void change_keys(const api::KeyringVerb&, std::function<void(KeyIds)>) override;
 
   [[nodiscard]] const config::Config& in_force() const noexcept { return in_force_.config; }

@@ -31,7 +31,7 @@ struct Secrets {
   control::Webhooks::Secrets webhooks;
 };
 
-// The files that read_secrets() may read, except the keyring in node.data_dir. Some entries are empty.
+// The files that read_secrets() may read, except the keyring in node.data_dir. Some items are empty.
 [[nodiscard]] std::vector<std::string> secret_files(const config::Config&);
 
 // Reads all secrets. `config.node.name` must be set. The error names option, file, cause and remedy.

@@ -1,5 +1,5 @@
-// Deadlines in a 4-ary heap. Each entry knows its position, so moving or cancelling one costs O(log n) and
-// leaves no stale entry. Used for the workers' timers and the keys' timers.
+// Deadlines in a 4-ary heap. Each item knows its position, so moving or cancelling one costs O(log n) and
+// leaves no stale item. Used for the workers' timers and the keys' timers.
 #pragma once
 
 #include <cstddef>
@@ -12,11 +12,11 @@ namespace ringside {
 
 class DeadlineQueue {
  public:
-  class Entry {
+  class Item {
    public:
-    Entry() = default;
-    Entry(const Entry&) = delete;
-    Entry& operator=(const Entry&) = delete;
+    Item() = default;
+    Item(const Item&) = delete;
+    Item& operator=(const Item&) = delete;
     [[nodiscard]] bool queued() const { return index_ != nowhere; }
     [[nodiscard]] Instant at() const { return at_; }
 
@@ -29,50 +29,50 @@ class DeadlineQueue {
 
   [[nodiscard]] Instant next() const { return heap_.empty() ? never : heap_.front()->at_; }
 
-  // Queues or reschedules the entry. The entry must not move in memory until it is cancelled or popped.
-  void set(Entry& entry, Instant at) {
-    entry.at_ = at;
-    if (!entry.queued()) {
-      entry.index_ = heap_.size();
-      heap_.push_back(&entry);
+  // Queues or reschedules the item. The item must not move in memory until it is cancelled or popped.
+  void set(Item& item, Instant at) {
+    item.at_ = at;
+    if (!item.queued()) {
+      item.index_ = heap_.size();
+      heap_.push_back(&item);
     }
-    sift(entry.index_);
+    sift(item.index_);
   }
 
-  void cancel(Entry& entry) {
-    if (!entry.queued()) return;
-    const std::size_t hole = std::exchange(entry.index_, Entry::nowhere);
-    Entry* last = heap_.back();
+  void cancel(Item& item) {
+    if (!item.queued()) return;
+    const std::size_t hole = std::exchange(item.index_, Item::nowhere);
+    Item* last = heap_.back();
     heap_.pop_back();
-    if (last == &entry) return;
+    if (last == &item) return;
     heap_[hole] = last;
     last->index_ = hole;
     sift(hole);
   }
 
-  // Removes and returns the earliest entry that is due; nullptr if none is.
-  Entry* pop_due(Instant now) {
+  // Removes and returns the earliest item that is due; nullptr if none is.
+  Item* pop_due(Instant now) {
     if (heap_.empty() || heap_.front()->at_ > now) return nullptr;
-    Entry* first = heap_.front();
+    Item* first = heap_.front();
     cancel(*first);
     return first;
   }
 
  private:
-  void place(std::size_t i, Entry* entry) {
-    heap_[i] = entry;
-    entry->index_ = i;
+  void place(std::size_t i, Item* item) {
+    heap_[i] = item;
+    item->index_ = i;
   }
 
   void sift(std::size_t i) {
-    Entry* entry = heap_[i];
-    while (i > 0 && entry->at_ < heap_[(i - 1) / 4]->at_) {
+    Item* item = heap_[i];
+    while (i > 0 && item->at_ < heap_[(i - 1) / 4]->at_) {
       place(i, heap_[(i - 1) / 4]);
       i = (i - 1) / 4;
     }
     for (;;) {
       std::size_t least = i;
-      Instant least_at = entry->at_;
+      Instant least_at = item->at_;
       for (std::size_t child = 4 * i + 1; child <= 4 * i + 4 && child < heap_.size(); ++child) {
         if (heap_[child]->at_ < least_at) {
           least = child;
@@ -83,10 +83,10 @@ class DeadlineQueue {
       place(i, heap_[least]);
       i = least;
     }
-    place(i, entry);
+    place(i, item);
   }
 
-  std::vector<Entry*> heap_;
+  std::vector<Item*> heap_;
 };
 
 }  // namespace ringside

@@ -140,7 +140,7 @@ inline constexpr std::size_t unread_responses_bytes = 256 * 1024 * 1024;
 // /proxy/req, ringpop-node's HTTP over TChannel: one message each way, so bodies are buffered whole
 inline constexpr std::size_t proxy_body_bytes = 4 * 1024 * 1024;  // ringpop-node accepts 1 MB by default
 // Most bytes that a worker buffers for outgoing /proxy/req calls. The same limit applies to incoming calls.
-inline constexpr std::size_t proxy_held_bytes = 64 * 1024 * 1024;
+inline constexpr std::size_t proxy_buffered_bytes = 64 * 1024 * 1024;
 inline constexpr std::size_t proxy_in_flight = 5000;  // most incoming requests, as in ringpop-node
 
 // TChannel
@@ -314,9 +314,9 @@ inline constexpr auto stay_max = 720h;    // longest duration of `stay`
 inline constexpr std::int64_t placed_keys = 250'000;
 inline constexpr std::size_t placed_key_bytes = 128;
 inline constexpr std::size_t holder_hints = 512;  // most holders of other members' keys remembered, per shard
-inline constexpr auto holder_check_period = 60s;  // how often an owner checks an entry with its holder
+inline constexpr auto holder_check_period = 60s;  // how often an owner checks a registration
 inline constexpr auto grant_check_period = 500ms;  // the same, until the holder's app has accepted a request
-// Most of `placed_keys` that such entries may use. Beyond that an owner grants no keys, and begins them itself.
+// Most of `placed_keys` that such registrations may use. Beyond that an owner grants no keys, and begins them itself.
 inline constexpr std::size_t granted_keys = placed_keys / 10;
 inline constexpr auto lost_grant_time =
     500ms;  // how long a grant may still arrive after its connection broke
@@ -361,7 +361,7 @@ inline constexpr std::size_t scatter_fields = 50;    // most header fields to se
 inline constexpr std::size_t scatter_head_bytes = 12 * 1024;  // most bytes of those fields and the path
 inline constexpr std::size_t scatter_at_once = 64;  // most app calls of a scatter with undelivered results
 inline constexpr std::size_t scatter_piece_bytes = 32 * 1024;  // most bytes of a body in one write
-// Most bytes of responses that are held back until min_coverage is reached.
+// Most bytes of responses that are buffered until min_coverage is reached.
 inline constexpr std::size_t scatter_kept_bytes = std::size_t{16} << 20;
 
 // Deadlock detection: apps that serve different keys may call each other and wait in a cycle

@@ -213,15 +213,15 @@ std::optional<std::string> decode_base64(std::string_view text) {
   if (length % 4 == 1 || padding > 2 || (padding > 0 && text.size() % 4 != 0)) return std::nullopt;
   std::string out;
   std::uint32_t bits = 0;
-  int held = 0;
+  int unwritten = 0;
   for (const char c : text.substr(0, length)) {
     const auto digit = base64_digits.find(c);
     if (digit == std::string_view::npos) return std::nullopt;
     bits = bits << 6 | static_cast<std::uint32_t>(digit);
-    held += 6;
-    if (held < 8) continue;
-    held -= 8;
-    out += static_cast<char>(bits >> held & 0xff);
+    unwritten += 6;
+    if (unwritten < 8) continue;
+    unwritten -= 8;
+    out += static_cast<char>(bits >> unwritten & 0xff);
   }
   return out;
 }
@@ -229,12 +229,12 @@ std::optional<std::string> decode_base64(std::string_view text) {
 std::string encode_base64(std::string_view bytes) {
   std::string out;
   std::uint32_t bits = 0;
-  int held = 0;
+  int unwritten = 0;
   for (const char c : bytes) {
     bits = bits << 8 | static_cast<unsigned char>(c);
-    for (held += 8; held >= 6; held -= 6) out += base64_digits[bits >> (held - 6) & 0x3f];
+    for (unwritten += 8; unwritten >= 6; unwritten -= 6) out += base64_digits[bits >> (unwritten - 6) & 0x3f];
   }
-  if (held > 0) out += base64_digits[bits << (6 - held) & 0x3f];
+  if (unwritten > 0) out += base64_digits[bits << (6 - unwritten) & 0x3f];
   return out;
 }
 

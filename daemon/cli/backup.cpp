@@ -302,8 +302,8 @@ void restore_keys(const Context& cli) {
   };
   if (prefix) {
     backup.for_each_key(wanted, [&](const store::Listed& each) { add(each.key); });
-    for (const Json& entry : fetch_all(cli, "/v1/state?prefix=" + http::percent_encode(wanted), "keys"))
-      if (!found.contains(listed_key(entry))) others.insert(listed_key(entry));
+    for (const Json& item : fetch_all(cli, "/v1/state?prefix=" + http::percent_encode(wanted), "keys"))
+      if (!found.contains(listed_key(item))) others.insert(listed_key(item));
   } else {
     add(wanted);
   }

@@ -52,7 +52,7 @@ Json joining_member(const std::string& text) {
   return {{"name", text.substr(0, colon)}, {"weight", *weight}};
 }
 
-// Describes in one line how evenly keys are distributed. `shares` has one entry per member and sums to 1.
+// Describes in one line how evenly keys are distributed. `shares` has one item per member and sums to 1.
 std::string evenness(const std::vector<double>& shares) {
   if (shares.empty()) return "no member is in the ring\n";
   const double mean = 1.0 / static_cast<double>(shares.size());

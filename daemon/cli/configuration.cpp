@@ -58,10 +58,10 @@ HttpRequest read_request(const Context& cli, std::string& authority) {
 Json compared_routes(const http::RequestHead& head, const routes::Table& table) {
   Json all = Json::array();
   routes::Values values;
-  for (const auto& entry : table.rules()) {
-    const auto miss = entry.match(head.method, routes::path_of(head.target), values);
-    const std::string methods = entry.rule.methods.empty() ? "" : joined(entry.rule.methods, ",") + " ";
-    Json one{{"route", entry.number}, {"match", methods + entry.rule.match}};
+  for (const auto& compiled : table.rules()) {
+    const auto miss = compiled.match(head.method, routes::path_of(head.target), values);
+    const std::string methods = compiled.rule.methods.empty() ? "" : joined(compiled.rule.methods, ",") + " ";
+    Json one{{"route", compiled.number}, {"match", methods + compiled.rule.match}};
     one["taken"] = miss == routes::CompiledRule::Miss::none;
     if (miss == routes::CompiledRule::Miss::path) one["why_not"] = "the path does not match";
     if (miss == routes::CompiledRule::Miss::method) one["why_not"] = "the method is not among its methods";
@@ -78,7 +78,7 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
   limits["timeout"] = print_duration(rule.timeout.value_or(config.forward.timeout));
   limits["retry"] = rule.retry.value_or(config.forward.retry.max);
   if (rule.takes_upgrades()) limits["upgrade"] = true;
-  if (rule.held) limits["held"] = true;
+  if (rule.long_poll) limits["long_poll"] = true;
   if (rule.keeps_keys())
     limits["stay"] = rule.stay == limits::stay_idle ? Json(true) : Json(print_duration(rule.stay_time()));
   if (rule.spill) limits["spill"] = true;
@@ -88,8 +88,8 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
 }
 
 // Returns what each template of the route's `learn` finds in a response as `curl -i` prints it.
-Json explain_response(std::string_view text, const routes::CompiledRule* entry) {
-  if (entry == nullptr || entry->learn.empty())
+Json explain_response(std::string_view text, const routes::CompiledRule* compiled) {
+  if (compiled == nullptr || compiled->learn.empty())
     throw Stop(usage, "--response needs a request whose route has learn");
   http::ResponseHead head;
   const auto next_line = [&text] { return take_until(text, '\n'); };
@@ -106,9 +106,9 @@ Json explain_response(std::string_view text, const routes::CompiledRule* entry) 
     }
   } while (head.status < 200 && !text.empty());
   Json all = Json::array();
-  for (const auto& learn : entry->rule.learn)
+  for (const auto& learn : compiled->rule.learn)
     all.push_back({{"from", learn}, {"why_not", "the status is an error"}});
-  for (const auto& [index, found, what] : routes::Learner(entry->learn, head).read(text, true)) {
+  for (const auto& [index, found, what] : routes::Learner(compiled->learn, head).read(text, true)) {
     all[index]["why_not"] = found == routes::Found::no ? "the " + what + " is not there" : what;
     if (found != routes::Found::yes) continue;
     all[index].erase("why_not");

@@ -84,9 +84,9 @@ std::string duration_at(const Json& json, const char* field) {
   return print_measured(std::chrono::round<std::chrono::microseconds>(time));
 }
 
-// A key that was too long for its entry ends with "...".
-std::string slow_key(const Json& entry) {
-  return text_at(entry, "key") + (entry.at("bytes").get<std::size_t>() > limits::hot_key_bytes ? "..." : "");
+// A key that was too long for its item ends with "...".
+std::string slow_key(const Json& item) {
+  return text_at(item, "key") + (item.at("bytes").get<std::size_t>() > limits::hot_key_bytes ? "..." : "");
 }
 
 std::string recent_line(const Json& recent) {

@@ -109,7 +109,7 @@ void remove_by_prefix(const Context& cli, const std::string& prefix) {
   if (prefix.empty()) throw Stop(usage, "the prefix is empty; nothing was removed");
   std::set<std::string> found;
   const auto add = [&](const KeyList& list) {
-    for (const Json& entry : fetch_all(cli, list.path(prefix), list.field)) found.insert(listed_key(entry));
+    for (const Json& item : fetch_all(cli, list.path(prefix), list.field)) found.insert(listed_key(item));
   };
   add(keys_with_state);
   if (cli.has("--all")) add(keys_with_answers);  // a key's answers outlive its value
@@ -197,9 +197,9 @@ Json fetch_all(const Context& cli, std::string path, const char* field) {
   return all;
 }
 
-std::string listed_key(const Json& entry) {
-  const std::string text = entry.at("key");
-  return entry.contains("key_encoding") ? http::percent_decode(text).value() : text;
+std::string listed_key(const Json& item) {
+  const std::string text = item.at("key");
+  return item.contains("key_encoding") ? http::percent_decode(text).value() : text;
 }
 
 WallTime time_of(store::Store& store) {

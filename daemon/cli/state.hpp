@@ -12,9 +12,9 @@ namespace ringside::cli {
 
 // Throws Stop unless `count` words follow the verb. `form` is its usage.
 void expect_words(const Context&, std::size_t count, const std::string& form);
-// Fetches all pages of the list at `path`, and returns the entries of each page's array `field`.
+// Fetches all pages of the list at `path`, and returns the items of each page's array `field`.
 [[nodiscard]] Json fetch_all(const Context&, std::string path, const char* field);
-[[nodiscard]] std::string listed_key(const Json& entry);  // the key of such an entry
+[[nodiscard]] std::string listed_key(const Json& item);  // the key of such an item
 
 // Returns the value of `answer`, or throws Stop with the store's error.
 template <class T>

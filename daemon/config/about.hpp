@@ -18,8 +18,8 @@ namespace ringside::config {
 // Returns each feature's name and state: "on", "off", or a mode such as "certs".
 [[nodiscard]] std::vector<std::pair<std::string, std::string>> features(const Config&);
 
-// Returns the app paths that only ringside may call. A reload does not change them. The entry for the
-// /actors/ paths is last in the list, so any other entry that matches a request takes precedence.
+// Returns the app paths that only ringside may call. A reload does not change them. The item for the
+// /actors/ paths is last in the list, so any other item that matches a request takes precedence.
 [[nodiscard]] routes::Callbacks callbacks_of(const Config&);
 
 }  // namespace ringside::config

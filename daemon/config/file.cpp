@@ -56,14 +56,14 @@ class FileParser {
       const auto path = prefix.empty() ? key.Scalar() : prefix + "." + key.Scalar();
       const auto [first, fresh] = lines.emplace(key.Scalar(), key.Mark().line + 1);
       if (fresh)
-        entry(path, key.Mark(), pair.second, key.Scalar().find('.') != std::string::npos);
+        take_pair(path, key.Mark(), pair.second, key.Scalar().find('.') != std::string::npos);
       else
         refuse(key.Mark(), path, "given twice; first in line " + std::to_string(first->second),
                "leave one out");
     }
   }
 
-  void entry(const std::string& path, const YAML::Mark& key, const YAML::Node& value, bool dotted) {
+  void take_pair(const std::string& path, const YAML::Mark& key, const YAML::Node& value, bool dotted) {
     if (dotted) return refuse(key, path, "unknown option", "sections are nested, not written with dots");
     if (const auto* option = find_option(path)) return take(*option, key, value);
     const auto is_below = [&path](const Option& option) { return option.path.starts_with(path + "."); };
@@ -98,7 +98,7 @@ class FileParser {
     List list;
     const std::size_t problems = findings_.problems.size();
     for (const auto& node : nodes) {
-      const auto wrong = node.IsScalar() ? check_entry(option, List{node.Scalar()}) : "a list holds texts";
+      const auto wrong = node.IsScalar() ? check_item(option, List{node.Scalar()}) : "a list holds texts";
       if (!wrong.empty()) refuse(node.Mark(), path, wrong, "");
       if (node.IsScalar()) list.push_back(node.Scalar());
     }
@@ -114,7 +114,7 @@ class FileParser {
       const auto &name = pair.first, &text = pair.second;
       std::string wrong = "a map holds texts";
       if (name.IsScalar() && text.IsScalar()) {
-        wrong = check_entry(option, Map{std::pair(name.Scalar(), text.Scalar())});
+        wrong = check_item(option, Map{std::pair(name.Scalar(), text.Scalar())});
         map.emplace_back(name.Scalar(), text.Scalar());
       }
       if (!wrong.empty()) refuse(name.Mark(), path, wrong, "");
@@ -128,8 +128,8 @@ class FileParser {
     for (const Problem& problem : found.error()) report(problem);
   }
 
-  // Checks one entry of a list or map, so that an error points at the entry. load.cpp checks the whole value.
-  static std::string check_entry(const Option& option, const Raw& value) {
+  // Checks one item of a list or map, so that an error points at the item. load.cpp checks the whole value.
+  static std::string check_item(const Option& option, const Raw& value) {
     Config scratch;
     return assign(option, scratch, value).value_or("");
   }

@@ -141,9 +141,9 @@ Result<std::string> read_file(const std::string& path) {
 Environment environment(const char* const* environ) {
   Environment result;
   for (; environ != nullptr && *environ != nullptr; ++environ) {
-    const std::string_view entry = *environ;
-    const auto equals = entry.find('=');
-    if (equals != entry.npos) result.emplace_back(entry.substr(0, equals), entry.substr(equals + 1));
+    const std::string_view variable = *environ;
+    const auto equals = variable.find('=');
+    if (equals != variable.npos) result.emplace_back(variable.substr(0, equals), variable.substr(equals + 1));
   }
   return result;
 }

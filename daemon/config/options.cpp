@@ -12,10 +12,10 @@
 namespace ringside::config {
 namespace {
 
-// Validates an entry of an option that needs the Dapr adapter. A build without Dapr refuses every entry.
+// Validates an item of an option that needs the Dapr adapter. A build without Dapr refuses every item.
 template <auto check>
-std::string check_with_dapr(const std::string& entry) {
-  if (RINGSIDE_DAPR) return check(entry);
+std::string check_with_dapr(const std::string& item) {
+  if (RINGSIDE_DAPR) return check(item);
   return "this binary was built without Dapr; leave the option out, or build ringside with "
          "-DRINGSIDE_DAPR=ON";
 }

@@ -42,7 +42,7 @@ struct Range {  // an option's inclusive bounds; milliseconds for durations, byt
   const char* unit = "";  // what a plain number counts: "requests"
 };
 
-// Checks and describes a string value, or one entry of a list or map.
+// Checks and describes a string value, or one item of a list or map.
 struct Syntax {
   const char* placeholder = "";                        // stands for the value in the help: "ADDRESS"
   std::string (*check)(const std::string&) = nullptr;  // returns the error, or an empty string

@@ -45,7 +45,7 @@ Json json_of(const routes::Rule& rule) {
   if (rule.concurrency) json["concurrency"] = *rule.concurrency;
   if (!rule.node.empty()) json["node"] = rule.node;
   if (rule.upgrade) json["upgrade"] = true;
-  if (rule.held) json["held"] = true;
+  if (rule.long_poll) json["long_poll"] = true;
   if (rule.stay)
     json["stay"] = rule.stay == limits::stay_idle ? Json(true) : Json(print_duration(*rule.stay));
   if (!rule.learn.empty()) json["learn"] = rule.learn;
@@ -63,10 +63,10 @@ Json json_of(const Webhook& hook) {
   return json;
 }
 
-template <class Entry>
-Json json_of(const std::vector<Entry>& entries) {
+template <class Item>
+Json json_of(const std::vector<Item>& items) {
   Json all = Json::array();
-  for (const Entry& entry : entries) all.push_back(json_of(entry));
+  for (const Item& item : items) all.push_back(json_of(item));
   return all;
 }
 
@@ -89,16 +89,16 @@ std::string flow_yaml(const Json& value) {
   if (value.is_string()) return yaml_text(value.get<std::string>());
   if (value.is_array()) return "[" + joined(value, ", ", flow_yaml) + "]";
   if (!value.is_object()) return value.dump();
-  const auto entry = [](const auto& item) { return yaml_text(item.key()) + ": " + flow_yaml(item.value()); };
-  return "{" + joined(value.items(), ", ", entry) + "}";
+  const auto field = [](const auto& item) { return yaml_text(item.key()) + ": " + flow_yaml(item.value()); };
+  return "{" + joined(value.items(), ", ", field) + "}";
 }
 
 // Formats a route or a webhook as YAML. The session "header Mcp-Session-Id" becomes {header: Mcp-Session-Id}.
-std::string entry_yaml(Json entry) {
-  const std::string session = entry.value("session", "");
+std::string item_yaml(Json item) {
+  const std::string session = item.value("session", "");
   if (const auto space = session.find(' '); space != session.npos)
-    entry["session"] = Json::object({{session.substr(0, space), session.substr(space + 1)}});
-  return flow_yaml(entry);
+    item["session"] = Json::object({{session.substr(0, space), session.substr(space + 1)}});
+  return flow_yaml(item);
 }
 
 // Formats an option's value as YAML. `line_break` is inserted before each route or webhook of a list.
@@ -107,7 +107,7 @@ std::string yaml_value(const Option& option, const Config& config, const std::st
   if (value.is_string() && !has_type<std::string>(option))
     return value.get<std::string>();  // a duration, size, percentage or enum value needs no quotes
   if (!value.is_array() || value.empty() || has_type<List>(option)) return flow_yaml(value);
-  return "[" + line_break + joined(value, line_break.empty() ? ", " : "," + line_break, entry_yaml) + "]";
+  return "[" + line_break + joined(value, line_break.empty() ? ", " : "," + line_break, item_yaml) + "]";
 }
 
 std::string yaml_form(const Option& option) {

@@ -89,10 +89,10 @@ Error read(const Option&, const std::string& text, E& field) {
   return std::nullopt;
 }
 
-Error read(const Option& option, const List& entries, List& field) {
-  for (const auto& entry : entries)
-    if (auto wrong = option.syntax.check(entry); !wrong.empty()) return wrong;
-  field = entries;
+Error read(const Option& option, const List& items, List& field) {
+  for (const auto& item : items)
+    if (auto wrong = option.syntax.check(item); !wrong.empty()) return wrong;
+  field = items;
   return std::nullopt;
 }
 
@@ -100,24 +100,24 @@ Error read(const Option& option, const std::string& text, List& field) {
   return read(option, split(text, ','), field);
 }
 
-Error read(const Option& option, Map entries, Map& field) {
-  std::ranges::sort(entries);
-  for (const auto& [key, value] : entries)
+Error read(const Option& option, Map items, Map& field) {
+  std::ranges::sort(items);
+  for (const auto& [key, value] : items)
     if (auto wrong = option.syntax.check(key + "=" + value); !wrong.empty()) return wrong;
-  const auto twice = std::ranges::adjacent_find(entries, {}, [](const auto& entry) { return entry.first; });
-  if (twice != entries.end()) return quote(twice->first) + " is given twice";
-  field = std::move(entries);
+  const auto twice = std::ranges::adjacent_find(items, {}, [](const auto& item) { return item.first; });
+  if (twice != items.end()) return quote(twice->first) + " is given twice";
+  field = std::move(items);
   return std::nullopt;
 }
 
 Error read(const Option& option, const std::string& text, Map& field) {
-  Map entries;
-  for (const auto& entry : split(text, ',')) {
-    const auto equals = entry.find('=');
-    if (equals == std::string::npos) return quote(entry) + " is not key=value";
-    entries.emplace_back(entry.substr(0, equals), entry.substr(equals + 1));
+  Map items;
+  for (const auto& item : split(text, ',')) {
+    const auto equals = item.find('=');
+    if (equals == std::string::npos) return quote(item) + " is not key=value";
+    items.emplace_back(item.substr(0, equals), item.substr(equals + 1));
   }
-  return read(option, std::move(entries), field);
+  return read(option, std::move(items), field);
 }
 
 // Parses routes or webhooks from one text, with the same YAML as in the file. An empty text is an empty list.

@@ -23,10 +23,10 @@ void read_event_types(ListReader& reader, Webhook& hook, const YAML::Node& value
   }
 }
 
-Webhook read_webhook(ListReader& reader, const YAML::Node& entry) {
+Webhook read_webhook(ListReader& reader, const YAML::Node& item) {
   Webhook hook;
   const auto given =
-      reader.read_entry(entry, [&](const std::string& name, const YAML::Mark&, const YAML::Node& value) {
+      reader.read_item(item, [&](const std::string& name, const YAML::Mark&, const YAML::Node& value) {
         if (name == "types") return read_event_types(reader, hook, value);
         if (!value.IsScalar() || value.Scalar().empty())
           return reader.refuse(value.Mark(), name + ": expected a text");
@@ -35,10 +35,10 @@ Webhook read_webhook(ListReader& reader, const YAML::Node& entry) {
         if (const auto url = parse_webhook_url(hook.url); !url)
           reader.refuse(value.Mark(), "url: " + url.error());
       });
-  if (entry.IsMap() && !given.contains("url"))
-    reader.refuse(entry.Mark(), "has no url", "e.g. " + reader.example);
+  if (item.IsMap() && !given.contains("url"))
+    reader.refuse(item.Mark(), "has no url", "e.g. " + reader.example);
   else if (!hook.ca_file.empty() && !hook.url.starts_with(https))
-    reader.refuse(entry.Mark(), "ca_file: it is used with https only", "leave it out");
+    reader.refuse(item.Mark(), "ca_file: it is used with https only", "leave it out");
   return hook;
 }
 
@@ -53,7 +53,7 @@ Found<Webhooks> read_webhooks(const YAML::Node& node) {
   if (node.size() > limits::webhooks)
     reader.refuse(node.Mark(), "at most " + std::to_string(limits::webhooks) + " webhooks are allowed");
   Webhooks webhooks;
-  for (const auto& entry : node) webhooks.push_back(read_webhook(reader, entry));
+  for (const auto& item : node) webhooks.push_back(read_webhook(reader, item));
   if (!reader.problems.empty()) return reader.problems;
   return webhooks;
 }

@@ -79,14 +79,14 @@ bool ListReader::expect_list(const YAML::Node& node) {
   return node.IsSequence();
 }
 
-ListReader::Marks ListReader::read_entry(const YAML::Node& entry, const TakeField& take) {
+ListReader::Marks ListReader::read_item(const YAML::Node& item, const TakeField& take) {
   ++number;
-  Marks marks{{"", entry.Mark()}};
-  if (!entry.IsMap()) {
-    refuse(entry.Mark(), "expected a map", "e.g. " + example);
+  Marks marks{{"", item.Mark()}};
+  if (!item.IsMap()) {
+    refuse(item.Mark(), "expected a map", "e.g. " + example);
     return marks;
   }
-  for (const auto& pair : entry) {
+  for (const auto& pair : item) {
     const YAML::Mark key = pair.first.Mark();
     const std::string& name = pair.first.Scalar();
     if (!pair.first.IsScalar()) {

@@ -21,23 +21,23 @@ std::pair<YAML::Node, YAML::Mark> load_yaml(const std::string& text);
 Problem problem_at(const YAML::Mark& mark, std::string_view path, const std::string& message,
                    const std::string& suggestion);
 
-// Checks the shape of a list of maps, and collects the problems of its entries.
+// Checks the shape of a list of maps, and collects the problems of its items.
 struct ListReader {
   using Marks = std::map<std::string, YAML::Mark>;  // key -> position in the YAML; "" -> the map's position
   using TakeField =
       std::function<void(const std::string& name, const YAML::Mark& key, const YAML::Node& value)>;
 
   std::string path;               // the option's path
-  std::string noun;               // what messages call one entry: "route"
-  std::string example;            // an example entry, for messages
-  std::vector<std::string> keys;  // the keys that an entry may have
-  std::size_t number = 0;         // the entry that new problems belong to, from 1; 0: the list itself
+  std::string noun;               // what messages call one item: "route"
+  std::string example;            // an example item, for messages
+  std::vector<std::string> keys;  // the keys that an item may have
+  std::size_t number = 0;         // the item that new problems belong to, from 1; 0: the list itself
   std::vector<Problem> problems{};
 
   // Reports a problem unless `node` is a list.
   [[nodiscard]] bool expect_list(const YAML::Node& node);
-  // Reads the next entry. `take` gets each key that is known and not repeated.
-  Marks read_entry(const YAML::Node& entry, const TakeField& take);
+  // Reads the next item. `take` gets each key that is known and not repeated.
+  Marks read_item(const YAML::Node& item, const TakeField& take);
   void refuse(const YAML::Mark& mark, const std::string& message, const std::string& suggestion = "");
 };
 

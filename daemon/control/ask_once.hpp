@@ -23,7 +23,7 @@ class AskOnce final : public net::StreamEvents {
     std::string error{};  // why there is no response, one sentence; empty: success
     bool nobody_listens = false;
     bool hung_up = false;  // the server closed the connection without sending a byte
-    Address at{};          // the entry of Question::at that accepted the connection; empty: none
+    Address at{};          // the item of Question::at that accepted the connection; empty: none
   };
   // Parses the response from all `bytes` so far; returns nullopt to wait for more. `over`: no more will come.
   using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool over)>;

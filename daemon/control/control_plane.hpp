@@ -233,7 +233,7 @@ class ControlPlane final : api::Admin, ControlState {
   // --- control_plane_admin.cpp: admin commands for this node and its app
   api::Configuration& configuration() override { return settings_; }
   [[nodiscard]] api::Response change_self(const api::SelfPatch&) override;
-  [[nodiscard]] api::Response register_app(const api::AppEntry&) override;
+  [[nodiscard]] api::Response register_app(const api::AppOverrides&) override;
   [[nodiscard]] api::Response unregister_app() override;
   [[nodiscard]] api::Response set_fault(const std::string& peer, const std::optional<Fault>&) override;
   void move_app(std::string id, const config::AppSettings&);

@@ -287,13 +287,13 @@ api::Response ControlPlane::change_self(const api::SelfPatch& patch) {
   return api::self_answer({*view, all_metrics, now().wall});
 }
 
-api::Response ControlPlane::register_app(const api::AppEntry& entry) {
+api::Response ControlPlane::register_app(const api::AppOverrides& overrides) {
   if (drain.leaving()) return conflict("this node is leaving");
-  auto wanted = settings_.read_app(entry);
+  auto wanted = settings_.read_app(overrides);
   if (!wanted) return api::bad_app_answer(std::move(wanted).error());
   const bool is_new = app->settings().address.empty();
-  obs::log(Level::info, "app_registered", {{"id", entry.id}, {"app", wanted->address}});
-  move_app(entry.id, *wanted);
+  obs::log(Level::info, "app_registered", {{"id", overrides.id}, {"app", wanted->address}});
+  move_app(overrides.id, *wanted);
   return api::app_answer({*view, all_metrics, now().wall}, is_new ? 201 : 200);
 }
 

@@ -209,7 +209,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
 // (routes/session.hpp). It is an HMAC of the member's name and app_life, the id of its app's run. So a mark
 // survives a restart of ringside, but changes when the app has lost its sessions.
 std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::MemberView>& members) {
-  // Picks one entry per name, preferably a reachable one: a member with a new address may appear twice.
+  // Picks one item per name, preferably a reachable one: a member with a new address may appear twice.
   std::map<std::string_view, const api::MemberView*> hosts;
   for (const auto& member : members) {
     const api::MemberView*& host = hosts[member.name];

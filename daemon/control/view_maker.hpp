@@ -26,7 +26,7 @@ struct PhaseInput {
   std::string address_taken_by{};  // name of another process that answers at this node's address, or ""
   bool round_done = false;         // a join round over all seeds has ended, or there was nobody to join
   bool seeds_looked_up = false;    // the seeds have been resolved at least once
-  std::size_t seeds = 0;           // number of entries in join.seeds
+  std::size_t seeds = 0;           // number of items in join.seeds
   // A seed has responded, or the seeds resolve only to this member. Ignored if there are no seeds.
   bool joined = true;
   // The member may serve although no seed responded: join.alone is set, or it is the cluster's first member.

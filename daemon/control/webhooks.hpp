@@ -27,7 +27,7 @@ class Webhooks {
     std::string key;       // signs the events; empty: they are not signed
     security::TlsPtr tls;  // null: the URL is not https
   };
-  using Secrets = std::vector<Secret>;  // one for each entry of events.webhooks
+  using Secrets = std::vector<Secret>;  // one for each item of events.webhooks
   // Reads the secret and CA files; blocks. The error is one sentence.
   [[nodiscard]] static Result<Secrets, std::string> read_secrets(const config::Config&);
 

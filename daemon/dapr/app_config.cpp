@@ -95,9 +95,9 @@ void take_settings(const Json& from, ActorType& type, Ignored& ignored) {
   if (const Json* const reentrancy = setting(from, "reentrancy")) take_reentrancy(*reentrancy, type, ignored);
 }
 
-bool names(const Json& entry, const std::string& type) {
-  const auto entities = entry.find("entities");
-  return entities != entry.end() && entities->is_array() &&
+bool names(const Json& item, const std::string& type) {
+  const auto entities = item.find("entities");
+  return entities != item.end() && entities->is_array() &&
          std::ranges::find(*entities, Json(type)) != entities->end();
 }
 
@@ -114,8 +114,8 @@ std::optional<ParsedConfig> parse_app_config(std::string_view json) {
   if (!config.is_object()) return std::nullopt;
   ParsedConfig result;
   const auto own = list_in(config, "entitiesConfig", result.ignored);
-  for (const Json& entry : own)
-    if (!entry.is_object()) ignore(result.ignored, "an entry of entitiesConfig", entry, "an object");
+  for (const Json& item : own)
+    if (!item.is_object()) ignore(result.ignored, "an entry of entitiesConfig", item, "an object");
   for (const Json& entity : list_in(config, "entities", result.ignored)) {
     if (!entity.is_string() || entity.get_ref<const std::string&>().empty()) {
       ignore(result.ignored, "an entry of entities", entity, "the name of a type");
@@ -124,8 +124,8 @@ std::optional<ParsedConfig> parse_app_config(std::string_view json) {
     ActorType type{.name = entity.get<std::string>()};
     type.keys = type_part(key_of({type.name, "x"}));
     const Json* settings = &config;
-    for (const Json& entry : own)
-      if (entry.is_object() && names(entry, type.name)) settings = &entry;
+    for (const Json& item : own)
+      if (item.is_object() && names(item, type.name)) settings = &item;
     take_settings(*settings, type, result.ignored);
     result.config.types.push_back(std::move(type));
   }

@@ -90,7 +90,7 @@ Result<Operation, Error> read_operation_message(pbf_reader message) {
       case 2: key = text_of(message); break;
       case 3: value = read_any(part_of(message)); break;
       case 4: {
-        std::string_view name, text;  // field 4 is one entry of the operation's metadata map
+        std::string_view name, text;  // field 4 is one item of the operation's metadata map
         read_fields(part_of(message), name, text);
         if (name == "ttlInSeconds") ttl = text;
         if (http::equals_ignore_case(name, "etag")) etag = text;

@@ -21,7 +21,7 @@ constexpr std::string_view no_lock =
     "an actor does one thing at a time, and so does a key: let one of them guard what is locked";
 constexpr std::string_view no_crypto = "use a library of the app's language";
 
-// The Dapr APIs that ringside lacks, with advice for the user. A gRPC method gets the first matching entry.
+// The Dapr APIs that ringside lacks, with advice for the user. A gRPC method gets the first matching item.
 constexpr std::array<Part, 19> elsewhere{{
     {"", "ActorEvents", "let the app serve its actors over HTTP, at /dapr/config and /actors/"},
     {"", "GetActorReminder", "use GET /v1.0/actors/TYPE/ID/reminders/NAME on the same port"},

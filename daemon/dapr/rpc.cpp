@@ -69,7 +69,7 @@ Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
     if (message.tag() == 4) {
       rpc.body = text_of(message);
     } else if (message.tag() == 5) {
-      std::string_view name, value;  // one entry of a map of strings
+      std::string_view name, value;  // one item of a map of strings
       read_fields(part_of(message), name, value);
       bytes += name.size() + value.size();
       if (bytes > limits::head_bytes / 2 || rpc.headers.size() == limits::fields / 2)

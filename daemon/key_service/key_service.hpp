@@ -78,7 +78,7 @@ class KeyService {
   auto with_key(std::string_view key, const auto& use) {
     return in_shard(shard_of(ring::fingerprint32(key)), use);
   }
-  // Calls in_shard() for each shard of the set in turn. Each worker gets its events at the end, in one batch.
+  // Calls in_shard() for each shard of the set. Each worker gets its events at the end, in one batch.
   void in_shards(ShardSet, const std::function<void(Table&, std::size_t shard)>& use, std::size_t first = 0);
   // Visits a list's records in all shards, unlocking after every limits::keys_scanned. Control thread only.
   void scan(Table::List, const std::function<void(Table&, Key&)>& visit);

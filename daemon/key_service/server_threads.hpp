@@ -3,7 +3,7 @@
 // of all shards, so a busy node needs few transactions.
 //
 // With one transaction in flight, a change waits up to two round trips. So further writers join while a distant
-// server is busy. They take turns to begin a transaction, at even intervals (decisions/0089).
+// server is busy. They begin their transactions in rotation, at even intervals (decisions/0089).
 #pragma once
 
 #include <deque>
@@ -90,7 +90,7 @@ class ServerThreads {
   std::atomic<bool> has_restarted_ = false;  // the reader has yet to handle a new incarnation
 
   // --- of the writers
-  std::mutex next_writer_;  // is held by the writer that begins the next transaction, and guards the next two
+  std::mutex next_writer_;  // locked by the writer that begins the next transaction, and guards the next two
   Instant last_begun_{};
   std::size_t first_shard_ = 0;
   std::atomic<Duration> round_trip_ =

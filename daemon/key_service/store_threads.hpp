@@ -45,12 +45,12 @@ class StoreThreads {
   ServerThreads::Shared shared_;
   std::array<std::atomic<std::size_t>, most_servers> page_reads_{};
 
-  std::mutex mutex_;  // guards the three fields after has_stopped_, except entries of `servers_` that are set
+  std::mutex mutex_;  // guards the three fields after has_stopped_, except items of `servers_` that are set
   std::condition_variable has_stopped_;
   bool stopping_ = false;
   std::shared_ptr<const store::Layout> layout_;
   std::array<std::unique_ptr<ServerThreads>, most_servers>
-      servers_;  // an entry is set before the map names it
+      servers_;  // an item is set before the map names it
 
   std::thread watch_;
 };

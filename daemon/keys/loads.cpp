@@ -42,7 +42,7 @@ void Loads::report(std::string_view address, Load load) {
 }
 
 void Loads::keep_only(const ring::Snapshot& ring) {
-  boost::unordered::erase_if(by_address_, [&](const auto& entry) { return !ring.find_address(entry.first); });
+  boost::unordered::erase_if(by_address_, [&](const auto& item) { return !ring.find_address(item.first); });
 }
 
 std::optional<Load> Loads::load_of(const Question& question, const ring::Server& server) const {

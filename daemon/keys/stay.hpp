@@ -148,7 +148,7 @@ class Stays {
 
  private:
   // The key's bytes follow the record in the same allocation. A string would add a fifth to the memory.
-  struct Record : DeadlineQueue::Entry,
+  struct Record : DeadlineQueue::Item,
                   boost::intrusive::set_base_hook<boost::intrusive::optimize_size<true>> {
     Stay stay;
     std::size_t size = 0;

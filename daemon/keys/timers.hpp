@@ -46,7 +46,7 @@ struct Due {
 };
 
 // A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
-class Timer : public DeadlineQueue::Entry {
+class Timer : public DeadlineQueue::Item {
  public:
   Timer(TimerQueue& queue, Lane lane, Key& key) : queue_(queue.of(lane)), key_(key) {}
   virtual ~Timer() { cancel(); }

@@ -69,7 +69,7 @@ class Poller final : public boost::asio::execution_context::service {
   using Descriptor = boost::asio::posix::basic_stream_descriptor<Executor>;
   int epoll_;
   Descriptor in_asio_;  // lets Asio watch epoll_, unless a Uring watches it
-  std::optional<boost::asio::executor_work_guard<Executor>> work_;  // held while any socket is watched
+  std::optional<boost::asio::executor_work_guard<Executor>> work_;  // set while any socket is watched
   std::size_t watched_ = 0;
   std::unique_ptr<Uring> uring_;
   bool armed_ = false, round_posted_ = false;

@@ -137,11 +137,11 @@ NameAnswer read_seed_file(const std::string& path) {
   std::string text(std::istreambuf_iterator<char>(file), {});
   if (text.size() > limits::seed_file_bytes) return {{}, path + " is over 1 MiB"};
   NameAnswer answer;
-  for (const auto& entry : seeds_in_file(text)) {
-    const auto address = parse_address(entry, default_peer_port);
+  for (const auto& seed : seeds_in_file(text)) {
+    const auto address = parse_address(seed, default_peer_port);
     const auto known = address && !address->is_unix() ? known_addresses(*address) : std::vector<Address>();
     for (const Address& each : known) answer.addresses.push_back(each.to_string());
-    if (known.empty()) answer.error = path + ": '" + entry + "' is not an ip:port";
+    if (known.empty()) answer.error = path + ": '" + seed + "' is not an ip:port";
   }
   if (answer.addresses.empty() && answer.error.empty()) answer.error = path + " lists no address";
   return answer;

@@ -115,7 +115,7 @@ bool TchannelConnection::take_frame() {
   }
   const auto& frame = std::get<FrameView>(step);
   if (!on_frame(frame)) {
-    held_ = true;
+    is_paused_ = true;
     stream_->pause();
     return false;
   }
@@ -167,7 +167,7 @@ void TchannelConnection::on_error_frame(const FrameView& frame) {
 }
 
 void TchannelConnection::resume() {
-  if (std::exchange(held_, false) && stream_) stream_->read();
+  if (std::exchange(is_paused_, false) && stream_) stream_->read();
 }
 
 // --- output
@@ -232,7 +232,7 @@ void TchannelConnection::leave() {
   if (stage_ >= Stage::leaving) return;
   if (!stream_) return close({Errc::connection_lost, "no call needs the connection any more"});
   stage_ = Stage::leaving;
-  held_ = false;
+  is_paused_ = false;
   timer_.after(limits::tchannel_farewell_time);
   pass_output();
   stream_->read();  // reading may be paused, and must run to detect the peer's EOF

@@ -145,11 +145,11 @@ class TchannelConnection final : public StreamEvents {
   const Options options_;
   Stage stage_ = Stage::connecting;
   bool ending_ = false;
-  bool held_ = false;  // on_frame() has refused a frame, so reading is paused until resume()
+  bool is_paused_ = false;  // on_frame() has refused a frame, so reading is paused until resume()
   std::uint32_t next_id_ = 1;
 
   std::optional<Connector> connector_;
-  security::TlsSessionPtr tls_;  // held here until stream_ is created and takes it
+  security::TlsSessionPtr tls_;  // kept here until stream_ is created and takes it
   std::optional<Stream> stream_;
   std::string out_;
   std::size_t left_ = 0;      // bytes of input left unconsumed by the last on_bytes()

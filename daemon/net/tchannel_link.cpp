@@ -214,13 +214,13 @@ void TchannelLink::on_foreign(const FrameView& frame) {
     return break_off(frame.id, "too many half-sent calls");
   if (foreign_.size() > options_->in_flight)
     return refuse_foreign(frame.id, ErrorCode::busy, "too many open calls");
-  if (foreign_held_ + frame.size > limits::tchannel_foreign_bytes)
+  if (foreign_unreleased_ + frame.size > limits::tchannel_foreign_bytes)
     return refuse_foreign(frame.id, ErrorCode::busy, "the calls in flight on this connection are too large");
   hand_on(tchannel::bytes_of(frame));
 }
 
 void TchannelLink::hand_on(std::string_view frame) {
-  foreign_held_ += frame.size();
+  foreign_unreleased_ += frame.size();
   events_.on_foreign_frame(*this, frame);
 }
 
@@ -238,7 +238,7 @@ void TchannelLink::refuse_foreign(std::uint32_t id, ErrorCode code, const std::s
 
 void TchannelLink::answer_foreign(std::string_view frames, std::size_t taken) {
   if (!is_open()) return;
-  foreign_held_ -= std::min(foreign_held_, taken);
+  foreign_unreleased_ -= std::min(foreign_unreleased_, taken);
   while (!frames.empty()) {
     const auto step =
         tchannel::next_frame({reinterpret_cast<const std::uint8_t*>(frames.data()), frames.size()});

@@ -161,9 +161,9 @@ class TchannelLink final : public TchannelEvents,
   std::map<std::uint32_t, Outbound> outbound_;
   ServedCalls served_;
   std::map<std::uint32_t, Foreign> foreign_;
-  std::size_t foreign_held_ = 0;       // bytes of foreign calls' frames that the worker has not released yet
-  std::size_t foreign_unwritten_ = 0;  // bytes of responses to foreign calls that wait in app_out_
-  std::size_t foreign_writing_ = 0;    // bytes of responses to foreign calls that wait in connection_
+  std::size_t foreign_unreleased_ = 0;  // bytes of foreign calls' frames that the worker has not released yet
+  std::size_t foreign_unwritten_ = 0;   // bytes of responses to foreign calls that wait in app_out_
+  std::size_t foreign_writing_ = 0;     // bytes of responses to foreign calls that wait in connection_
   // Frames of Lane::app wait here so that gossip goes first. The unsent part starts at offset app_taken_.
   std::string app_out_;
   std::size_t app_taken_ = 0;

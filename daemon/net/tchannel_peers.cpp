@@ -23,7 +23,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
         events(std::move(e)),
         timers(context) {}
 
-  struct Entry {
+  struct Record {
     LinkPtr link;
     std::uint64_t number;
     bool tunnelled = false;  // a worker has relayed calls from this link, so on_closed() must notify it
@@ -47,7 +47,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   // The order of `links` is by address, and so differs between runs.
   [[nodiscard]] std::vector<LinkPtr> by_age() const {
     std::vector<LinkPtr> all;
-    for (const auto& [link, entry] : links) all.push_back(entry.link);
+    for (const auto& [link, record] : links) all.push_back(record.link);
     std::ranges::sort(all, {}, [this](const LinkPtr& link) { return links.at(link.get()).number; });
     return all;
   }
@@ -87,7 +87,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   TchannelLink& add(const std::string& dialled, const std::string& remote) {
     const auto link = std::make_shared<TchannelLink>(io, timers, *this, options, dialled, remote);
-    links.emplace(link.get(), Entry{link, next_number++});
+    links.emplace(link.get(), Record{link, next_number++});
     if (dialled.empty()) ++accepted_links;
     return *link;
   }
@@ -152,13 +152,13 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   void on_closed(TchannelLink& link) override {
     if (&link == identifying.get()) return destroy_later(std::move(identifying));
-    std::erase_if(by_address, [&](const auto& entry) { return entry.second == &link; });
-    const auto entry = links.extract(&link);
-    if (entry.mapped().tunnelled) {
-      TunnelNews end{.connection = entry.mapped().number, .closed = true};
+    std::erase_if(by_address, [&](const auto& record) { return record.second == &link; });
+    const auto record = links.extract(&link);
+    if (record.mapped().tunnelled) {
+      TunnelNews end{.connection = record.mapped().number, .closed = true};
       events.foreign(std::move(end));
     }
-    destroy_later(std::move(entry.mapped().link));
+    destroy_later(std::move(record.mapped().link));
     if (link.dialled().empty()) --accepted_links;
     if (!link.broke() || closed || !events.lost) return;
     const std::string& address = link.dialled().empty() ? link.identity().host_port : link.dialled();
@@ -269,7 +269,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   std::uint64_t next_number = 1;
   Timers timers;
   std::map<std::uint64_t, Timer> late;  // calls that an injected fault (/v1/faults) delays or drops
-  std::map<const TchannelLink*, Entry> links;
+  std::map<const TchannelLink*, Record> links;
   std::size_t accepted_links = 0;
   std::multimap<std::string, TchannelLink*> by_address;
   LinkPtr identifying;  // the link of the identify() in progress; null: none

@@ -20,7 +20,7 @@ void Timers::arm() {
 void Timers::fire() {
   const Instant now = Clock::now();
   armed_for_ = Instant::min();  // keeps callbacks from arming the system timer; arm() below does it once
-  while (DeadlineQueue::Entry* due = queue_.pop_due(now)) {
+  while (DeadlineQueue::Item* due = queue_.pop_due(now)) {
     const auto callback = static_cast<Timer*>(due)->fire_;  // a copy: the callback may destroy its timer
     callback();
   }

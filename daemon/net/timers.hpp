@@ -36,7 +36,7 @@ class Timers {
 
 // Calls `fire` once at the deadline, unless the timer is reset, cancelled or destroyed first. The callback
 // may set the timer again or destroy it.
-class Timer : private DeadlineQueue::Entry {
+class Timer : private DeadlineQueue::Item {
  public:
   Timer(Timers& timers, std::function<void()> fire) : timers_(timers), fire_(std::move(fire)) {}
   ~Timer() { cancel(); }
@@ -47,7 +47,7 @@ class Timer : private DeadlineQueue::Entry {
   void after(Duration delay) { at(Clock::now() + delay); }
   void cancel() { timers_.queue_.cancel(*this); }
   [[nodiscard]] bool pending() const { return queued(); }
-  [[nodiscard]] Instant due() const { return Entry::at(); }  // the deadline that was set last
+  [[nodiscard]] Instant due() const { return Item::at(); }  // the deadline that was set last
 
  private:
   friend class Timers;

@@ -20,8 +20,8 @@
 namespace ringside::net {
 namespace {
 
-constexpr unsigned submission_entries = 128;
-constexpr unsigned completion_entries = 2 * limits::uring_buffers;  // on overflow the kernel keeps the rest
+constexpr unsigned submission_slots = 128;
+constexpr unsigned completion_slots = 2 * limits::uring_buffers;  // on overflow the kernel keeps the rest
 constexpr std::size_t buffer_list_bytes = limits::uring_buffers * sizeof(io_uring_buf);
 constexpr std::size_t buffer_memory_bytes =
     buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
@@ -100,8 +100,8 @@ struct Uring::Queues {
     io_uring_params params{};
     params.flags = IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_R_DISABLED |
                    IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE;
-    params.cq_entries = completion_entries;
-    if (const int result = io_uring_queue_init_params(submission_entries, &uring, &params)) return -result;
+    params.cq_entries = completion_slots;
+    if (const int result = io_uring_queue_init_params(submission_slots, &uring, &params)) return -result;
     made = true;
     // Tests whether seccomp allows io_uring_enter(2). EBADFD is expected, since enable() has not run yet.
     if (const int result = io_uring_get_events(&uring); result < 0 && result != -EBADFD) return -result;
@@ -147,9 +147,9 @@ void Uring::enable() {
 // Cancels the receives explicitly. Closing the io_uring would do so asynchronously, and keep sockets open.
 Uring::~Uring() {
   while (receives_ > 0) {
-    io_uring_sqe& entry = prepare();
-    io_uring_prep_cancel64(&entry, 0, IORING_ASYNC_CANCEL_ANY);
-    entry.user_data = operation_id(Operation::cancel);
+    io_uring_sqe& submission = prepare();
+    io_uring_prep_cancel64(&submission, 0, IORING_ASYNC_CANCEL_ANY);
+    submission.user_data = operation_id(Operation::cancel);
     enter(1);
   }
   while (has_news())
@@ -163,10 +163,10 @@ void Uring::receive(int socket, Inbox& inbox) {
   epoll_event readable{EPOLLIN, {}};
   if (queues_->sleeps_in_poll() && ::epoll_ctl(queues_->wakeup, EPOLL_CTL_ADD, socket, &readable) != 0)
     return;
-  io_uring_sqe& entry = prepare();
-  io_uring_prep_recv_multishot(&entry, socket, nullptr, 0, 0);
-  entry.flags |= IOSQE_BUFFER_SELECT;
-  entry.user_data = operation_id(Operation::receive, &inbox);
+  io_uring_sqe& submission = prepare();
+  io_uring_prep_recv_multishot(&submission, socket, nullptr, 0, 0);
+  submission.flags |= IOSQE_BUFFER_SELECT;
+  submission.user_data = operation_id(Operation::receive, &inbox);
   inbox.socket_ = socket;
   ++receives_;
 }
@@ -174,9 +174,9 @@ void Uring::receive(int socket, Inbox& inbox) {
 // Cancels repeatedly until the receive has ended, because the kernel may miss one that is about to run.
 void Uring::stop(Inbox& inbox) {
   while (inbox.receiving()) {
-    io_uring_sqe& entry = prepare();
-    io_uring_prep_cancel64(&entry, operation_id(Operation::receive, &inbox), 0);
-    entry.user_data = operation_id(Operation::cancel);
+    io_uring_sqe& submission = prepare();
+    io_uring_prep_cancel64(&submission, operation_id(Operation::receive, &inbox), 0);
+    submission.user_data = operation_id(Operation::cancel);
     enter(1);
   }
 }
@@ -191,10 +191,10 @@ void Uring::send(std::span<Send> sends) {
 #ifdef __SANITIZE_THREAD__  // see WatchedSocket::receive
     ::send(each.socket, "", 0, MSG_NOSIGNAL | MSG_DONTWAIT);
 #endif
-    io_uring_sqe& entry = prepare();
-    io_uring_prep_send(&entry, each.socket, each.bytes.data(), each.bytes.size(),
+    io_uring_sqe& submission = prepare();
+    io_uring_prep_send(&submission, each.socket, each.bytes.data(), each.bytes.size(),
                        MSG_NOSIGNAL | MSG_DONTWAIT);
-    entry.user_data = operation_id(Operation::send, &each);
+    submission.user_data = operation_id(Operation::send, &each);
     ++sends_;
   }
   while (sends_ > 0) enter(1);
@@ -203,9 +203,9 @@ void Uring::send(std::span<Send> sends) {
 std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) {
   for (std::size_t i = 0; i < descriptors.size(); ++i) {
     if (descriptors_[i] != Descriptor::unwatched) continue;
-    io_uring_sqe& entry = prepare();
-    io_uring_prep_poll_add(&entry, descriptors[i], POLLIN);
-    entry.user_data = operation_id(Operation::poll, &descriptors_[i]);
+    io_uring_sqe& submission = prepare();
+    io_uring_prep_poll_add(&submission, descriptors[i], POLLIN);
+    submission.user_data = operation_id(Operation::poll, &descriptors_[i]);
     descriptors_[i] = Descriptor::watched;
   }
   const bool must_sleep =

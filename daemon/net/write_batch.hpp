@@ -60,8 +60,8 @@ class WriteBatch {
   void delete_later(std::unique_ptr<Deletable> object, Flushable* flushable) {
     if (flushable != nullptr && std::exchange(flushable->scheduled_, true)) {  // true blocks schedule()
       for (auto* list : {&links_, &sessions_})
-        for (auto& entry : *list)
-          if (entry == flushable) entry = nullptr;
+        for (auto& item : *list)
+          if (item == flushable) item = nullptr;
     }
     finished_.push_back(std::move(object));
     end_soon();

@@ -49,7 +49,7 @@ struct Move {
 };
 struct Plan {
   std::vector<Share> shares;  // existing and added servers, sorted by address
-  std::vector<Move> moves;    // one entry per pair of old and new owner, sorted by `from`, then `to`
+  std::vector<Move> moves;    // one item per pair of old and new owner, sorted by `from`, then `to`
 };
 // Computes the effect of removing `removed` and adding `added`. An added server gets `points` * weight
 // points. If its address is unknown (empty), it wins all hash collisions with other servers.

@@ -2,7 +2,7 @@
 // shared by pointer with every worker. A change derives a new snapshot from it. A lookup costs a hash and one
 // or two steps from the index (points.hpp), with no lock and no allocation.
 //
-// A *server* is an entry of the ring. Its points are the hashes of "NAME#0", "NAME#1" and so on. A server
+// A *server* is a member on the ring. Its points are the hashes of "NAME#0", "NAME#1" and so on. A server
 // without a name hashes its address followed directly by the number, exactly as in Ringpop.
 #pragma once
 

@@ -45,9 +45,9 @@ Result<CompiledRule, Fault> compile_rule(const Rule& rule, std::size_t number) {
   if (!rule.node.empty() && (!rule.key.empty() || rule.session))
     return fault("node", "excludes key and session: each says who serves a request");
   if (rule.turn && rule.key.empty()) return fault("turn", "is for keys, and the route has none");
-  if (rule.turn && rule.held)
+  if (rule.turn && rule.long_poll)
     return fault("turn",
-                 "cannot be combined with held: a long poll would block the change that it waits for");
+                 "cannot be combined with long_poll: a long poll would block the change that it waits for");
   if (!rule.learn.empty() && (rule.session || !rule.node.empty()))
     return fault("learn", "excludes session and node: each says who serves a request");
   if (!rule.learn.empty() && rule.turn == TurnMode::body)

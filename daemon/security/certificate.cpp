@@ -86,7 +86,7 @@ Result<Identity, std::string> make_member(const Identity& authority, const std::
   extend(made.get(), issuer.get(), NID_basic_constraints, "critical,CA:FALSE");
   extend(made.get(), issuer.get(), NID_key_usage, "critical,digitalSignature");
   extend(made.get(), issuer.get(), NID_ext_key_usage, "serverAuth,clientAuth");
-  // An HTTPS client (listen.tls) that dials an IP address ignores DNS entries, so add an IP entry too.
+  // An HTTPS client (listen.tls) that dials an IP address ignores DNS names, so add the address too.
   const std::string names = "DNS:" + name + (is_ipv4(name) ? ",IP:" + name : "");
   extend(made.get(), issuer.get(), NID_subject_alt_name, names.c_str());
   extend(made.get(), issuer.get(), NID_authority_key_identifier, "keyid");

@@ -45,7 +45,7 @@ class Keyring {
 };
 
 // A keyring as it is saved in node.data_dir, to survive restarts. `file_ids`: the ids of the keys that
-// security.cluster_key_file held when the keyring was stored.
+// security.cluster_key_file contained when the keyring was stored.
 struct StoredKeyring {
   ClusterKeys keys;
   std::vector<std::string> file_ids;

@@ -10,12 +10,12 @@ namespace {
 constexpr std::pair<std::string_view, Role> role_names[] = {
     {"read", Role::read}, {"app", Role::app}, {"ops", Role::ops}};
 
-struct Entry {
+struct Credential {
   Role role = Role::none;  // none: the word before the token is not a role
   std::string_view token;
 };
 
-Entry take_apart(std::string_view line) {
+Credential take_apart(std::string_view line) {
   const auto blank = line.find_first_of(" \t");
   if (blank == std::string_view::npos) return {Role::app, line};
   Role role = Role::none;
@@ -43,17 +43,18 @@ Result<Tokens, std::string> Tokens::parse(std::string_view text) {
   Tokens parsed;
   for (const auto& [number, line] : secret_lines(text)) {
     const std::string where = "line " + std::to_string(number);
-    const auto entry = take_apart(line);
-    if (entry.role == Role::none)
+    const auto credential = take_apart(line);
+    if (credential.role == Role::none)
       return where + " does not begin with a role; write read, app or ops before the token";
-    if (auto fault = token_fault(entry.token, where, where + " has a token of "); !fault.empty())
+    if (auto fault = token_fault(credential.token, where, where + " has a token of "); !fault.empty())
       return fault;
-    const auto same = std::ranges::count(parsed.tokens_, entry.role, &std::pair<Digest, Role>::second);
+    const auto same = std::ranges::count(parsed.tokens_, credential.role, &std::pair<Digest, Role>::second);
     if (same == static_cast<std::ptrdiff_t>(limits::api_tokens_per_role))
       return where + " is one token too many for its role, at most " +
              std::to_string(limits::api_tokens_per_role) + "; remove the one that nobody uses any more";
-    if (parsed.role_of(entry.token) != Role::none) return where + " repeats a token; leave one of them out";
-    parsed.tokens_.emplace_back(sha256(entry.token), entry.role);
+    if (parsed.role_of(credential.token) != Role::none)
+      return where + " repeats a token; leave one of them out";
+    parsed.tokens_.emplace_back(sha256(credential.token), credential.role);
   }
   if (parsed.tokens_.empty()) return std::string("there is no token in it; `ringside token new` makes one");
   return parsed;
@@ -79,9 +80,9 @@ Result<AppTokenPtr, std::string> parse_app_token(std::string_view text) {
 }
 
 std::optional<std::string> strongest_token(std::string_view text) {
-  Entry best;
+  Credential best;
   for (const auto& [number, line] : secret_lines(text))
-    if (const auto entry = take_apart(line); entry.role > best.role) best = entry;
+    if (const auto credential = take_apart(line); credential.role > best.role) best = credential;
   if (best.role == Role::none) return std::nullopt;
   return std::string(best.token);
 }

@@ -356,12 +356,12 @@ void World::arrive(Caller caller, HostId at, const swim::Send& message) {
 
 void World::reply(HostId from, swim::Reply message) {
   Host& h = host(from);
-  const auto entry = h.asked.extract(message.to);
-  if (entry.empty()) return broken_promises_.push_back(h.address + " answered a request twice");
+  const auto item = h.asked.extract(message.to);
+  if (item.empty()) return broken_promises_.push_back(h.address + " answered a request twice");
   if (on_reply) on_reply(from, message);
   trace(Step::reply, ticks(), from.value, message.body.index(), fingerprint(message.body));
-  if (trace_line) write_line(from, "=> " + host(entry.mapped().host).address + " " + describe(message.body));
-  answer_later(from, entry.mapped(), std::move(message.body));
+  if (trace_line) write_line(from, "=> " + host(item.mapped().host).address + " " + describe(message.body));
+  answer_later(from, item.mapped(), std::move(message.body));
 }
 
 void World::answer_later(HostId from, Caller caller, Result<ringpop::Response> answer) {

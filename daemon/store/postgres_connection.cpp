@@ -272,16 +272,16 @@ void PgConnection::send_prepared(const std::string& sql, const PgParameters& par
   if (is_pooled_ || !connection_) return send(sql, parameters);
   const auto& [types, values, lengths, encoded] = parameters;
   const auto count = static_cast<int>(types.size());
-  const auto [entry, is_new] = prepared_.try_emplace(sql);
+  const auto [prepared, is_new] = prepared_.try_emplace(sql);
   if (is_new) {
-    entry->second = tag_ + "_" + std::to_string(++names_);
-    queue(libpq()->PQsendPrepare(connection_.get(), entry->second.c_str(), tagged(tag_, sql).c_str(), count,
-                                 types.data()),
+    prepared->second = tag_ + "_" + std::to_string(++names_);
+    queue(libpq()->PQsendPrepare(connection_.get(), prepared->second.c_str(), tagged(tag_, sql).c_str(),
+                                 count, types.data()),
           sql);
   }
   const std::vector<int> formats(types.size(), 1);
   if (connection_)
-    queue(libpq()->PQsendQueryPrepared(connection_.get(), entry->second.c_str(), count, values.data(),
+    queue(libpq()->PQsendQueryPrepared(connection_.get(), prepared->second.c_str(), count, values.data(),
                                        lengths.data(), formats.data(), 1));
 }
 

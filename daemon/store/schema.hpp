@@ -53,7 +53,7 @@ struct Contents {
 
 struct ColumnTypes {
   std::string key, bytes;  // `key` must sort bytewise
-  // The index for AlarmScan::of_messages. Few members share a file, so there each may read the entries of all.
+  // The index for AlarmScan::of_messages. Few members share a file, so there each may read the rows of all.
   std::string scan_order = "slice, next_message, key";
 };
 

@@ -11,7 +11,7 @@
 
 namespace ringside::store {
 
-// How long a write waits for a lock held by another ringside, or by another program.
+// How long a write waits for a lock of another ringside, or of another program.
 inline constexpr Millis lock_timeout{3000};
 
 class SqliteConnection {

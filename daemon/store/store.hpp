@@ -130,7 +130,7 @@ class Store {
 class Password {
  public:
   void set(std::string text);  // empty: libpq finds the password
-  // Returns the passwords to try in turn: the present one, and the last one that has worked if that differs.
+  // Returns the passwords to try in order: the present one, and the last one that has worked if that differs.
   [[nodiscard]] std::vector<std::string> candidates() const;
   void has_worked(const std::string& text);
   // Returns whether to log in only to try the present password: once it is new, and now and then until it works.

@@ -8,7 +8,7 @@ namespace ringside::swim {
 namespace {
 
 constexpr std::int64_t one = 65536;
-// Fixed-point decay factors: entry i is `one` * 2^(-i/16), what is left after i sixteenths of a half-life.
+// Fixed-point decay factors: item i is `one` * 2^(-i/16), what is left after i sixteenths of a half-life.
 constexpr std::array<std::int64_t, 16> decay{65536, 62757, 60097, 57549, 55109, 52773, 50535, 48393,
                                              46341, 44376, 42495, 40693, 38968, 37316, 35734, 34219};
 constexpr int steps = static_cast<int>(decay.size());  // decay steps in one half-life
@@ -45,7 +45,7 @@ Instant DampScore::falls_to(int points) const {
 void FlapMemory::returned(Instant now, std::string_view name) {
   auto at = scores_.find(name);
   if (at == scores_.end()) {
-    std::erase_if(scores_, [&](const auto& entry) { return entry.second.at(now) == 0; });
+    std::erase_if(scores_, [&](const auto& item) { return item.second.at(now) == 0; });
     if (scores_.size() >= names_max_) return;
     at = scores_.emplace(std::string(name), DampScore(half_life_)).first;
   }

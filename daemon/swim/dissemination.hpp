@@ -51,14 +51,14 @@ class Dissemination {
     int sends = 0;
   };
   using Changes = std::map<std::string, Recorded, std::less<>>;  // by address
-  Changes::iterator count_send(Changes::iterator at);  // erases `at` after limit_ sends; returns next entry
+  Changes::iterator count_send(Changes::iterator at);  // erases `at` after limit_ sends; returns next item
 
   Changes changes_;
   std::uint64_t last_serial_ = 0;
   int limit_ = 0;
 };
 
-// Schedules extra pings that send a death, a leave, or this node's entry into the ring to a few members at
+// Schedules extra pings that send a death, a leave, or this node's arrival on the ring to a few members at
 // once (decisions 0051, 0090). Requests go to the former owner until all members know of the change. The
 // extra pings are sent at most once a period, so that the loss of half a cluster causes no flood.
 class UrgentGossip {

@@ -26,24 +26,24 @@ std::size_t NewcomerQuota::left(Instant now, std::string_view sender) const {
 
 void NewcomerQuota::take(Instant now, std::string_view sender, std::size_t newcomers) {
   if (per_minute_ == 0 || newcomers == 0) return;
-  std::erase_if(minutes_, [&](const auto& entry) { return entry.second.over(now); });
+  std::erase_if(minutes_, [&](const auto& record) { return record.second.over(now); });
   minutes_.try_emplace(std::string(sender), Minute{now, 0}).first->second.taken += newcomers;
 }
 
 bool NewcomerQuota::full(Instant now) const {
   return minutes_.size() >= limits::gossip_sources &&
-         std::ranges::none_of(minutes_, [&](const auto& entry) { return entry.second.over(now); });
+         std::ranges::none_of(minutes_, [&](const auto& record) { return record.second.over(now); });
 }
 
 void Unverified::add(Instant now, const std::string& address, bool vouched_soon) {
   const Instant first_ping = vouched_soon ? now + next_list_time : now;
-  const auto [at, is_new] = entries_.try_emplace(address, Entry{first_ping, first_pause});
+  const auto [at, is_new] = records_.try_emplace(address, Record{first_ping, first_pause});
   if (is_new) due_.emplace(first_ping, address);
 }
 
 bool Unverified::vouched(std::string_view address, std::string_view sender) {
-  const auto at = entries_.find(address);
-  if (at == entries_.end()) return false;
+  const auto at = records_.find(address);
+  if (at == records_.end()) return false;
   std::string& voucher = at->second.voucher;
   if (voucher.empty()) voucher = sender;
   return voucher != sender;
@@ -53,60 +53,60 @@ std::optional<std::string> Unverified::take(Instant now) {
   if (next_deadline() > now) return std::nullopt;
   std::string address = due_.begin()->second;
   due_.erase(due_.begin());
-  entries_.find(address)->second.pinging = true;
+  records_.find(address)->second.pinging = true;
   return address;
 }
 
-void Unverified::end_ping(Instant now, Entry& entry) {
-  if (entries_.size() - due_.size() >= at_once_) freed_ = now;
-  entry.pinging = false;
+void Unverified::end_ping(Instant now, Record& record) {
+  if (records_.size() - due_.size() >= at_once_) freed_ = now;
+  record.pinging = false;
 }
 
 void Unverified::failed(Instant now, std::string_view address) {
-  const auto at = entries_.find(address);
-  if (at == entries_.end() || !at->second.pinging) return;
-  Entry& entry = at->second;
-  end_ping(now, entry);
-  entry.next = now + entry.pause;
-  entry.pause = std::min(2 * entry.pause, last_pause);
-  due_.emplace(entry.next, at->first);
+  const auto at = records_.find(address);
+  if (at == records_.end() || !at->second.pinging) return;
+  Record& record = at->second;
+  end_ping(now, record);
+  record.next = now + record.pause;
+  record.pause = std::min(2 * record.pause, last_pause);
+  due_.emplace(record.next, at->first);
 }
 
 bool Unverified::remove(Instant now, std::string_view address) {
-  const auto at = entries_.find(address);
-  if (at == entries_.end()) return false;
+  const auto at = records_.find(address);
+  if (at == records_.end()) return false;
   if (at->second.pinging)
     end_ping(now, at->second);
   else
     due_.erase({at->second.next, at->first});
-  entries_.erase(at);
+  records_.erase(at);
   return true;
 }
 
 void Unverified::set_place(std::string_view successor, std::string name) {
-  const auto at = entries_.find(successor);
-  assert(at != entries_.end() && !name.empty());
+  const auto at = records_.find(successor);
+  assert(at != records_.end() && !name.empty());
   at->second.place_of = std::move(name);
 }
 
 std::string Unverified::take_place(std::string_view successor) {
-  const auto at = entries_.find(successor);
-  return at == entries_.end() ? std::string() : std::exchange(at->second.place_of, {});
+  const auto at = records_.find(successor);
+  return at == records_.end() ? std::string() : std::exchange(at->second.place_of, {});
 }
 
 bool Unverified::is_promising(std::string_view address) const {
-  const auto at = entries_.find(address);
-  return at != entries_.end() && at->second.pause == first_pause;
+  const auto at = records_.find(address);
+  return at != records_.end() && at->second.pause == first_pause;
 }
 
 Instant Unverified::next_deadline() const {
-  if (due_.empty() || entries_.size() - due_.size() >= at_once_) return never;
+  if (due_.empty() || records_.size() - due_.size() >= at_once_) return never;
   return std::max(due_.begin()->first, freed_);
 }
 
 void UntrustedReporters::returned(Instant now, const std::string& address) {
   if (lasts_ == Millis(0)) return;
-  std::erase_if(until_, [now](const auto& entry) { return entry.second <= now; });
+  std::erase_if(until_, [now](const auto& record) { return record.second <= now; });
   until_[address] = now + lasts_;
 }
 

@@ -66,21 +66,21 @@ class Unverified {
 
   [[nodiscard]] Instant next_deadline() const;
   [[nodiscard]] bool is_promising(std::string_view address) const;  // no ping to the member has failed yet
-  [[nodiscard]] bool contains(std::string_view address) const { return entries_.contains(address); }
-  [[nodiscard]] std::size_t size() const { return entries_.size(); }
+  [[nodiscard]] bool contains(std::string_view address) const { return records_.contains(address); }
+  [[nodiscard]] std::size_t size() const { return records_.size(); }
 
  private:
-  struct Entry {
+  struct Record {
     Instant next{};
     Duration pause{};
     bool pinging = false;
     std::string voucher{};   // address of the first peer whose list marked the new member as reached
     std::string place_of{};  // name of the dead member that stays in the ring until the first ping ends
   };
-  void end_ping(Instant now, Entry& entry);
+  void end_ping(Instant now, Record& record);
 
   std::size_t at_once_;
-  std::map<std::string, Entry, std::less<>> entries_;
+  std::map<std::string, Record, std::less<>> records_;
   std::set<std::pair<Instant, std::string>> due_;  // next ping times; omits members being pinged now
   Instant freed_{};  // when the number of pings in flight last fell below at_once_
 };

@@ -267,10 +267,10 @@ void Node::on_request(Now now, ReplyId id, const ringpop::Request& request, Outb
 
 void Node::on_response(Now now, CallId id, Result<ringpop::Response> answer, Outbox& out) {
   detect_pause(now, out);
-  auto entry = calls_.extract(id);
-  if (entry.empty()) return;  // a late or second answer
+  auto item = calls_.extract(id);
+  if (item.empty()) return;  // a late or second answer
   if (answer) heard_at_ = now.steady;
-  const Call& call = entry.mapped();
+  const Call& call = item.mapped();
   (this->*call.on_answer)(now, call, answer, out);
 }
 

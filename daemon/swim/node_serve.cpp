@@ -103,7 +103,7 @@ Dissemination::Batch Node::answer_to(Now now, const std::string& requester, std:
 // limited (decision 0049).
 void Node::fetch_list(Now now, const std::string& peer, Outbox& out) {
   if (!dialable(peer) || peer == self()) return;
-  const auto is_fetch = [](const auto& entry) { return entry.second.on_answer == &Node::on_fetched_list; };
+  const auto is_fetch = [](const auto& item) { return item.second.on_answer == &Node::on_fetched_list; };
   if (std::ranges::count_if(calls_, is_fetch) >= config_.full_syncs_max)
     return out.measures.push_back({Stat::full_sync_pull_omitted});
   out.measures.push_back({Stat::full_sync_pull});

@@ -144,7 +144,7 @@ class Prober {
   // Durations of the last periods whose target was reached. The delay is twice their median, computed once a
   // second (spec E.1): a slow network is probed less often.
   std::array<Duration, 10> took_;
-  std::size_t measured_ = 0;  // periods recorded so far; each replaces the oldest entry of took_
+  std::size_t measured_ = 0;  // periods recorded so far; each replaces the oldest item of took_
   Instant began_{};
   Duration last_{};
   Instant next_delay_update_{};

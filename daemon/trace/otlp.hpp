@@ -33,10 +33,10 @@ struct Span {
   bool has_failed = false;
 };
 
-// Appends the span as an entry of ScopeSpans.spans.
+// Appends the span as an item of ScopeSpans.spans.
 void append_span(const Span&, std::string& spans);
 
-// An ExportTraceServiceRequest with the entries that append_span() has written.
+// An ExportTraceServiceRequest with the items that append_span() has written.
 [[nodiscard]] std::string export_request(const std::map<std::string, std::string>& resource,
                                          std::string_view spans);
 

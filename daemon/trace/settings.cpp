@@ -39,11 +39,11 @@ struct Variables {
 std::optional<Pairs> pairs_in(std::string_view text) {
   Pairs pairs;
   while (!text.empty()) {
-    std::string_view entry = http::next_element(text);
-    if (entry.empty()) continue;
-    if (entry.find('=') == entry.npos) return std::nullopt;
-    const std::string_view name = http::trim(take_until(entry, '='));
-    auto value = http::percent_decode(http::trim(entry));
+    std::string_view item = http::next_element(text);
+    if (item.empty()) continue;
+    if (item.find('=') == item.npos) return std::nullopt;
+    const std::string_view name = http::trim(take_until(item, '='));
+    auto value = http::percent_decode(http::trim(item));
     if (name.empty() || !value) return std::nullopt;
     pairs.emplace_back(name, std::move(*value));
   }

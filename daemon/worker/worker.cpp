@@ -200,7 +200,7 @@ struct Worker::State {
 
   void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }
 
-  // Calls `end` on each tunnel and stream. The loop runs backwards because `end` may remove the list entry.
+  // Calls `end` on each tunnel and stream. The loop runs backwards because `end` may remove the list item.
   void end_open_ended(void (OpenEndedStage::*end)()) {
     if (context.config.forward.upgrade_on_move != config::UpgradeOnMove::close) return;
     const auto& all = context.open_ended;

@@ -36,7 +36,7 @@ struct Context;
 
 // What all workers of a node share. It must outlive them.
 struct Shared {
-  // `metrics.workers` must already have an entry for each worker.
+  // `metrics.workers` must already have an item for each worker.
   Shared(const config::Config&, obs::Metrics& metrics, std::uint64_t seed);
 
   std::shared_ptr<AppSlots> slots;  // null without app.max_concurrency

@@ -17,7 +17,7 @@ struct NotedAdmin final : api::Admin, api::Configuration {
   std::optional<Fault> fault;
   api::KeyringVerb verb;
   api::SelfPatch patch;
-  api::AppEntry app;
+  api::AppOverrides app;
   obs::Level level{};
   WallTime at{};
 
@@ -74,7 +74,7 @@ struct NotedAdmin final : api::Admin, api::Configuration {
     patch = wanted;
     return note("change_self");
   }
-  api::Response register_app(const api::AppEntry& entry) override {
+  api::Response register_app(const api::AppOverrides& entry) override {
     app = entry;
     return note("register_app");
   }
@@ -93,7 +93,7 @@ struct NotedAdmin final : api::Admin, api::Configuration {
     level = wanted;
     return note("set_log_level");
   }
-  Result<config::AppSettings, std::vector<std::string>> read_app(const api::AppEntry&) const override {
+  Result<config::AppSettings, std::vector<std::string>> read_app(const api::AppOverrides&) const override {
     return config::AppSettings();
   }
   void change_keys(const api::KeyringVerb&, std::function<void(KeyIds)> answer) override {

@@ -227,9 +227,9 @@ RingpopAnswer damp_scores(std::string_view body, const View& view) {
     return refused("ringpop.server.damp-req.bad-request.flappers-array", "flappers must be a list");
   // member_at() is a binary search: a 64 KiB body can name thousands of members, and must not delay gossip.
   std::set<const MemberView*> asked;
-  for (const PlainJson& entry : request["flappers"]) {
-    if (!entry.is_string()) continue;
-    if (const auto* member = member_at(view, entry.get_ref<const std::string&>())) asked.insert(member);
+  for (const PlainJson& item : request["flappers"]) {
+    if (!item.is_string()) continue;
+    if (const auto* member = member_at(view, item.get_ref<const std::string&>())) asked.insert(member);
   }
   PlainJson scores = PlainJson::array();
   for (const MemberView* member : asked)

@@ -21,7 +21,7 @@ ProcPath folder_of_process(pid_t pid) {
 }
 
 // A process can end at any moment, so an error only ends the list.
-std::vector<ProcPath> proc_entries(const ProcPath& folder) {
+std::vector<ProcPath> proc_items(const ProcPath& folder) {
   std::vector<ProcPath> all;
   std::error_code error;
   for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end; at.increment(error))
@@ -39,7 +39,7 @@ bool is_ringside_run(const ProcPath& process) {
 
 void add_socket_inodes(const ProcPath& process, std::set<std::uint64_t>& inodes) {
   constexpr std::string_view mark = "socket:[";
-  for (const ProcPath& descriptor : proc_entries(process / "fd")) {
+  for (const ProcPath& descriptor : proc_items(process / "fd")) {
     std::error_code ignored;
     const std::string target = std::filesystem::read_symlink(descriptor, ignored).string();
     if (!target.starts_with(mark)) continue;
@@ -56,7 +56,7 @@ std::set<std::uint16_t> ports_of_run_app() {
   if (!is_ringside_run(parents.front())) return {};
   std::set<std::uint64_t> inodes;
   while (!parents.empty()) {
-    const auto threads = proc_entries(parents.back() / "task");
+    const auto threads = proc_items(parents.back() / "task");
     parents.pop_back();
     for (const ProcPath& thread : threads) {
       std::ifstream children(thread / "children");

@@ -38,8 +38,8 @@ namespace ringside::control {
 
 // The addresses of this machine that are up and that others could dial, loopback ones too; without ports.
 [[nodiscard]] std::vector<std::string> own_hosts();
-// Returns the local IP from which the kernel reaches the first routable entry of `addresses` (ip:port).
-// Entries that are not IP literals are skipped.
+// Returns the local IP from which the kernel reaches the first routable item of `addresses` (ip:port).
+// Items that are not IP literals are skipped.
 [[nodiscard]] std::optional<std::string> host_towards(const std::vector<std::string>& addresses);
 class AddressKeeper {
  public:

@@ -55,7 +55,7 @@ class MembersKeeper {
   ~MembersKeeper();  // writes pending changes first
 
   [[nodiscard]] bool keeps() const { return disk_.has_value(); }
-  // The members' addresses that the file held at startup.
+  // The members' addresses that the file had at startup.
   [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_.addresses; }
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // "" if the file had none
   // Whether the file at startup listed `name` or `address`. Members saved without a name do not count.

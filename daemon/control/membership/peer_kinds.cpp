@@ -37,7 +37,7 @@ std::string PeerKinds::version_of(std::string_view address) const {
 }
 
 bool PeerKinds::any_ringpop() const {
-  return std::ranges::any_of(kinds_, [](const auto& entry) { return is_ringpop(entry.second.kind); });
+  return std::ranges::any_of(kinds_, [](const auto& item) { return is_ringpop(item.second.kind); });
 }
 
 std::vector<std::string> PeerKinds::strangers(const std::vector<std::string>& members, std::size_t max) {
@@ -55,7 +55,7 @@ bool PeerKinds::full() const {
 
 void PeerKinds::keep_only(const std::vector<std::string>& members) {
   const auto gone = [&](const std::string& address) { return !std::ranges::binary_search(members, address); };
-  std::erase_if(kinds_, [&](const auto& entry) { return gone(entry.first); });
+  std::erase_if(kinds_, [&](const auto& item) { return gone(item.first); });
   std::erase_if(named_, gone);
 }
 

@@ -146,10 +146,10 @@ void SwimTransport::receive(net::IncomingCall&& call) {
 }
 
 void SwimTransport::reply(swim::Reply&& reply) {
-  const auto entry = waiting_.extract(reply.to);
-  if (entry.empty()) return;
+  const auto item = waiting_.extract(reply.to);
+  if (item.empty()) return;
   const bool rejected = std::holds_alternative<ringpop::Rejection>(reply.body);
-  entry.mapped().answer(rejected ? application_error : ok, ringpop::encode(reply.body));
+  item.mapped().answer(rejected ? application_error : ok, ringpop::encode(reply.body));
 }
 
 }  // namespace ringside::control

@@ -52,7 +52,7 @@ void RingpopProxy::receive(net::IncomingCall&& call, const api::View& view) {
     return answer(call.responder, std::move(*refusal));
   }
   const std::size_t bytes = call.request.arg3.size();
-  if (in_flight_ >= limits::proxy_in_flight || buffered_bytes_ + bytes > limits::proxy_held_bytes) {
+  if (in_flight_ >= limits::proxy_in_flight || buffered_bytes_ + bytes > limits::proxy_buffered_bytes) {
     metrics_.proxy_refused.add();
     return answer(call.responder, net::proxy_overload("this node has too many requests in flight"));
   }

@@ -164,13 +164,13 @@ std::size_t ServedStream::reply_backlog() const {
   return gone_ ? 0 : link_.session_.queued(id_);
 }
 
-// A stream with an open window waits for the socket, which the streams use in turn. It then has its part of
+// A stream with an open window waits for the socket, which the streams use in rotation. It then has its part of
 // the socket's pace. For a peer any progress counts, so the part does not matter.
 std::int64_t ServedStream::reply_progress(std::int64_t sent) {
   const std::int64_t before = std::exchange(in_transit_, bytes_in_transit(link_.stream_));
   if (link_.session_.send_window(id_) > 0 && before > in_transit_) {
-    const auto is_rival = [this](const auto& entry) {
-      return entry.first != id_ && entry.second->reply_backlog() > 0;
+    const auto is_rival = [this](const auto& item) {
+      return item.first != id_ && item.second->reply_backlog() > 0;
     };
     const auto rivals = link_.sender_ == Sender::client ? std::ranges::count_if(link_.streams_, is_rival) : 0;
     drained_ += (before - in_transit_) / (1 + rivals);
@@ -229,7 +229,7 @@ void Http2Server::drain() {
 
 void Http2Server::cut(Cut what) {
   std::vector<ServedStream*> open;
-  for (const auto& entry : streams_) open.push_back(entry.second.get());
+  for (const auto& item : streams_) open.push_back(item.second.get());
   for (ServedStream* stream : open) stream->cut(what);
 }
 
@@ -320,7 +320,7 @@ void Http2Server::on_broken(boost::system::error_code) {
 // Idle timer: closes a connection with no active request and no traffic. Requests have their own timeouts.
 void Http2Server::rest() {
   const bool busy =
-      std::any_of(streams_.begin(), streams_.end(), [](const auto& entry) { return entry.second->active(); });
+      std::any_of(streams_.begin(), streams_.end(), [](const auto& item) { return item.second->active(); });
   const bool moved = std::exchange(moved_, false);
   if (!busy && !moved && !streams_.empty()) return close();
   if (!busy && !moved) drain();
@@ -380,7 +380,7 @@ void Http2Server::close() {
 }
 
 // Returns true if too much output is unread. The client's API requests are then refused, because responses
-// that ringside generates are held completely in memory.
+// that ringside generates are kept completely in memory.
 bool Http2Server::crowded() const {
   std::size_t unread = stream_.backlog();
   for (const auto& [id, stream] : streams_) unread += session_.queued(id);

@@ -184,7 +184,7 @@ bool IncomingRequest::is_event_stream() const {
 bool IncomingRequest::awaits_news() const {
   // A request that its route gives a turn needs a time limit, whatever it asks for.
   if (is_limited() || !http().upgrade.empty() || metadata.turn) return false;
-  return is_event_stream() || (http().method == "GET" && route != nullptr && route->rule.held);
+  return is_event_stream() || (http().method == "GET" && route != nullptr && route->rule.long_poll);
 }
 
 bool IncomingRequest::waits_for_events(const Context& context) const {

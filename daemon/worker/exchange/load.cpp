@@ -58,7 +58,7 @@ void Load::count(std::string_view address, std::string_view key) {
 void Load::forget_absent(const api::View& view) {
   if (owners.size() <= limits::members) return;
   boost::unordered::erase_if(
-      owners, [&](const auto& entry) { return api::kind_of(view, entry.first) == PeerKind::unknown; });
+      owners, [&](const auto& item) { return api::kind_of(view, item.first) == PeerKind::unknown; });
 }
 
 void Load::add_to(api::Stats& sum, Instant now) const {

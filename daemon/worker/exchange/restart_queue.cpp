@@ -79,7 +79,7 @@ template <class Tell>
 void RestartQueue::for_each_waiting(Tell tell) {
   std::vector<std::uint64_t> tickets;
   tickets.reserve(waiting_.size());
-  for (const auto& entry : waiting_) tickets.push_back(entry.first);
+  for (const auto& item : waiting_) tickets.push_back(item.first);
   for (const std::uint64_t ticket : tickets) {
     const auto at = waiting_.find(ticket);
     if (at != waiting_.end()) tell(*at->second);

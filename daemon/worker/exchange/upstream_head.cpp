@@ -72,7 +72,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     session_ = routes::print_session(*metadata.session);
     add("Ringside-Session", session_);
   }
-  if (metadata.awaits_news) add("Ringside-Held", "1");
+  if (metadata.awaits_news) add("Ringside-Awaits-News", "1");
   if (metadata.turn) add("Ringside-Turn", routes::word_of(*metadata.turn));
   if (!metadata.callers.empty()) add("Ringside-Call-Chain", metadata.callers);
   if (metadata.of_state) {

@@ -1,4 +1,4 @@
-// The access log entry of one client request. It is collected while the request is in flight and written as
+// The access log record of one client request. It is collected while the request is in flight and written as
 // one line at its end. The owner and the serving member are read from the response fields, so the log and the
 // client see the same values.
 #pragma once

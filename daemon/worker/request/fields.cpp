@@ -78,7 +78,7 @@ constexpr std::array<Word<config::ForwardCheck>, 3> checks = {{{"key", config::F
                                                                {"view", config::ForwardCheck::view},
                                                                {"none", config::ForwardCheck::none}}};
 
-// Sets `value` from the entry of `words` that matches `text`. An invalid or repeated field sets `fault`.
+// Sets `value` from the item of `words` that matches `text`. An invalid or repeated field sets `fault`.
 template <class Words, class Value>
 void take_word(std::string_view field, std::string_view text, const Words& words, std::optional<Value>& value,
                std::string& fault) {
@@ -124,7 +124,7 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     take_check(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-session")) {
     metadata.session = routes::parse_session(value);
-  } else if (http::equals_ignore_case(name, "ringside-held")) {
+  } else if (http::equals_ignore_case(name, "ringside-awaits-news")) {
     metadata.awaits_news = true;
   } else if (http::equals_ignore_case(name, "ringside-turn")) {
     metadata.turn = routes::parse_turn(value).value_or(routes::TurnMode::exclusive);

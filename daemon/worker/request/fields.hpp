@@ -69,7 +69,7 @@ struct Metadata {
   std::uint32_t ring = 0;                  // if `check` is `view`: the digest of the entry node's ring
   std::optional<routes::Session> session;  // the route's rule for finding session ids, if it has sessions
   std::string node;          // name of the only member that may serve the request; empty: the key's owner
-  bool awaits_news = false;  // a long poll or an event stream (Ringside-Held)
+  bool awaits_news = false;  // a long poll or an event stream (Ringside-Awaits-News)
   bool stays = false;        // the key stays on the member that uses it, even if the ring changes
   bool to_holder = false;    // the sender believes that this member is the key's holder (keys/stay.hpp)
   bool learns = false;       // the route has `learn`: only a response begins a stay
@@ -117,7 +117,7 @@ void write_metadata(const Metadata&, int hops, std::string_view version, std::st
 // Writes Ringside-Check for a peer: `none`, or `view <digest of this node's ring>`. `key` is never sent.
 void write_check(config::ForwardCheck, std::uint32_t ring, std::string& out);
 
-// Appends a node's entry to Via, which tells the next hop the path that the request has taken.
+// Appends a node's element to Via, which tells the next hop the path that the request has taken.
 void append_via(std::string& via, std::string_view version, std::string_view name);
 // The HTTP version that the request arrived with.
 [[nodiscard]] std::string_view version_of(const http::RequestHead&) noexcept;

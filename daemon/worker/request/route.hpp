@@ -41,7 +41,7 @@ class WebGuard {
   std::string_view scheme_;         // the scheme of the listener's own origin
   std::string port_;                // the listener's port; empty on a unix socket
   std::vector<std::string> names_;  // host names accepted with the listener's port or without a port
-  std::vector<std::string> exact_;  // the entries of security.api_hosts that have a port (name:port)
+  std::vector<std::string> exact_;  // the items of security.api_hosts that have a port (name:port)
   std::vector<std::string> origins_;
   bool any_host_ = false;
   bool any_address_ = false;
@@ -57,7 +57,7 @@ struct Route {
     any,    // no key: any node
     begin,  // no key: a node with room
     node,
-    session,  // the node of the request's session (entry->rule.session)
+    session,  // the node of the request's session (matched->rule.session)
     api,
     preflight,   // OPTIONS for a stream. A browser sends it without a token, and the response tells nothing
     needs_body,  // the key is in the body: find the route again with more of it
@@ -74,7 +74,7 @@ struct Route {
   std::size_t body_read = 0;           // bytes of the body that were read to find the key
   bool of_state = false;               // a call for the key's state, not for the app
   bool calls_actor = false;            // the adapter calls a method of an actor
-  bool authorization_is_ours = false;  // Authorization held an API token; hidden from the app
+  bool authorization_is_ours = false;  // Authorization had an API token; hidden from the app
   api::Problem problem;                // the error to send; set for Kind::refused
   routes::Decision decision;           // scratch memory that ingress_route() reuses
 };

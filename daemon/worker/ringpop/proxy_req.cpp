@@ -144,11 +144,11 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
   const std::uint64_t id = next_id_++;
   auto& stream = open_[id];
   stream = std::make_unique<RingpopClientStream>(*this, id, exchange, std::string(address));
-  if (buffered_bytes_ > limits::proxy_held_bytes) {
+  if (buffered_bytes_ > limits::proxy_buffered_bytes) {
     stream->over_cap_ = true;
     later(id, [](RingpopClientStream& refused) {
       refused.done().answer(
-          {api::Code::overloaded, "too many bodies are held for members that run ringpop-node"});
+          {api::Code::overloaded, "too many bodies are buffered for members that run ringpop-node"});
     });
   } else if (end) {
     stream->post_call();

@@ -98,7 +98,7 @@ class TimingStage final : public Stage, TimedRequest {
 
   // Server-Timing (W3C): the steps at the member that has served the request, and each member's whole time.
   [[nodiscard]] std::string server_timing() const {
-    const auto entry = [](const std::string& name, Duration time) {
+    const auto metric = [](const std::string& name, Duration time) {
       const auto took = std::chrono::duration_cast<std::chrono::microseconds>(time).count();
       return name + ";dur=" + std::to_string(took / 1000) + "." +
              std::to_string(1000 + took % 1000).substr(1);
@@ -108,8 +108,8 @@ class TimingStage final : public Stage, TimedRequest {
                                      {"queue", spent.queue},
                                      {"app", spent.app},
                                      {"commit", spent.commit}})
-      if (time > Duration::zero()) text += entry(name, time) + ", ";
-    return text + entry("ringside;desc=\"" + context_.view->name + "\"", Clock::now() - exchange_.started());
+      if (time > Duration::zero()) text += metric(name, time) + ", ";
+    return text + metric("ringside;desc=\"" + context_.view->name + "\"", Clock::now() - exchange_.started());
   }
 
   Observer* observer_ = nullptr;

@@ -64,7 +64,7 @@ Relay::Relay(Context& context, OnIdle on_idle) : context_(context), on_idle_(std
 // Each call refers to two connections, so all calls must end before any connection is destroyed.
 Relay::~Relay() {
   for (const auto& session : sessions_) session->drop_calls();
-  for (const auto& entry : tunnels_) entry.second->drop_calls();
+  for (const auto& item : tunnels_) item.second->drop_calls();
 }
 
 TchannelSession& Relay::add(Side side) {
@@ -78,7 +78,7 @@ TchannelSession& Relay::add(Side side) {
 void Relay::on_closed(TchannelSession& session) {
   auto taken = sessions_.take(session);
   if (!taken) return;
-  const auto to_peer = std::ranges::find(to_peers_, &session, [](const auto& entry) { return entry.second; });
+  const auto to_peer = std::ranges::find(to_peers_, &session, [](const auto& item) { return item.second; });
   if (to_peer != to_peers_.end()) {
     if (!session.ended_in_order()) context_.control->peer_lost(to_peer->first.first);
     to_peers_.erase(to_peer);

@@ -422,7 +422,7 @@ void IncomingCalls::write_answer(std::uint32_t id, const net::AnswerStyle& style
 }
 
 void IncomingCalls::resume_callees() {
-  for (const auto& entry : calls_) entry.second->resume_callee();
+  for (const auto& item : calls_) item.second->resume_callee();
 }
 
 void IncomingCalls::drop_all() {

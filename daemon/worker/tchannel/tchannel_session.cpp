@@ -186,7 +186,7 @@ bool TchannelSession::has_room() {
 void TchannelSession::on_written() {
   if (!std::exchange(was_full_, false)) return;
   incoming_.resume_callees();
-  for (const auto& entry : outgoing_) entry.second->resume_caller();
+  for (const auto& item : outgoing_) item.second->resume_caller();
   resume();
 }
 

@@ -30,7 +30,7 @@ namespace ringside::worker {
 // worker, so workers share this count, without a lock (decisions/0009).
 //
 // A worker with waiting requests registers here. A slot that is given back goes to the next registered
-// worker in turn, so that none starves. If none is registered, the slot is free.
+// worker in rotation, so that none starves. If none is registered, the slot is free.
 class AppSlots {
  public:
   AppSlots(int slots, std::size_t workers)

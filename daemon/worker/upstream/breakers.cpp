@@ -25,16 +25,16 @@ Breakers::Breakers(Context& context)
               .detour = limits::detour_time,
               .hold = death_time(context.config)} {}
 
-Breakers::Entry* Breakers::find(std::string_view address) {
-  const auto found = std::ranges::find(troubled_, address, &Entry::address);
+Breakers::Record* Breakers::find(std::string_view address) {
+  const auto found = std::ranges::find(troubled_, address, &Record::address);
   return found == troubled_.end() ? nullptr : &*found;
 }
 
 Breakers::Answer Breakers::ask_troubled(std::string_view address, bool may_go_round) {
-  Entry* entry = find(address);
-  if (entry == nullptr) return {};
+  Record* record = find(address);
+  if (record == nullptr) return {};
   const std::string_view other = may_go_round ? way_round(address) : std::string_view();
-  return {entry->breaker.ask(Clock::now(), policy_, !other.empty()), other};
+  return {record->breaker.ask(Clock::now(), policy_, !other.empty()), other};
 }
 
 // Picks a member to relay a request to the owner at `address`; empty if there is none. The choice is random,
@@ -52,20 +52,20 @@ std::string_view Breakers::way_round(std::string_view address) {
 }
 
 int Breakers::retry_after_s(std::string_view address) {
-  const Entry* entry = find(address);
-  if (entry == nullptr) return 1;
-  const auto left = std::chrono::ceil<std::chrono::seconds>(entry->breaker.probe_at() - Clock::now());
+  const Record* record = find(address);
+  if (record == nullptr) return 1;
+  const auto left = std::chrono::ceil<std::chrono::seconds>(record->breaker.probe_at() - Clock::now());
   return std::max(1, static_cast<int>(left.count()));
 }
 
 void Breakers::failed(std::string_view address, std::string_view why) {
-  Entry* entry = find(address);
-  if (entry == nullptr) {
+  Record* record = find(address);
+  if (record == nullptr) {
     const std::int64_t incarnation = incarnation_of(address);
     if (incarnation == 0) return;
-    entry = &troubled_.emplace_back(Entry{std::string(address), incarnation, {}});
+    record = &troubled_.emplace_back(Record{std::string(address), incarnation, {}});
   }
-  if (!entry->breaker.fail(Clock::now(), policy_)) return;
+  if (!record->breaker.fail(Clock::now(), policy_)) return;
   context_.metrics.breakers_opened.add();
   context_.metrics.breakers_open.add(1);
   obs::log(obs::Level::warn, "breaker_opened",
@@ -76,7 +76,7 @@ void Breakers::failed(std::string_view address, std::string_view why) {
 }
 
 void Breakers::remove(std::string_view address) {
-  const auto found = std::ranges::find(troubled_, address, &Entry::address);
+  const auto found = std::ranges::find(troubled_, address, &Record::address);
   if (found == troubled_.end()) return;
   if (found->breaker.open()) {
     context_.metrics.breakers_open.add(-1);
@@ -87,9 +87,9 @@ void Breakers::remove(std::string_view address) {
 
 void Breakers::forget_absent() {
   for (std::size_t i = troubled_.size(); i-- > 0;) {
-    const Entry& entry = troubled_[i];
-    if (incarnation_of(entry.address) == entry.incarnation) continue;
-    const std::string address = entry.address;  // copied, because the entry is removed
+    const Record& record = troubled_[i];
+    if (incarnation_of(record.address) == record.incarnation) continue;
+    const std::string address = record.address;  // copied, because the record is removed
     remove(address);
   }
 }

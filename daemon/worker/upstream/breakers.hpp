@@ -38,20 +38,20 @@ class Breakers {
   void forget_absent();
 
  private:
-  struct Entry {
+  struct Record {
     std::string address;
     std::int64_t incarnation;  // the member's incarnation at its first failure
     forward::Breaker breaker;
   };
   [[nodiscard]] Answer ask_troubled(std::string_view address, bool may_go_round);
   [[nodiscard]] std::string_view way_round(std::string_view address);  // a relay's address; empty: none
-  [[nodiscard]] Entry* find(std::string_view address);
+  [[nodiscard]] Record* find(std::string_view address);
   void remove(std::string_view address);
   [[nodiscard]] std::int64_t incarnation_of(std::string_view address) const;  // 0 if not reachable
 
   Context& context_;
   forward::BreakerPolicy policy_;
-  std::vector<Entry> troubled_;
+  std::vector<Record> troubled_;
 };
 
 }  // namespace ringside::worker

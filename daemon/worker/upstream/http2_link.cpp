@@ -486,7 +486,7 @@ Http2Link& PeerLinks::open(const std::string& address) {
 void PeerLinks::discard(Http2Link& link) {
   auto taken = links_.take(link);
   if (!taken) return;
-  std::erase_if(open_, [&link](const auto& entry) { return entry.second == &link; });
+  std::erase_if(open_, [&link](const auto& item) { return item.second == &link; });
   context_.batch.delete_later(std::move(taken), &link);
   context_.metrics.peer_links.add(-1);
 }

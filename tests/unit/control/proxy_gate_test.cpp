@@ -123,7 +123,7 @@ TEST_CASE("bodies over what may be held get a 429 of ringpop-node's type, and ro
   Gated gated;
   const auto head = ringpop::encode(gated.request(gated.key_of("here")));
   const std::size_t each = 4 * 1024 * 1024;
-  const std::size_t fit = limits::proxy_held_bytes / each;
+  const std::size_t fit = limits::proxy_buffered_bytes / each;
   for (std::size_t i = 0; i < fit; ++i) {
     static_cast<void>(gated.send(head, std::string(each, 'x')));
     REQUIRE(run_until(gated.io, [&] { return gated.served.size() == i + 1; }));

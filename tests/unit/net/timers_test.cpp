@@ -17,8 +17,8 @@ TEST_CASE("deadlines come out in order, whatever was moved and cancelled in betw
     INFO("seed " << seed);
     Rng rng(seed);
     DeadlineQueue queue;
-    std::vector<std::unique_ptr<DeadlineQueue::Entry>> entries;
-    for (int i = 0; i < 40; ++i) entries.push_back(std::make_unique<DeadlineQueue::Entry>());
+    std::vector<std::unique_ptr<DeadlineQueue::Item>> entries;
+    for (int i = 0; i < 40; ++i) entries.push_back(std::make_unique<DeadlineQueue::Item>());
     for (int step = 0; step < 400; ++step) {
       auto& entry = *entries[rng.below(entries.size())];
       if (rng.chance(1, 3)) {
@@ -35,7 +35,7 @@ TEST_CASE("deadlines come out in order, whatever was moved and cancelled in betw
     Instant before{};
     std::size_t left = static_cast<std::size_t>(
         std::count_if(entries.begin(), entries.end(), [](const auto& e) { return e->queued(); }));
-    while (DeadlineQueue::Entry* due = queue.pop_due(Instant(Duration(2000)))) {
+    while (DeadlineQueue::Item* due = queue.pop_due(Instant(Duration(2000)))) {
       REQUIRE(due->at() >= before);
       before = due->at();
       --left;

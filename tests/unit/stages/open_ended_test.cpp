@@ -31,7 +31,7 @@ TEST_CASE(
 }
 
 TEST_CASE("when the key moves before the response, a long poll fails and an event stream starts again") {
-  Rig rig([](Config& config) { config.routes = {{.match = "/**", .key = {"k"}, .held = true}}; });
+  Rig rig([](Config& config) { config.routes = {{.match = "/**", .key = {"k"}, .long_poll = true}}; });
   Caller& poll = rig.send({.method = "GET", .path = "/poll"});
   Caller& events =
       rig.send({.method = "GET", .path = "/events", .fields = {{"Accept", "text/event-stream"}}});

@@ -238,7 +238,7 @@ TEST_CASE("the total size of bodies that wait for ringpop-nodes is limited, and 
   host.start({node});
   const std::string large(limits::proxy_body_bytes, 'x');
   std::vector<Peer> clients;
-  for (std::size_t held = 0; held <= limits::proxy_held_bytes; held += large.size()) {
+  for (std::size_t held = 0; held <= limits::proxy_buffered_bytes; held += large.size()) {
     clients.push_back(Peer::connect(host.port()));
     clients.back().send(post("/v1/route/k/", large));
   }
