@@ -33,6 +33,11 @@ class Handler {
         self.send_to(self.operation_.key);
       });
     run_.status = response.status;
+    if (script.is_invalid) {
+      response.fields["ringside-alarm"] = "tomorrow";
+      response.body.clear();
+      run_.status = 502;
+    }
     run_.span.end = now();
     return response;
   }
@@ -54,15 +59,17 @@ class Handler {
   // A call changes another key, which may read its caller's key in turn.
   void call_key(const std::string& key) {
     const bool comes_back = key == operation_.key || operation_.parent != 0;
-    Operation& called = history_.add({.kind = comes_back ? Operation::Kind::get : Operation::Kind::post,
+    const bool reads = comes_back && !operation_.script.call_writes;
+    Operation& called = history_.add({.kind = reads ? Operation::Kind::get : Operation::Kind::post,
                                       .key = key,
                                       .parent = run_.id,
-                                      .has_turn = !comes_back});
-    if (comes_back)
+                                      .has_turn = !comes_back,
+                                      .may_fail = may_be_outdated()});
+    if (reads)
       called.script.writes = Script::Writes::nothing;
-    else if (process_.chance.chance(1, 2))
+    else if (!comes_back && process_.chance.chance(1, 2))
       called.script.calls = operation_.key;
-    call({key, called.id}, {comes_back ? "GET" : "POST", "/v1/route/" + key + "/" + to_string(called.id)});
+    call({key, called.id}, {reads ? "GET" : "POST", "/v1/route/" + key + "/" + to_string(called.id)});
   }
 
   bool send_to(const std::string& receiver) {
@@ -73,8 +80,12 @@ class Handler {
   }
 
   bool joins(HttpMessage request) {
-    return call({operation_.key}, std::move(request)).response.status == 202;
+    return call({.key = operation_.key, .may_fail = may_be_outdated()}, std::move(request)).response.status ==
+           202;
   }
+
+  // The changes of a read are refused if another read has changed the value before.
+  [[nodiscard]] bool may_be_outdated() const { return operation_.kind == Operation::Kind::get; }
 
   const Call& call(Call about, HttpMessage request) {
     about.entry = run_.host;
@@ -102,7 +113,12 @@ HttpMessage handle(History& history, const HttpMessage& request) {
       target == "/alarm" ? history.add({Operation::Kind::alarm, key}) : history.operation(id_in(last));
   if (operation.key != key)
     history.violations.push_back({"wrong_key", operation.key, now(), target + " came for " + key});
-  return Handler(history, operation, request).respond();
+  HttpMessage response = Handler(history, operation, request).respond();
+  if (request.fields.contains("upgrade")) {
+    response.status = 101;
+    response.fields.insert({{"connection", "upgrade"}, {"upgrade", "websocket"}});
+  }
+  return response;
 }
 
 }  // namespace

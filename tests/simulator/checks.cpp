@@ -30,7 +30,10 @@ class Judge {
       if (operation.kind == Operation::Kind::message) check_message(operation);
     for (const auto& [name, stream] : history_.streams)
       if (stream.contents) check_stream(name, stream);
-    for (const Call& call : history_.calls) check_served(call);
+    for (const Call& call : history_.calls) {
+      check_served(call);
+      check_error(call);
+    }
   }
 
  private:
@@ -70,7 +73,11 @@ class Judge {
     std::set<std::string> repetitions;
     for (const Run* run : key.commits) {
       const bool is_first = effects_.emplace(run->operation, run).second;
-      if (operation_of(*run).period > 0s ? !repetitions.insert(run->message_id).second : !is_first)
+      // ringside repeats a GET after a failure, even if it has changed the value.
+      const bool may_repeat =
+          operation_of(*run).kind == Operation::Kind::get && history_.has_failure(run->span);
+      if (operation_of(*run).period > 0s ? !repetitions.insert(run->message_id).second
+                                         : !is_first && !may_repeat)
         report("double_effect", *run, " is stored, and so is an earlier run of its operation");
       if (run->status != 200) report("failed_turn_stored", *run, " has failed, and its value is stored");
       if (refused.contains(run->operation) && !perhaps_done.contains(run->operation))
@@ -208,11 +215,22 @@ class Judge {
       if (read != *stream.contents) broken("reader_missed_data", "a reader's text differs from the stream");
   }
 
+  // Trouble with the store has errors of its own, and they come soon.
+  void check_error(const Call& call) {
+    if (!call.has_failed() || history_.has_failure_of_members(call.span)) return;
+    if (call.response.status == 504 && call.request.find(" /v1/state/") != std::string::npos)
+      report("wrong_error", call, " has timed out: " + call.response.body);
+    const bool has_one_writer =
+        call.key.starts_with("key") && !history_.has_move({Plan::load_begins, call.span.end});
+    if (has_one_writer && call.response.body.find("another member has changed") != std::string::npos)
+      report("wrong_error", call, " blames another member, and the key has had one owner");
+  }
+
   // Without a failure every request is served, also during planned changes.
   void check_served(const Call& call) {
     const std::string error = call.response.field("ringside-error");
     const bool is_late = call.caller != 0 && call.span.begin > history_.run(call.caller).span.end;
-    if (!call.has_failed() || call.client_left || is_late || call.span.end == forever ||
+    if (!call.has_failed() || call.client_left || call.may_fail || is_late || call.span.end == forever ||
         history_.has_failure(call.span))
       return;
     if (error == "deadlock" && call.caller != 0 && call.operation != 0) {

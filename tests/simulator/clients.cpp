@@ -47,6 +47,13 @@ void Clients::make_load() {
     for (int i = 0; i < 2; ++i) readers_.push_back(&spawn([this, key] { follow(key); }));
   }
 
+  for (const Fault& fault : plan_.faults)
+    if (fault.is_planned() && plan_.has(Work::busy_keys))
+      start([this, fault] {
+        sleep(fault.at - 200ms - now());
+        for (int i = 0; i < 3; ++i) keep_busy("busy" + to_string(tasks_.size()));
+      });
+
   struct Choice {
     Task task;
     bool is_story;
@@ -57,6 +64,15 @@ void Clients::make_load() {
   };
   offer(true, 40, {&Clients::post, false});
   offer(true, plan_.has(Work::few_writes) ? 200 : 40, {&Clients::get, false});
+  offer(plan_.has(Work::queues), 2, {&Clients::queue_up, true});
+  for (const Task task : {&Clients::write_in_reads, &Clients::overwrite_unseen,
+                          &Clients::repeat_with_other_body, &Clients::upgrade})
+    offer(plan_.has(Work::odd_turns), 1, {task, true});
+  offer(plan_.has(Work::obstructed_rows), 2, {&Clients::obstruct_row, true});
+  for (const Task task : {&Clients::contend, &Clients::repeat_after_rival})
+    offer(plan_.has(Work::rivals), 3, {task, true});
+  offer(plan_.has(Work::little_memory), 1, {&Clients::fill_memory, true});
+  offer(plan_.has(Work::streams), 2, {&Clients::await_append, true});
   offer(plan_.has(Work::repeats), 15, {&Clients::repeat, false});
   offer(plan_.has(Work::state_calls), 15, {&Clients::read_and_put, false});
   offer(plan_.has(Work::messages), 10, {&Clients::send_message, false});

@@ -32,6 +32,19 @@ class Clients {
   bool sometimes(Work work, std::uint64_t one_in) { return plan_.has(work) && rng_.chance(1, one_in); }
   void report(std::string check, const std::string& key, std::string text);
 
+  // Stories of turns and rows, each for a new key (stories_of_turns.cpp).
+  void queue_up(const std::string& key);
+  void write_in_reads(const std::string& key);
+  void overwrite_unseen(const std::string& key);
+  void repeat_with_other_body(const std::string& key);
+  void upgrade(const std::string& key);
+  void obstruct_row(const std::string& key);
+  void contend(const std::string& key);
+  void repeat_after_rival(const std::string& key);
+  void fill_memory(const std::string& key);
+  void keep_busy(const std::string& key);
+  void await_append(const std::string& key);
+
   // Work for one of the plan's keys (clients.cpp).
   void post(const std::string& key);
   void get(const std::string& key);

@@ -9,7 +9,6 @@
 #include "daemon/app/agent.hpp"
 #include "daemon/config/show.hpp"
 #include "tests/simulator/app.hpp"
-#include "tests/simulator/remote_store.hpp"
 
 namespace ringside::simulator {
 namespace {
@@ -39,12 +38,6 @@ std::string peer_address(std::size_t member) {
   return "10.0.0." + std::to_string(member + 1) + ":" + std::to_string(peer_port);
 }
 
-template <class T>
-T checked(store::Answer<T> answer) {
-  if (!answer) throw std::runtime_error(answer.error().text);
-  return std::move(*answer);
-}
-
 }  // namespace
 
 struct Cluster::Member {
@@ -72,7 +65,7 @@ Cluster::Cluster(const Plan& plan, History& history, const std::string& folder)
   for (std::uint32_t i = 0; i < most_members; ++i) {
     Host& host = Network::get().add_host({member_name(i), first_ip + i, between(rng_, 1h, 1000h),
                                           own.wall_offset + between(rng_, 0s, plan.clock_error)});
-    members_.push_back({i, host, {own, plan.store_latency}});
+    members_.push_back({i, host, {server_, plan.store_latency}});
   }
   for (Member& member : std::span(members_).first(plan.members))
     begin(member, {Fault::Kind::join, {}, {}, {}});
@@ -99,6 +92,8 @@ void Cluster::start_daemon(Member& member) {
 void Cluster::run_daemon(Member& member) {
   std::string file(configuration);
   if (plan_.has(Work::stay) || plan_.has(Work::learn)) file += routes_that_stay;
+  if (plan_.has(Work::little_memory))
+    file += "state: {memory: " + std::to_string(Plan::little_memory) + "B}\n";
   app::Surroundings surroundings{.arguments = {"-c", "simulated.yaml", "--name", member.host.name,
                                                "--listen-peer", peer_address(member.index), "--workers",
                                                std::to_string(plan_.workers), "--state-store", store_file_},
@@ -128,10 +123,24 @@ void Cluster::terminate(Member& member) {
 
 void Cluster::await_exit(Member& member) {
   const Time told = now();
-  if (scheduler_.join(*member.daemon, told + exit_time)) return;
-  if (member.runs() && !history_.has_failure({told, now()}))
-    history_.violations.push_back({"slow_exit", "", now(), member.host.name + " still runs after SIGTERM"});
-  scheduler_.kill(member.daemon->process);
+  const bool has_exited = scheduler_.join(*member.daemon, told + exit_time);
+  const Time drained = history_.drained[member.host.name];
+  const bool has_lingered = drained > told && now() > end_of_work(drained) + 5s;
+  if ((member.runs() || has_lingered) && !history_.has_failure({told, now()}))
+    history_.violations.push_back(
+        {"slow_exit", "", now(), member.host.name + " was slow to exit after SIGTERM"});
+  if (!has_exited) scheduler_.kill(member.daemon->process);
+}
+
+// When the requests and messages have ended that a member may have been forwarding. Readers of streams do not count.
+Time Cluster::end_of_work(Time begun_by) const {
+  Time end = begun_by;
+  for (const Call& call : history_.calls)
+    if (call.span.begin <= begun_by && call.request.find("&live=") == std::string::npos)
+      end = std::max(end, call.span.end);
+  for (const Run& run : history_.runs)
+    if (history_.operation(run.operation).began <= begun_by) end = std::max(end, run.span.end);
+  return end;
 }
 
 void Cluster::stop() {

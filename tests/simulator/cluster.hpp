@@ -2,10 +2,7 @@
 #pragma once
 
 #include "tests/simulator/history.hpp"
-
-namespace ringside::store {
-class Store;
-}
+#include "tests/simulator/remote_store.hpp"
 
 namespace ringside::simulator {
 
@@ -25,7 +22,9 @@ class Cluster {
   [[nodiscard]] const Host& entry();
   [[nodiscard]] std::vector<const Host*> running() const;
 
-  // These read the store directly.
+  // These reach the store directly.
+  [[nodiscard]] store::Store& store() { return *store_; }
+  [[nodiscard]] StoreServer& server() { return server_; }
   [[nodiscard]] std::string stored_value(std::string_view key);
   [[nodiscard]] std::string
   key_with_delivery();  // one that has an alarm or a message that is not dead; empty: none
@@ -37,6 +36,7 @@ class Cluster {
   void run_daemon(Member&);
   void terminate(Member&);
   void await_exit(Member&);
+  [[nodiscard]] Time end_of_work(Time begun_by) const;
   void check_readiness(Member&);
   [[nodiscard]] bool is_spared(const Member&, const Fault&) const;
   void begin(Member&, const Fault&);
@@ -48,6 +48,7 @@ class Cluster {
   History& history_;
   Scheduler& scheduler_ = Scheduler::get();
   Rng rng_ = Scheduler::current()->process.chance.fork();
+  StoreServer server_{Scheduler::current()->process.host};
   std::string store_file_;
   std::unique_ptr<store::Store> store_;
   std::vector<Member> members_;  // never resized

@@ -36,6 +36,7 @@ Run& History::add(Run run) {
 Call& History::call(Call about, Endpoint to, const HttpMessage& request, Duration patience) {
   Call& made = calls.emplace_back(std::move(about));
   made.request = request.method + " " + request.target;
+  if (made.operation != 0) made.may_fail = operation(made.operation).may_fail;
   made.span.begin = now();
   made.response = fetch(to, request, patience);
   made.span.end = now();
@@ -51,6 +52,10 @@ bool History::has_fault(Span span, const std::function<bool(const Fault&)>& is_s
 
 bool History::has_failure(Span span) const {
   return has_fault(span, [](const Fault& fault) { return !fault.is_planned(); });
+}
+
+bool History::has_failure_of_members(Span span) const {
+  return has_fault(span, [](const Fault& fault) { return !fault.is_planned() && !fault.is_of_store(); });
 }
 
 bool History::is_calm(Span span) const {

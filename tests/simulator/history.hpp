@@ -27,8 +27,10 @@ struct Script {
   std::vector<std::string> sends_to{};
   std::string calls{};  // a key; empty: none
   bool appends = false;
-  bool sends_late = false;  // a turn that has failed sends a message after its response
-  Duration alarm{};         // zero: sets none
+  bool sends_late = false;   // a turn that has failed sends a message after its response
+  Duration alarm{};          // zero: sets none
+  bool call_writes = false;  // even if it is for the handler's own key
+  bool is_invalid = false;   // ringside must refuse the response, which has no body
 };
 
 // One intent, however often it is sent or run.
@@ -42,6 +44,7 @@ struct Operation {
   Duration delay{}, period{};  // of a message
   // What the sender of a message has been told. For the message of a turn, the turn decides.
   enum class Promise : std::uint8_t { none, arrives, never_arrives } promise = Promise::none;
+  bool may_fail = false;  // as in Call
   Id id = 0;
   Time began{};
 };
@@ -55,6 +58,7 @@ struct Call {
   HttpMessage response{};
   bool client_left = false;  // on purpose, before the response
   Id caller = 0;             // the run that has made it; 0: a client
+  bool may_fail = false;     // it deserves an error of ringside, also without a fault
 
   // No response, or an error of ringside. Only the API may say that something is missing, or differs.
   [[nodiscard]] bool has_failed() const;
@@ -104,6 +108,8 @@ struct History {
   [[nodiscard]] bool is_calm(Span) const;      // no fault at all
   // Whether some member has changed its ring during the span, or within a second of it.
   [[nodiscard]] bool has_move(Span) const;
+  [[nodiscard]] bool has_failure_of_members(Span) const;  // or of their apps or network, but not of the store
+  [[nodiscard]] bool is_undisturbed(Span span) const { return !has_failure(span) && !has_move(span); }
 
   // The calls and runs of the violation's key, and all faults, from some seconds before it. One line each.
   [[nodiscard]] std::string story_of(const Violation&) const;
@@ -114,6 +120,7 @@ struct History {
   std::map<std::string, Stream> streams;  // by key
   std::deque<Played> faults;
   std::vector<std::pair<Time, std::string>> ring_changes;  // with the member's name
+  std::map<std::string, Time> drained;                     // when each member has last finished a drain
   std::vector<Violation> violations;
   bool never_healed = false;  // then the effect of each fault lasts, and later failures say nothing new
 };

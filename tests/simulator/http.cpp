@@ -23,9 +23,13 @@ class Connection {
   // A failure shows in the next read().
   void write(std::string text, const HttpMessage& message) {
     for (const auto& [name, value] : message.fields) text += name + ": " + value + "\r\n";
+    if (message.status == 101) return write(text + "\r\n");
     if (message.method != "GET") text += "content-length: " + std::to_string(message.body.size()) + "\r\n";
-    text += "\r\n" + message.body;
-    for (std::string_view rest = text; !rest.empty() && socket_.await(EPOLLOUT, deadline_);) {
+    write(text + "\r\n" + message.body);
+  }
+
+  void write(std::string_view rest) {
+    while (!rest.empty() && socket_.await(EPOLLOUT, deadline_)) {
       const int count = socket_.send(rest);
       if (count < 0) return;
       rest.remove_prefix(static_cast<std::size_t>(count));
@@ -43,7 +47,8 @@ class Connection {
       const int count = socket_.receive(buffer);
       if (count == 0) llhttp_finish(&parser);
       if (count <= 0) break;
-      if (llhttp_execute(&parser, buffer.data(), static_cast<std::size_t>(count)) != HPE_OK)
+      const auto result = llhttp_execute(&parser, buffer.data(), static_cast<std::size_t>(count));
+      if (result != HPE_OK && result != HPE_PAUSED_UPGRADE)
         throw std::runtime_error(std::string("ringside has sent invalid HTTP: ") + parser.reason);
     }
     return std::exchange(message_, {});
@@ -117,7 +122,9 @@ HttpMessage fetch(Endpoint to, const HttpMessage& request, Duration patience) {
   Connection connection(new_socket(), now() + patience);
   connection.connect(to);
   connection.write(request.method + " " + request.target + " HTTP/1.1\r\nhost: localhost\r\n", request);
-  return connection.read(HTTP_RESPONSE);
+  HttpMessage response = connection.read(HTTP_RESPONSE);
+  if (response.status == 101) connection.write({"\x88\x80\0\0\0\0", 6});  // a close frame (RFC 6455 5.5.1)
+  return response;
 }
 
 void serve_http(std::uint16_t port, const std::function<HttpMessage(const HttpMessage&)>& handler) {
@@ -132,7 +139,7 @@ void serve_http(std::uint16_t port, const std::function<HttpMessage(const HttpMe
         if (!request.is_complete) return;
         const HttpMessage response = handler(request);
         connection->write("HTTP/1.1 " + std::to_string(response.status) + " Done\r\n", response);
-        if (request.field("connection") == "close") return;
+        if (request.field("connection") == "close" || response.status == 101) return;
       }
     });
   }

@@ -13,9 +13,10 @@ constexpr std::array<const char*, Fault::kinds> fault_names = {
     "app hang", "pause",   "split", "one-way cut", "slow store", "lost replies of the store",
     "no store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns", "few writes", "failing turns", "leaving clients", "state calls", "calls among keys",
-    "repeats",    "alarms",     "messages",      "timed messages",  "streams",     "erasure",
-    "expiry",     "stay",       "learn"};
+    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",   "obstructed rows",
+    "rivals",     "little memory", "failing turns", "leaving clients", "state calls", "calls among keys",
+    "repeats",    "alarms",        "messages",      "timed messages",  "streams",     "erasure",
+    "expiry",     "stay",          "learn"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {

@@ -50,6 +50,12 @@ struct Fault {
 enum class Work : std::uint8_t {
   long_turns,
   few_writes,  // a write would correct an outdated value before a read shows it
+  queues,
+  busy_keys,  // at the time of each planned change
+  odd_turns,
+  obstructed_rows,
+  rivals,
+  little_memory,
   failing_turns,
   leaving_clients,
   state_calls,
@@ -64,10 +70,11 @@ enum class Work : std::uint8_t {
   stay,
   learn,
 };
-inline constexpr std::size_t kinds_of_work = 15;
+inline constexpr std::size_t kinds_of_work = 21;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
+  static constexpr std::size_t little_memory = 1 << 20;  // state.memory with that kind of work
 
   std::uint64_t seed;
   std::size_t members{}, workers{}, keys{};  // `members`: at the start

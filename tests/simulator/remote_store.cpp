@@ -18,18 +18,41 @@ std::invoke_result_t<Statement> over(const StoreLink& link, const Statement& sta
   };
   travel();
   if (link.cut > 0) return fail();
-  auto answer = Scheduler::get().at_host(link.server, statement);
+  auto answer = Scheduler::get().at_host(link.server.host, statement);
   travel();
   if (link.cut > 0 || (link.loses_replies > 0 && rng.chance(1, 4))) return fail();
   return answer;
 }
 
 class RemoteStore final : public store::Store {
-  // Calls a function of the engine over the link.
+  // Calls `function` with the engine and the arguments, over the link.
   auto ask(auto function, const auto&... arguments) {
-    auto answer = over(link_, [&] { return (*engine_.*function)(arguments...); });
+    auto answer = over(link_, [&] { return std::invoke(function, *engine_, arguments...); });
     is_connected_ = answer.has_value();
     return answer;
+  }
+
+  // Some replies take longer, so that those of other connections overtake them.
+  auto sometimes_late(auto answer) {
+    Rng& rng = Scheduler::current()->process.chance;
+    if (rng.chance(1, 4)) sleep(between(rng, 0s, 6 * link_.latency));
+    return answer;
+  }
+
+  // SQLite has no locks of rows and no triggers here, so the obstacles of PostgreSQL are added to it.
+  Answer<std::vector<keys::Written>> write_free_rows(std::span<const keys::Write> writes, WallTime time) {
+    const auto& obstacles = link_.server.obstacles;
+    std::vector<keys::Write> free(writes.begin(), writes.end());
+    std::erase_if(free, [&](const keys::Write& each) { return obstacles.contains(each.key); });
+    auto results = engine_->write(free, time);
+    for (auto each = writes.begin(); results && each != writes.end(); ++each) {
+      link_.server.note_statement(each->key);
+      if (const auto found = obstacles.find(each->key); found != obstacles.end())
+        results->insert(
+            results->begin() + (each - writes.begin()),
+            {false, checked(engine_->read({&each->key, 1})).front(), found->second, "an obstacle"});
+    }
+    return results;
   }
 
  public:
@@ -49,17 +72,24 @@ class RemoteStore final : public store::Store {
     return ask(&Store::read, keys);
   }
   Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
-    return ask(&Store::load, keys);
+    return ask([&](Store& engine) {
+      for (const std::string_view key : keys) link_.server.note_statement(key);
+      return engine.load(keys);
+    });
   }
   Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
-    return ask(&Store::response_ids, key, most);
+    return sometimes_late(ask([&](Store& engine) {
+      link_.server.note_statement(key);
+      return engine.response_ids(key, most);
+    }));
   }
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse> wanted,
                                                        WallTime time) override {
+    for (const keys::WantedResponse& each : wanted) link_.server.looked_up.insert(each.id);
     return ask(&Store::answers, wanted, time);
   }
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write> writes, WallTime time) override {
-    return ask(&Store::write, writes, time);
+    return sometimes_late(ask([&](Store&) { return write_free_rows(writes, time); }));
   }
   Answer<std::vector<store::Listed>> list(std::string_view prefix, std::string_view after, int most,
                                           WallTime time) override {

@@ -2,17 +2,42 @@
 // be lost, and the clock is the server's. A statement itself is atomic, so a killed member leaves no lock behind.
 #pragma once
 
+#include <map>
+#include <set>
+#include <stdexcept>
+
 #include "daemon/store/store.hpp"
 #include "tests/simulator/kernel/scheduler.hpp"
 
 namespace ringside::simulator {
 
+// What stories do to the store, and see of it.
+struct StoreServer {
+  const Host& host;
+  std::map<std::string, keys::Obstacle, std::less<>> obstacles{};  // by key: why members cannot write its row
+  std::set<keys::RepeatId> looked_up{};
+  std::map<std::string, WaitQueue, std::less<>> watchers{};  // by key
+
+  // Blocks until a member has read or written the key, or for `patience`. The reply is then on its way.
+  void await_statement(const std::string& key, Duration patience) { watchers[key].wait(now() + patience); }
+  void note_statement(std::string_view key) {
+    if (const auto found = watchers.find(key); found != watchers.end()) found->second.wake_all();
+  }
+};
+
 // The way from one member to the store.
 struct StoreLink {
-  const Host& server;
+  StoreServer& server;
   Duration latency;                          // one way
   int slow = 0, loses_replies = 0, cut = 0;  // how many faults of each kind are in effect
 };
+
+// For the simulator's own statements, which cannot fail.
+template <class T>
+T checked(store::Answer<T> answer) {
+  if (!answer) throw std::runtime_error(answer.error().text);
+  return std::move(*answer);
+}
 
 [[nodiscard]] store::Connector remote_store(const StoreLink&, const store::Options&);
 

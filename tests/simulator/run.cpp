@@ -74,8 +74,13 @@ class Director {
   static std::string metrics_of(const Host& host) {
     return fetch({host.ip, untraced_port}, {"GET", "/metrics"}, 5s).body;
   }
-  static bool shows(const std::string& metrics, const std::string& gauge, std::size_t value) {
-    return metrics.find("\nringside_" + gauge + " " + std::to_string(value) + "\n") != metrics.npos;
+  // A gauge that is missing or negative has the largest value.
+  static std::size_t value_of(std::string_view metrics, const std::string& gauge) {
+    const std::string name = "\nringside_" + gauge + " ";
+    const std::size_t at = metrics.find(name);
+    if (at == metrics.npos) return at;
+    const std::string_view text = metrics.substr(at + name.size());
+    return text.starts_with('-') ? text.npos : id_in(text);
   }
 
   Trouble unhealed() {
@@ -83,10 +88,10 @@ class Director {
     for (const Host* host : running) {
       const std::string metrics = metrics_of(*host);
       const bool is_alone = running.size() == 1 && history_.has_failure({0s, now()});
-      if (!shows(metrics, "ring_servers", running.size()))
+      if (value_of(metrics, "ring_servers") != running.size())
         return Violation{is_alone ? "lone_survivor_not_healed" : "not_healed", "", now(),
                          "the ring of " + host->name + " is not that of the running members"};
-      if (!shows(metrics, "ready", 1))
+      if (value_of(metrics, "ready") != 1)
         return Violation{"not_healed", "", now(), host->name + " is not ready"};
     }
     const Call* const failed = clients_.try_all_keys();
@@ -104,8 +109,10 @@ class Director {
     for (const Host* host : cluster_.running()) {
       const std::string metrics = metrics_of(*host);
       for (const std::string gauge : idle_gauges)
-        if (!shows(metrics, gauge, 0))
+        if (value_of(metrics, gauge) != 0)
           return Violation{"leak", "", now(), gauge + " is not 0 at " + host->name};
+      if (plan_.has(Work::little_memory) && value_of(metrics, "state_bytes") > Plan::little_memory)
+        return Violation{"leak", "", now(), host->name + " uses more than state.memory"};
     }
     return {};
   }
@@ -130,6 +137,7 @@ class Director {
   obs::divert_log(prints_log ? obs::Level::debug : obs::Level::info, [&](std::string_view line) {
     const std::string& member = Scheduler::current()->process.host.name;
     if (line.find(" ring_changed ") != line.npos) history.ring_changes.emplace_back(now(), member);
+    if (line.find(" drained ") != line.npos) history.drained[member] = now();
     if (prints_log || line.find(" unexpected_exception ") != line.npos)
       std::cout << seconds(now()) << ' ' << member << line.substr(line.find(' ')) << std::endl;
   });
