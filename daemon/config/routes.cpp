@@ -41,7 +41,7 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
   if (name == "retry") return set_integer(text, 0, limits::retries, rule.retry);
   if (name == "concurrency") return set_integer(text, 1, 1'000'000, rule.concurrency);
   if (name == "upgrade") return set_switch(text, rule.upgrade);
-  if (name == "long_poll") return set_switch(text, rule.long_poll);
+  if (name == "held") return set_switch(text, rule.long_poll);
   if (name == "spill") return set_switch(text, rule.spill);
   if (name == "stay") return set_stay(text, rule.stay);
   if (name == "match") rule.match = text;
@@ -109,7 +109,7 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
                     .noun = "route",
                     .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
                     .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade",
-                             "long_poll", "stay", "session", "concurrency", "turn", "learn", "spill"}};
+                             "held", "stay", "session", "concurrency", "turn", "learn", "spill"}};
   if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
   std::vector<ListReader::Marks> marks;  // for each route, the YAML positions of its fields

@@ -45,7 +45,7 @@ Json json_of(const routes::Rule& rule) {
   if (rule.concurrency) json["concurrency"] = *rule.concurrency;
   if (!rule.node.empty()) json["node"] = rule.node;
   if (rule.upgrade) json["upgrade"] = true;
-  if (rule.long_poll) json["long_poll"] = true;
+  if (rule.long_poll) json["held"] = true;
   if (rule.stay)
     json["stay"] = rule.stay == limits::stay_idle ? Json(true) : Json(print_duration(*rule.stay));
   if (!rule.learn.empty()) json["learn"] = rule.learn;

@@ -53,7 +53,7 @@ struct Rule {
   bool upgrade = false;              // connections may switch to another protocol
   std::string node{};                // instead of `key`: template for the destination member's name
   std::optional<Session> session{};  // each request goes to the host of its session; instead of `key`
-  bool long_poll = false;            // the route's GETs are long polls: they wait for updates by design
+  bool long_poll = false;            // the option `held`: the route's GETs wait for updates by design
   // A key stays at its member until it is unused for this long, even if the ring's owner changes.
   std::optional<Millis> stay{};
   std::optional<TurnMode> turn{};

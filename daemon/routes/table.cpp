@@ -47,7 +47,7 @@ Result<CompiledRule, Fault> compile_rule(const Rule& rule, std::size_t number) {
   if (rule.turn && rule.key.empty()) return fault("turn", "is for keys, and the route has none");
   if (rule.turn && rule.long_poll)
     return fault("turn",
-                 "cannot be combined with long_poll: a long poll would block the change that it waits for");
+                 "cannot be combined with held: a long poll would block the change that it waits for");
   if (!rule.learn.empty() && (rule.session || !rule.node.empty()))
     return fault("learn", "excludes session and node: each says who serves a request");
   if (!rule.learn.empty() && rule.turn == TurnMode::body)

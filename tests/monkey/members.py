@@ -48,7 +48,7 @@ def settings(context, folder, store, certificates):
                    {"match": "/learn/**", "key": "{path ~ ^/learn/(.+)}", "learn": learn},
                    {"match": "/learn-0s/**", "key": "{query:key}", "learn": learn, "stay": "0s"},
                    {"match": "/session/**", "session": "cookie"},
-                   {"match": "/held/{key}", "key": "{key}", "long_poll": True, **held},
+                   {"match": "/held/{key}", "key": "{key}", "held": True, **held},
                    {"match": "/upgrade/{key}", "key": "{key}", "upgrade": True},
                    *(with_turns if context.has_store else with_spill),
                    {"match": "/**", "key": "{header:X-Key}"}],

@@ -11,11 +11,11 @@ class TraceStage final : public Stage, TimingStage::Observer {
  public:
   TraceStage(HttpExchange& exchange, TimingStage& timing) : Stage(exchange), timing_(timing) {}
 
-  // A new trace is passed on even if it is not sampled, so that the next member and the app follow the decision.
   void on_source(RequestSource source) override {
     link_ = source.own != nullptr ? trace::parse_traceparent(source.own->link) : std::nullopt;
   }
 
+  // A new trace is passed on even if it is not sampled, so that the next member and the app follow the decision.
   Next on_start() override {
     const auto caller = caller_span(request_.http());
     trace::SpanContext own =

@@ -110,7 +110,7 @@ TEST_CASE("an error in routes is reported with line, column, number of the route
        "r.yaml:2:6: routes: route 1: unknown option 'mach'; did you mean match?"},
       {"routes:\n  - {match: /a, key: k, lock: true}\n",
        "r.yaml:2:25: routes: route 1: unknown option 'lock'; a route has match, methods, key, missing, "
-       "timeout, retry, node, upgrade, long_poll, stay, session, concurrency, turn, learn, spill"},
+       "timeout, retry, node, upgrade, held, stay, session, concurrency, turn, learn, spill"},
       {"routes:\n  - {match: /a, key: k}\n  - {match: /b, key: k, key: l}\n",
        "r.yaml:3:25: routes: route 2: key is given twice; leave one out"},
       {"routes:\n  - {match: /a, key: {id}}\n",
@@ -127,8 +127,8 @@ TEST_CASE("an error in routes is reported with line, column, number of the route
        "r.yaml:2:31: routes: route 1: turn: 'true' is not one of exclusive, body"},
       {"routes:\n  - {match: /a, node: b, turn: body}\n",
        "r.yaml:2:26: routes: route 1: turn is for keys, and the route has none"},
-      {"routes:\n  - {match: /a, key: k, turn: body, long_poll: true}\n",
-       "r.yaml:2:25: routes: route 1: turn: cannot be combined with long_poll: a long poll would block the "
+      {"routes:\n  - {match: /a, key: k, turn: body, held: true}\n",
+       "r.yaml:2:25: routes: route 1: turn: cannot be combined with held: a long poll would block the "
        "change that it waits for"},
       {"routes:\n  - {match: /a, key: k, timeout: 2}\n",
        "r.yaml:2:34: routes: route 1: timeout: '2' needs a unit, e.g. 2ms or 2s"},
