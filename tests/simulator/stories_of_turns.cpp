@@ -52,7 +52,7 @@ void Clients::queue_up(const std::string& key) {
   std::vector<const Operation*> queue;
   std::vector<Thread*> clients;
   for (int i = 0; i < length; ++i, sleep(gap)) {
-    const bool reads = i > 0 && rng_.chance(1, 2);
+    const bool reads = rng_.chance(1, 2);
     Operation& operation =
         history_.add({reads ? Kind::get : Kind::post, key, {i == 0 ? length * gap + 150ms : 20ms}});
     if (reads) operation.script.writes = Script::Writes::nothing;
