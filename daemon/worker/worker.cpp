@@ -202,7 +202,6 @@ struct Worker::State {
 
   // Calls `end` on each tunnel and stream. The loop runs backwards because `end` may remove the list item.
   void end_open_ended(void (OpenEndedStage::*end)()) {
-    if (context.config.forward.upgrade_on_move != config::UpgradeOnMove::close) return;
     const auto& all = context.open_ended;
     for (std::size_t i = all.size(); i-- > 0;)
       if (i < all.size()) (all[i]->*end)();

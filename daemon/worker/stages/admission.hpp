@@ -112,9 +112,10 @@ class AdmissionStage final : public Stage, RingWaiter {
   // Returns false if forward.in_flight is reached. A request that awaits news is mostly idle, so it counts as a stream.
   [[nodiscard]] bool admit() {
     // Idle readers of streams must leave room for others. Beyond their own limit they poll without waiting.
+    // They do so too through a node that departs, because its exit waits for them.
     bool& awaits_news = request_.metadata.awaits_news;
     const bool is_page = awaits_news && request_.asks_for_page();
-    if (is_page) awaits_news = context_.awaited_pages < context_.config.forward.streams;
+    if (is_page) awaits_news = !context_.draining && context_.awaited_pages < context_.config.forward.streams;
     if (is_page && awaits_news) count_as(Count::awaited_page);
     if (awaits_news && !is_page && !may_last()) return false;
     if (count_ != Count::nothing) return true;

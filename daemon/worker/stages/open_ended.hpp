@@ -16,10 +16,12 @@ class OpenEndedStage final : public Stage {
   // The worker calls depart() and end_if_moved() for the stages in Context::open_ended. A tunnel that only
   // passes through this node does not need its app, and lasts until the drain's deadline.
   void depart() {
-    if (forwarding_.at_app()) close_tunnel();
+    if (request_.asks_for_page()) return end_wait_for_page();
+    if (may_close() && forwarding_.at_app()) close_tunnel();
   }
 
   void end_if_moved() {
+    if (!may_close() || request_.asks_for_page()) return;  // the owner ends a wait for a page itself
     // A request for a specific app does not depend on the ring, and a generated key has no owner.
     if (!request_.follows_ring() || request_.metadata.keyless) return;
     const forward::Facts facts = exchange_.facts();
@@ -48,7 +50,7 @@ class OpenEndedStage final : public Stage {
   }
 
   Next on_start() override {
-    if (request_.metadata.awaits_news && !request_.asks_for_page()) enlist();  // the owner ends a poll itself
+    if (request_.metadata.awaits_news && !request_.is_own()) enlist();
     return Next::go;
   }
 
@@ -96,7 +98,18 @@ class OpenEndedStage final : public Stage {
     grpc_status,  // a gRPC call: it ends with an error status in the trailers
   };
 
+  [[nodiscard]] bool may_close() const {
+    return context_.config.forward.upgrade_on_move == config::UpgradeOnMove::close;
+  }
   void close_tunnel() { tunnel_.close(TunnelStage::Why::draining); }
+
+  // A wait that passes through this node would delay its exit. The reader's member asks again.
+  void end_wait_for_page() {
+    request_.metadata.awaits_news = false;  // for an attempt that is still to come
+    if (!forwarding_.is<forward::Attempting>()) return;
+    exchange_.attempt().cancel();
+    exchange_.answer({api::Code::no_owner, context_.view->name + " is leaving"});
+  }
 
   void enlist() {
     if (index_) return;
