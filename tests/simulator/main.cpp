@@ -1,4 +1,6 @@
 // ringside_simulator: whole daemons with a simulated kernel, under work and faults that a seed decides (README.md).
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <boost/program_options.hpp>
 #include <fstream>
@@ -64,12 +66,19 @@ void measure_speed() {
             << " x faster than real time (median of 5)\n";
 }
 
+// Of all runs so far. A limit of real time would leave a busy machine with few seeds.
+Duration processor_time() {
+  rusage used{};
+  ::getrusage(RUSAGE_CHILDREN, &used);
+  return std::chrono::seconds(used.ru_utime.tv_sec + used.ru_stime.tv_sec);
+}
+
 // Returns whether all seeds have passed.
 bool run_seeds(const Options& options) {
   const std::set<std::string> known = known_failures();
   const Instant began = Clock::now();
   const auto is_over = [&](std::uint64_t done) {
-    if (options.seconds > 0 && Clock::now() - began >= std::chrono::seconds(options.seconds)) return true;
+    if (options.seconds > 0 && processor_time() >= std::chrono::seconds(options.seconds)) return true;
     return options.count > 0 ? done == options.count : options.seconds == 0 && done == 1;
   };
   std::map<std::string, std::vector<std::uint64_t>> seeds_of;  // by check
@@ -114,7 +123,7 @@ int main(int argc, char** argv) try {
   add("help", "print this text");
   add("seed", po::value(&options.seed), "the first seed (1)");
   add("count", po::value(&options.count), "run at most this many seeds (1, or no limit with --seconds)");
-  add("seconds", po::value(&options.seconds), "begin no seed after this time");
+  add("seconds", po::value(&options.seconds), "begin no seed after this much processor time");
   add("find", po::value(&options.find), "stop only at this check, even if it is known to fail");
   add("go-on", po::bool_switch(&options.goes_on), "go on after a seed that has failed");
   add("brief", po::bool_switch(&options.brief), "print only one line for a failure");
