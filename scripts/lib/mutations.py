@@ -1,7 +1,6 @@
 """scripts/dev sim --mutations: do the tests find what is wrong? Faults of one line each are planted, one at a time, in a copy
 of the sources below the build folder. The simulator has to find those in membership (daemon/swim) within --count seeds, the
 unit tests those in the life of a request (daemon/forward, with --request) and in the state of keys (daemon/keys, with --state).
-The simulator of placement has to find those in the placement of keys (--placement), and that of messages those in messages (--messages).
 Prints a table and the count; fails when fewer than --wanted are found.
 """
 import argparse
@@ -138,7 +137,7 @@ STATE_MUTATIONS = [
     ("memory is never free again", "table.cpp", "bytes_ -= std::exchange(key.bytes, 0);", "key.bytes = 0;"),
 ]
 
-# Faults in the placement of keys, also in daemon/keys. The simulator in tests/unit/placement has to find them.
+# Faults in the placement of keys, also in daemon/keys. tests/simulator/planted.py plants them, and those above.
 PLACEMENT_MUTATIONS = [
     ("the holder is ignored", "placement.cpp", "if (!known.holder.address.empty())", "if (false)"),
     ("a new owner does not wait for the handover", "placement.cpp",
@@ -165,7 +164,7 @@ PLACEMENT_MUTATIONS = [
      "use == StayUse::request && basis_ != Basis::here", "use != StayUse::visit && basis_ != Basis::here"),
 ]
 
-# Faults in messages, also in daemon/keys. The simulator in tests/unit/messages has to find them.
+# Faults in messages, also in daemon/keys. tests/simulator/planted.py plants them.
 MESSAGE_MUTATIONS = [
     ("a message is sent before it is stored", "timers.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
     ("a message is sent before it is due", "timers.cpp", "due > now.steady ? nullptr", "due == never ? nullptr"),
@@ -252,10 +251,6 @@ SUITES = {
                 functools.partial(tested, "test_core", ["request_test", "routing_test", "outdated_test", "destinations_test"])),
     "state": ("daemon/keys", STATE_MUTATIONS, "dev", "test_state",
               functools.partial(tested, "test_state", ["table_test", "shared_turns_test", "response_ids_test", "world_test"])),
-    "placement": ("daemon/keys", PLACEMENT_MUTATIONS, "dev", "test_state",
-                  functools.partial(tested, "test_state", ["placement_world_test"])),
-    "messages": ("daemon/keys", MESSAGE_MUTATIONS, "dev", "test_state",
-                 functools.partial(tested, "test_state", ["messages_world_test"])),
 }
 
 
@@ -264,9 +259,6 @@ def main():
     parser.add_argument("--request", dest="suite", action="store_const", const="request", default="swim",
                         help="faults in the life of a request")
     parser.add_argument("--state", dest="suite", action="store_const", const="state", help="faults in the state of keys")
-    parser.add_argument("--placement", dest="suite", action="store_const", const="placement",
-                        help="faults in the placement of keys")
-    parser.add_argument("--messages", dest="suite", action="store_const", const="messages", help="faults in messages")
     parser.add_argument("--count", type=int, default=1000, help="seeds for each (1000)")
     parser.add_argument("--wanted", type=int, help="how many must be found (all but one)")
     parser.add_argument("--only", type=int, help="this number of the list alone")
@@ -275,6 +267,8 @@ def main():
     for folder, mutations, *_ in SUITES.values():
         for mutation in mutations:
             planted_in(folder, mutation)
+    for mutation in PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS:
+        planted_in("daemon/keys", mutation)
     if options.fit:
         return
     folder, mutations, preset, target, find = SUITES[options.suite]

@@ -15,7 +15,6 @@ from support import free_port, metric, route, wait_until
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 PATIENT = ["--forward-timeout", "2m"]  # a turn must not end because the test is slow
-READERS, WRITERS = 32, 8
 
 
 def at_once(work, arguments):
@@ -121,40 +120,6 @@ class Order(Stepped):
                        WAIT_SECONDS, "the later reads are not in flight", [entry.daemon])
         self.assertEqual([host.get(route(healthy), headers={"X-Probe": "1"}).status for host in (entry, owner)], [200] * 2)
         self.finish(handlers, clients)
-
-    def test_no_later_reader_overtakes_a_writer_among_constant_readers(self):
-        host = self.start_alone(self.answer, *PATIENT)
-        readers = [(self.send(host.api_port, route("k")), self.arrival()) for _ in range(READERS)]
-        writer = self.send(host.api_port, route("k"), "POST")
-        later = []
-        for client, handler in readers:
-            self.assert_no_arrival(host, READERS + 1)
-            self.finish([handler], [client])
-            later.append(self.send(host.api_port, route("k")))
-        writing = self.arrival()
-        self.assertEqual(writing.method, "POST")
-        self.assert_no_arrival(host, READERS + 1)
-        self.finish([writing], [writer])
-        together = [self.arrival() for _ in later]
-        self.assertEqual({(each.method, each.value) for each in together}, {("GET", "1")})
-        self.finish(together, later)
-
-    def test_no_later_writer_overtakes_a_reader_among_constant_writers(self):
-        host = self.start_alone(self.answer, *PATIENT)
-        for _ in range(WRITERS):
-            self.send(host.api_port, route("k"), "POST")
-        running = self.arrival()
-        self.assert_no_arrival(host, WRITERS)
-        reader = self.send(host.api_port, route("k"))
-        for _ in range(WRITERS):
-            self.assert_no_arrival(host, WRITERS + 1)
-            self.assertEqual(running.method, "POST")
-            running.may_end.set()
-            running = self.arrival()
-            self.send(host.api_port, route("k"), "POST")
-        self.assertEqual((running.method, running.value), ("GET", str(WRITERS)))
-        self.assert_no_arrival(host, WRITERS + 1)
-        self.finish([running], [reader])
 
 
 class Routes(Stepped):

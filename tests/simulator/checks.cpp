@@ -279,9 +279,15 @@ void report_outdated(History& history, const Call& read, Span write, const std::
     return fault.is_silence() && (fault.kind != Fault::Kind::pause || fault.lasts > 5s);
   };
   const bool has_two_owners = owner != writer && history.has_move({Plan::load_begins, write.end});
+  // One planned change alone disturbs no question to the former owner.
+  const Span near{write.begin - 3s, write.end + 1s};
+  int changes = 0;
+  for (const auto& [fault, span] : history.faults)
+    for (const Time at : {span.begin, span.end}) changes += near.overlaps({at, at});
+  const bool is_troubled_move = history.has_move(write) && (changes > 1 || history.has_failure(write));
   const char* const check = !has_two_owners                    ? "outdated_read"
                             : history.has_fault(write, splits) ? "outdated_read_in_split"
-                            : history.has_move(write)          ? "outdated_read_after_handover"
+                            : is_troubled_move                 ? "outdated_read_after_handover"
                                                                : "outdated_read";
   history.violations.push_back(
       {check, read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});

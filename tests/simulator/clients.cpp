@@ -47,11 +47,14 @@ void Clients::make_load() {
     for (int i = 0; i < 2; ++i) readers_.push_back(&spawn([this, key] { follow(key); }));
   }
 
+  // Some work matters most at the beginning of a fault.
   for (const Fault& fault : plan_.faults)
-    if (fault.is_planned() && plan_.has(Work::busy_keys))
+    if (fault.is_planned() ? plan_.has(Work::busy_keys) : fault.is_of_store() && plan_.has(Work::rivals))
       start([this, fault] {
-        sleep(fault.at - 200ms - now());
-        for (int i = 0; i < 3; ++i) keep_busy("busy" + to_string(tasks_.size()));
+        sleep(fault.at - lead_time - now());
+        const Task task = fault.is_planned() ? &Clients::keep_busy : &Clients::contend;
+        for (int i = 0; i < 3; ++i) start(std::bind_front(task, this, "story" + to_string(tasks_.size())));
+        if (fault.is_planned()) begin_keys("story" + to_string(tasks_.size()));
       });
 
   struct Choice {

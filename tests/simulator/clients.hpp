@@ -19,6 +19,7 @@ class Clients {
   void finish_streams();
 
  private:
+  static constexpr Duration lead_time = 200ms;  // some work begins this long before a fault
   using Task = void (Clients::*)(const std::string& key);
   void start(std::function<void()>);
   Call& call(Call, const HttpMessage&, Duration patience = 70s);
@@ -43,6 +44,7 @@ class Clients {
   void repeat_after_rival(const std::string& key);
   void fill_memory(const std::string& key);
   void keep_busy(const std::string& key);
+  void begin_keys(const std::string& prefix);
   void await_append(const std::string& key);
 
   // Work for one of the plan's keys (clients.cpp).

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "daemon/worker/state/stored_response.hpp"
+#include "tests/simulator/checks.hpp"
 #include "tests/simulator/clients.hpp"
 
 namespace ringside::simulator {
@@ -155,13 +156,14 @@ void Clients::contend(const std::string& key) {
     const keys::Version before = row_in(store, key).version;
     const keys::Version named = rng_.chance(1, 4) ? before.next(rng_) : before;
     const Call* first = nullptr;
-    Thread& client = spawn([&] { first = &call({key}, put_over(key, named, "first")); });
-    for (auto left = 1 + rng_.below(2); left > 0 && first == nullptr; --left)
-      cluster_.server().await_statement(key, 2s);
+    const std::string value = "round " + std::to_string(round);
+    Thread& client = spawn([&] { first = &call({key}, put_over(key, named, value)); });
+    do cluster_.server().await_statement(key, 500ms);
+    while (first == nullptr && row_in(store, key).version == named && rng_.chance(7, 8));
 
-    const bool was_stored = write_as_rival(store, rng_, key).version != before;
+    const bool was_stored = write_as_rival(store, rng_, key).value->bytes() == value;
     const keys::Version latest = row_in(store, key).version;
-    const bool rejects = was_stored && rng_.chance(1, 3);
+    const bool rejects = was_stored && rng_.chance(1, 2);
     if (rejects) cluster_.server().obstacles[key] = keys::Obstacle::rejected;
     const Call& second = call({.key = key, .may_fail = rejects}, put_over(key, latest, "second"));
     if (second.response.status == 412 && row_in(store, key).version == latest)
@@ -174,9 +176,6 @@ void Clients::contend(const std::string& key) {
         first->response.status == 412 || first->response.field("ringside-error") == "state_not_stored";
     if (was_stored && is_refused && !history_.has_failure_of_members(first->span))
       report("refused_request_stored", key, "a PUT was stored, and has got " + first->response.outcome());
-    if (first->has_failed() ||
-        (second.has_failed() && second.response.field("ringside-error") != "state_not_stored"))
-      return;
   }
 }
 
@@ -215,6 +214,23 @@ void Clients::keep_busy(const std::string& key) {
       while (now() < end &&
              !route(history_.add({Operation::Kind::post, key, {between(rng_, 20ms, 60ms)}})).has_failed()) {
       }
+    });
+}
+
+// New keys get their first value at short intervals, so that a change of the ring finds some rows being read.
+void Clients::begin_keys(const std::string& prefix) {
+  sleep(lead_time - 3 * plan_.store_latency - 6 * plan_.network.latency);
+  for (int i = 0; i < 20; ++i, sleep((plan_.store_latency + 2 * plan_.network.latency) / 6))
+    start([this, key = prefix + "-" + std::to_string(i)] {
+      const HttpMessage read{"GET", "/v1/state/" + key};
+      start([=, this] {
+        sleep(between(rng_, 0s, 3 * plan_.store_latency));
+        call({key}, read);
+      });
+      const Call& put = call({key}, {"PUT", read.target, {}, "first"});
+      if (!put.response.is_success()) return;
+      if (const Call& after = call({key}, read); after.response.status == 404)
+        report_outdated(history_, after, put.span, put.response.field("ringside-owner"), "the PUT");
     });
 }
 

@@ -45,6 +45,7 @@ TEST_CASE("when the key moves before the response, a long poll fails and an even
 
 TEST_CASE("no wait for the page of a stream passes through a member that departs") {
   Rig rig;
+  rig.set_ring("abc");
   const Ask ask{.key = rig.key_of("c"),
                 .method = "GET",
                 .path = "/v1/stream/k/?offset=now",
