@@ -2,7 +2,8 @@
 ringside_test(test_proto DIRS unit/proto LINK proto_tchannel proto_ringpop proto_http1 proto_http2 proto_websocket proto_proxy_protocol llhttp PkgConfig::nghttp2 nlohmann_json::nlohmann_json)
 ringside_test(test_core DIRS unit/base unit/routes unit/ring unit/swim unit/forward unit/sim unit/rooms LINK ringside_keys ringside_routes ringside_swim ringside_ring ringside_forward sim_checks proto_ringpop nlohmann_json::nlohmann_json)
 # Thousands of simulated runs take a second if their machinery is optimised, whatever the preset says.
-add_library(state_world STATIC unit/keys/judge.cpp unit/keys/world.cpp unit/keys/world_requests.cpp)
+ringside_join(sources state_world unit/keys/judge.cpp unit/keys/world.cpp unit/keys/world_requests.cpp)
+add_library(state_world STATIC ${sources})
 target_compile_options(state_world PRIVATE -O2)
 target_link_libraries(state_world PUBLIC ringside_keys PRIVATE ringside_warnings)
 add_library(placement_world STATIC unit/placement/placement_world.cpp)

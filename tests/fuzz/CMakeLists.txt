@@ -1,48 +1,22 @@
-# Fuzzing. The targets are plain functions: in the `fuzz` preset each becomes a program of libFuzzer (fuzz_<target>), in
+# Fuzzing. The targets are plain functions: in the `asan` preset each becomes a program of libFuzzer (fuzz_<target>), in
 # all others one test binary plays the checked-in corpora through them.
-#
-# Of the workers only what is pure is looked at, compiled here: the whole of them needs Asio, and a fuzzer is slower the
-# more code it watches.
-add_library(
-  fuzz_targets STATIC
+ringside_join(
+  sources fuzz_targets
   api.cpp canary.cpp carried.cpp config.cpp gossip.cpp http1.cpp http1_agree.cpp http2.cpp proxy_protocol.cpp routes.cpp
   second_reader.cpp tchannel.cpp templates.cpp websocket.cpp)
-if(RINGSIDE_UNITY_ACROSS_FOLDERS)
-  target_link_libraries(fuzz_targets PUBLIC ringside_worker)
-  target_compile_options(fuzz_targets PRIVATE -O0 -U_FORTIFY_SOURCE) # this build only plays the corpora
-else()
-  target_sources(fuzz_targets PRIVATE ${CMAKE_SOURCE_DIR}/daemon/worker/request/route.cpp
-    ${CMAKE_SOURCE_DIR}/daemon/worker/request/client.cpp)
-endif()
+add_library(fuzz_targets STATIC ${sources})
 target_include_directories(fuzz_targets PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(
   fuzz_targets
   PUBLIC proto_http1 proto_http2 proto_proxy_protocol proto_websocket proto_tchannel proto_ringpop ringside_api ringside_config ringside_routes ringside_security
+         ringside_worker
   PRIVATE llhttp nlohmann_json::nlohmann_json ringside_warnings)
 
-# Only the libraries that a fuzzer links count coverage. The counters would slow down the build and the tests of all others.
-function(count_coverage library)
-  get_target_property(type ${library} TYPE)
-  get_target_property(is_imported ${library} IMPORTED)
-  get_target_property(options ${library} COMPILE_OPTIONS)
-  if(is_imported OR "-fsanitize=fuzzer-no-link" IN_LIST options)
-    return()
-  endif()
-  if(type STREQUAL "INTERFACE_LIBRARY")
-    get_target_property(linked ${library} INTERFACE_LINK_LIBRARIES)
-  else()
-    target_compile_options(${library} PRIVATE -fsanitize=fuzzer-no-link)
-    get_target_property(linked ${library} LINK_LIBRARIES)
-  endif()
-  foreach(each ${linked})
-    if(TARGET ${each})
-      count_coverage(${each})
-    endif()
-  endforeach()
-endfunction()
-
 if(RINGSIDE_FUZZ)
-  count_coverage(fuzz_targets)
+  if(NOT RINGSIDE_UNITY_ACROSS_FOLDERS)
+    message(FATAL_ERROR "RINGSIDE_FUZZ needs RINGSIDE_UNITY_ACROSS_FOLDERS, which counts the coverage; use `cmake --preset asan`")
+  endif()
+  target_compile_options(fuzz_targets PRIVATE -fsanitize=fuzzer-no-link)
   file(READ targets.hpp text)
   string(REGEX MATCHALL "Target{\"[a-z0-9_]+" names "${text}")
   list(TRANSFORM names REPLACE "Target{\"" "")
@@ -54,4 +28,6 @@ if(RINGSIDE_FUZZ)
     list(APPEND programs fuzz_${name})
   endforeach()
   add_custom_target(fuzzers DEPENDS ${programs})
+else()
+  target_compile_options(fuzz_targets PRIVATE -O0 -U_FORTIFY_SOURCE) # this build only plays the corpora
 endif()

@@ -68,7 +68,7 @@ void check_rewritten(const Message& message, std::string& bytes, Write write_it,
   require(again && *again == message, "a message is written differently");
 }
 
-Assembler::Limits limits_of(const Input& input) {
+Assembler::Limits tchannel_limits_of(const Input& input) {
   Assembler::Limits limits;
   if (input.flag(1)) limits = {.message_bytes = 60, .half_built = 2, .held_bytes = 100};
   return limits;
@@ -78,7 +78,7 @@ Assembler::Limits limits_of(const Input& input) {
 class Listener {
  public:
   explicit Listener(const Input& input)
-      : gives_up_(input.flag(2)), limits_(limits_of(input)), assembler_(limits_) {}
+      : gives_up_(input.flag(2)), limits_(tchannel_limits_of(input)), assembler_(limits_) {}
 
   void feed(std::string_view piece) {
     pending_.append(piece);
@@ -195,7 +195,7 @@ class Listener {
 };
 
 // [type, id, length, payload] made into frames.
-std::string frames_of(std::string_view packed) {
+std::string tchannel_frames_of(std::string_view packed) {
   std::string bytes;
   wire::Writer out(bytes);
   while (packed.size() >= 3) {
@@ -419,7 +419,7 @@ void check_spoiled(const Input& input, const CallRequest& call, OtherCut cut, st
 }  // namespace
 
 void tchannel_frames(const Input& input) {
-  const auto bytes = input.flag(0) ? std::string(input.payload()) : frames_of(input.payload());
+  const auto bytes = input.flag(0) ? std::string(input.payload()) : tchannel_frames_of(input.payload());
   Listener whole(input), pieces(input);
   whole.feed(bytes);
   input.for_each_piece(bytes, [&](std::string_view piece) { pieces.feed(piece); });

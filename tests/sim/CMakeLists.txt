@@ -1,7 +1,7 @@
 # What only tests do with the simulator: faults drawn from a seed, invariants and examinations.
-add_library(sim_checks STATIC chaos.cpp cluster.cpp exams.cpp invariants.cpp plan.cpp)
+ringside_join(sources sim_checks chaos.cpp cluster.cpp exams.cpp invariants.cpp plan.cpp)
+add_library(sim_checks STATIC ${sources})
 target_link_libraries(sim_checks PUBLIC ringside_sim PRIVATE ringside_warnings)
-set_target_properties(sim_checks PROPERTIES UNITY_BUILD ${RINGSIDE_UNITY})
 
 # The swarm of simulated clusters: ringside_sim --seed 1 --count 200
 add_executable(ringside_sim_tool main.cpp)

@@ -1,8 +1,8 @@
 # Whole daemons with a simulated kernel (README.md). The program has the same objects as ringside.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
+ringside_join(sources simulator AT_MOST 8 ${sources})
 add_executable(ringside_simulator ${sources})
 target_compile_options(ringside_simulator PRIVATE -O1)
-set_target_properties(ringside_simulator PROPERTIES UNITY_BUILD ${RINGSIDE_UNITY} UNITY_BUILD_BATCH_SIZE 8)
 target_link_libraries(ringside_simulator PRIVATE ringside_app ringside_warnings llhttp Boost::context Boost::program_options)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS kernel/system_calls.cpp)

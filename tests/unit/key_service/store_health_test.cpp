@@ -9,6 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using namespace keys;
+using keys::Role;
 using Report = StoreHealth::Report;
 using Reports = std::vector<Report>;
 
