@@ -29,7 +29,7 @@ ringside_test(test_fuzz DIRS fuzz LINK fuzz_targets)
 add_subdirectory(sim)
 add_subdirectory(simulator)
 
-# What CTest runs. scripts/test chooses by label.
+# What CTest runs. scripts/lib/run_tests.py has a step for each label.
 set(RINGSIDE_FUZZ_SECONDS 30 CACHE STRING "For how long CTest runs each fuzz target")
 set(RINGSIDE_SIMULATOR_SECONDS 60 CACHE STRING "For how long CTest runs the simulator of whole daemons")
 set(patient nice -n 19)  # leaves the processors to the tests that wait for real clocks
@@ -38,7 +38,7 @@ set(patient nice -n 19)  # leaves the processors to the tests that wait for real
 function(check name labels seconds)
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${seconds})
-  if(labels STREQUAL "alone")
+  if(labels STREQUAL "benchmarks")
     set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
   endif()
 endfunction()
@@ -54,54 +54,53 @@ check(layers style 600 python3 scripts/check_layers.py)
 check(layers_finds_planted_mistakes style 600 python3 scripts/check_layers.py --self-test)
 check(mutations_fit_the_code style 600 python3 scripts/lib/mutations.py --fit)
 check(planted_faults_fit_the_code style 600 python3 tests/monkey/planted.py --fit)
+check(selection_of_tests style 600 python3 scripts/lib/selection.py)
 check(format style 1800 python3 scripts/lib/format_check.py)
 
-cases(test_net "unit;threads" $<TARGET_FILE:test_net>)
-cases(test_net_on_epoll "unit;threads" env RINGSIDE_NET_IO=epoll $<TARGET_FILE:test_net>)
-cases(test_state unit python3 scripts/lib/postgres.py $<TARGET_FILE:test_state>)  # its PostgreSQL must answer in real time
-foreach(name test_proto test_service test_fuzz)
-  cases(${name} unit ${patient} $<TARGET_FILE:${name}>)
-endforeach()
+cases(test_net clocks $<TARGET_FILE:test_net>)
+cases(test_net_on_epoll clocks env RINGSIDE_NET_IO=epoll $<TARGET_FILE:test_net>)
+cases(test_state clocks python3 scripts/lib/postgres.py $<TARGET_FILE:test_state>)  # its PostgreSQL must answer in real time
+cases(test_service clocks ${patient} $<TARGET_FILE:test_service>)
+cases(test_proto unit ${patient} $<TARGET_FILE:test_proto>)
+cases(test_fuzz unit ${patient} $<TARGET_FILE:test_fuzz>)
 
 # The seeds are fixed, so that a change is not judged by luck. A slow machine gets through fewer of them.
 set(daemons $<TARGET_FILE:ringside_simulator>)
-set(daemons_for_a_while ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
+check(whole_daemons simulator 1800 ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
-  check(whole_daemons optimised 1800 ${daemons_for_a_while})
-  check(whole_daemons_same_twice optimised 1800 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
-  cases(test_core optimised ${patient} $<TARGET_FILE:test_core>)
-  cases(test_core_slow nightly ${patient} $<TARGET_FILE:test_core> "[.]")  # the hidden cases
-  cases(test_allocations optimised $<TARGET_FILE:test_allocations>)  # short, and its workers have real clocks
+  check(whole_daemons_same_twice simulator 1800 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
+  cases(test_core gossip ${patient} $<TARGET_FILE:test_core>)
+  cases(test_core_slow slow ${patient} $<TARGET_FILE:test_core> "[.]")  # the hidden cases
+  cases(test_allocations allocations $<TARGET_FILE:test_allocations>)  # short, and its workers have real clocks
   set(simulator ${patient} $<TARGET_FILE:ringside_sim_tool>)
-  check(simulator_seeds_that_found_something optimised 600 ${simulator} --regressions tests/sim/regressions.txt)
-  check(simulator_budgets optimised 600 ${patient} python3 scripts/lib/budgets.py)
-  check(simulator_200_seeds optimised 600 ${simulator} --count 200 --twice-every 100)
-  check(simulator_hour_of_loss optimised 600 ${simulator} --lossy-hours 1)
+  check(simulator_seeds_that_found_something gossip 600 ${simulator} --regressions tests/sim/regressions.txt)
+  check(simulator_budgets gossip 600 ${patient} python3 scripts/lib/budgets.py)
+  check(simulator_200_seeds gossip 600 ${simulator} --count 200 --twice-every 100)
+  check(simulator_hour_of_loss gossip 600 ${simulator} --lossy-hours 1)
 
   # These measure, and so want the machine for themselves. The benchmarks only show that they still run.
   set(briefly --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.3 --warmup 0.1)
-  check(benchmark_forward alone 120 python3 tests/bench/forward.py ${briefly} --connections 16,1 --body 16
+  check(benchmark_forward benchmarks 120 python3 tests/bench/forward.py ${briefly} --connections 16,1 --body 16
         --only direct,relay,ringside,ringside_epoll,ringside_unix,ringside_tls)
-  check(benchmark_tchannel alone 120 python3 tests/bench/tchannel.py ${briefly} --only direct,relay,tchannel,http)
-  check(benchmark_state alone 120 python3 tests/bench/state.py ${briefly} --only hot,cold)
-  check(benchmark_writes alone 120 python3 tests/bench/writes.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.15
+  check(benchmark_tchannel benchmarks 120 python3 tests/bench/tchannel.py ${briefly} --only direct,relay,tchannel,http)
+  check(benchmark_state benchmarks 120 python3 tests/bench/state.py ${briefly} --only hot,cold)
+  check(benchmark_writes benchmarks 120 python3 tests/bench/writes.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.15
         --warmup 0 --keys 2000)
-  check(benchmark_store alone 120 python3 tests/bench/store.py ${briefly} --only against --against $<TARGET_FILE:ringside>)
-  check(benchmark_keys alone 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
-  check(benchmark_messages alone 120 python3 tests/bench/messages.py ${briefly} --only latency,rates,waiting,burst
+  check(benchmark_store benchmarks 120 python3 tests/bench/store.py ${briefly} --only against --against $<TARGET_FILE:ringside>)
+  check(benchmark_keys benchmarks 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
+  check(benchmark_messages benchmarks 120 python3 tests/bench/messages.py ${briefly} --only latency,rates,waiting,burst
         --members 1 --accounts 50 --waiting 1000 --watch 0.1 --due 200 --lead 0.1)
-  check(benchmark_streams alone 120 python3 tests/bench/streams.py ${briefly} --only cost,appends,delay,idle,volume
+  check(benchmark_streams benchmarks 120 python3 tests/bench/streams.py ${briefly} --only cost,appends,delay,idle,volume
         --alone --long 0.1 --readers 20 --idle 20 --watch 0.01 --volume 1)
-  check(benchmark_spill alone 120 python3 tests/bench/spill.py ${briefly})
-  check(benchmark_against alone 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
+  check(benchmark_spill benchmarks 120 python3 tests/bench/spill.py ${briefly})
+  check(benchmark_against benchmarks 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
         --only two-hops,tchannel,reads,hot-file,calls)
-  check(benchmark_ring alone 120 python3 tests/bench/ring.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.01)
-  check(overload alone 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
-  check(demo alone 600 ${CMAKE_SOURCE_DIR}/scripts/demo)
+  check(benchmark_ring benchmarks 120 python3 tests/bench/ring.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.01)
+  check(overload benchmarks 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
+  check(demo demo 600 ${CMAKE_SOURCE_DIR}/scripts/demo)
 else()
-  check(whole_daemons unit 1800 ${daemons_for_a_while})
-  check(whole_daemons_same_as_release unit 1800 ${patient} tests/simulator/same_traces.sh ${daemons}
+  check(whole_daemons_same_as_release simulator 1800 ${patient} tests/simulator/same_traces.sh ${daemons}
         ${CMAKE_BINARY_DIR}/../release/ringside_simulator)
   cases(test_core unit ${patient} $<TARGET_FILE:test_core>)
 endif()

@@ -11,6 +11,7 @@ import pytest
 from xdist.scheduler import LoadFileScheduling
 
 import processes
+import selection
 from results import NEXT_REASON
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -26,6 +27,9 @@ def pytest_collection_modifyitems(items):
     """Large files start first, so that no worker is left with a long one at the end."""
     if os.environ.get("RINGSIDE_WITHOUT_DAPR"):
         items[:] = [item for item in items if not item.get_closest_marker("dapr")]
+    for item in items:
+        if str(selection.nightly_part(item)) in os.environ.get("RINGSIDE_NIGHTLY_PARTS", "").split():
+            item.add_marker("drawn")
     items.sort(key=lambda item: (not item.get_closest_marker("early"), -item.path.stat().st_size))
 
 

@@ -11,8 +11,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {debian: 12, command: .ci/run}
-          - {debian: 13, command: scripts/bootstrap all && scripts/test}  # with all packages, since CI refuses skips
+          - {debian: 12, command: '.ci/run --base "$BASE"'}
+          - {debian: 13, command: scripts/bootstrap all && scripts/test --slow}  # with all packages, since CI refuses skips
     container:
       image: debian:${{ matrix.debian }}
       options: --privileged  # the scenarios make network namespaces; without it they are skipped
@@ -20,6 +20,8 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0  # the changed paths choose the tests
       - run: git config --global --add safe.directory "$PWD"
       - uses: actions/cache@v4
         with:
@@ -27,3 +29,5 @@ jobs:
           key: ccache-${{ matrix.debian }}-${{ github.sha }}
           restore-keys: ccache-${{ matrix.debian }}-
       - run: ${{ matrix.command }}
+        env:
+          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}

@@ -23,7 +23,7 @@ class Part:
 
 
 PARTS = {
-    "uring": Part("the release build on io_uring: `scripts/test --all` runs its data plane on epoll", ["scripts/test"]),
+    "uring": Part("the release build on io_uring: `scripts/test --all` runs its data plane on epoll", ["scripts/test", "--slow"]),
     "transfer": Part("bodies of 1 GiB through two hops, up and down, each with its checksum",
                      ["scripts/dev", "test", "tests/cluster/test_streams.py", "-sv"], {"RINGSIDE_TRANSFER_MIB": "1024"}),
     "connections": Part("100,000 requests to apps that close connections at any time, or send bodies after HEAD",
@@ -36,7 +36,7 @@ PARTS = {
                          ["scripts/dev", "test", "tests/cluster/test_learned_keys.py", "-sv", "-k", "Many"],
                          {"RINGSIDE_LEARNED_KEYS": "100000"}),
     "overload": Part("twice what an app can take, for 60 s", ["scripts/dev", "bench", "overload", "--seconds", "60"]),
-    "without-dapr": Part("a build without the adapter for Dapr passes all other tests", ["scripts/test", "--without-dapr"],
+    "without-dapr": Part("a build without the adapter for Dapr passes all other tests", ["scripts/test", "--slow", "--without-dapr"],
                          {"RINGSIDE_BUILD": "build/without-dapr"}),
     "package": Part("the Debian package installed, run, upgraded and purged in a fresh Debian", ["scripts/dev", "package", "--try"]),
     "fresh-systems": Part("scripts/demo and scripts/test in a fresh Debian 12 and 13; the archive of the former on a bare Debian 13",
@@ -114,7 +114,7 @@ PARTS = {
                             ["scripts/dev", "sim", "--mutations", "--state"]),
     "simulator-planted": Part("whether the simulator of whole daemons finds the faults planted in them", ["tests/simulator/planted.py"]),
     "loss": Part("1,000 simulated hours of loss without a false alarm", ["scripts/dev", "sim", "--lossy-hours", "1000"]),
-    "suite": Part("what CI runs, and the slow variants and the runs under sanitizers that it leaves out", ["scripts/test", "--nightly"]),
+    "suite": Part("all groups, slow variants and runs under sanitizers, of which CI runs a part", ["scripts/test", "--nightly"]),
     "monkey": Part("random clients, apps and faults for an hour", ["scripts/dev", "monkey", "3600"]),
     "monkey-asan": Part("the same under AddressSanitizer; the part `suite` builds it", ["tests/monkey/monkey.py", "3600", "2"],
                         {"RINGSIDE_BINARY": "build/asan/ringside"}),

@@ -14,221 +14,288 @@ import signal
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 import results
+import selection
 from results import Result
+from selection import GROUPS
+from steps import ALONE, Lane, Step, run_all
 
-FILES_AT_ONCE = 2  # workers of pytest; each runs one file at a time
-SHORT_FILES_AT_ONCE = 4  # without the long tests and the sanitizers, most of the time is spent waiting
+CLOCKS = Lane("clocks", 1)  # tests with real clocks, and work at the normal priority that would disturb them
+COMPILER = Lane("compiler", 1)  # gets only the processor time that the others leave
+BESIDE = Lane("beside", 2)
+
+# Workers of pytest; each runs one file at a time.
+FILES_AT_ONCE = 4
+SANITIZED_FILES_AT_ONCE = 3
+HEAVY_FILES_AT_ONCE = 2
 UNITS_AT_ONCE = 2  # entries of CTest; they compute, so more of them than cores gain nothing
 TEST_SECONDS = 900  # a Python test that takes longer hangs; tests/CMakeLists.txt has the limits of CTest
 STEP_SECONDS = 7200
-MONKEY_SECONDS = {"release": "30", "asan": "180", "tsan": "30"}
-ONLY_ALL = ("app servers, stateful frameworks, Dapr's SDKs, containers, Kubernetes and the browser; epoll as well as io_uring; "
-            "the benchmarks, briefly; unit tests and real processes with assertions, under AddressSanitizer, UBSan and "
-            "ThreadSanitizer; clang; fuzzing")
-ONLY_NIGHTLY = ("the tests with the marker `nightly`; the slow simulations; under the sanitizers, the tests without the marker "
+ONLY_CI = "clang, AddressSanitizer and UBSan with all assertions; the data plane on epoll; the tests with the marker `long`"
+ONLY_NIGHTLY = ("the tests with the marker `nightly`; under the sanitizers, the tests without the marker "
                 "`sanitized`; unit tests under ThreadSanitizer")
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BUILDS = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve()
 RESULTS = BUILDS / "results"
-UNIT_TESTS = ["test_proto", "test_state", "test_service", "test_net", "test_fuzz"]  # and test_core, which wants an optimised build
-OPTIMISED = ["test_core", "test_allocations", "ringside_sim_tool", "ringside_simulator"]
 BENCHMARKS = ["bench_actor_app", "bench_app", "bench_load", "bench_open_load", "bench_relay", "bench_ring", "bench_ring_change",
               "bench_tchannel_app", "bench_tchannel_load"]
-SANITIZED = {"asan": [*UNIT_TESTS, "test_core", "fuzzers", "ringside", "ringside_simulator"], "tsan": ["ringside"]}
-PATIENT = ["nice", "-n", "19"]
 
 found = []  # the results of all steps
+for_pytest = {}  # variables; the daemon refuses those that it does not know, so other steps do not get them
 
 
-def run(step, command, environment=None, shown=False):
-    """Returns the exit code and the output. The command has a process group, which ends with it and with this program."""
+class Ended(NamedTuple):
+    code: int
+    output: str
+    times: str
+
+
+def file_of(step, suffix):
+    return RESULTS / f"{step.replace(' ', '-')}.{suffix}"
+
+
+def run(step, command, environment=None, shown=False, patient=False):
+    """The command has a process group, which ends with it and with this program."""
     print(f"== {step}\n", end="", flush=True)
-    bounded = ["setpriv", "--pdeathsig", "INT", "timeout", "--signal=INT", "--kill-after=60", STEP_SECONDS, *command]
-    log = RESULTS / f"{step.replace(' ', '-')}.log"
+    started, log = time.monotonic(), file_of(step, "log")
+    bounded = ["setpriv", "--pdeathsig", "INT", "timeout", "--signal=INT", "--kill-after=60", STEP_SECONDS,
+               *(["nice", "-n", "19"] if patient else []), *command]
     with (open(log, "w", encoding="utf-8", buffering=1) as file,
           subprocess.Popen([str(word) for word in bounded], cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                           stderr=subprocess.STDOUT, text=True, errors="replace",
+                           stderr=subprocess.STDOUT, text=True, errors="replace", start_new_session=patient,
                            env={**os.environ, "UBSAN_OPTIONS": "print_stacktrace=1", **(environment or {})}) as child):
+        if patient:
+            # Where Linux has autogroups (sched(7)), `nice` counts only within a session, and each daemon under test has its own.
+            with contextlib.suppress(OSError):
+                pathlib.Path(f"/proc/{child.pid}/autogroup").write_text("19", encoding="ascii")
         for line in child.stdout:
             file.write(line)
             if shown:
                 print(line, end="", flush=True)
+        _, status, usage = os.wait4(child.pid, 0)
+        child.returncode = os.waitstatus_to_exitcode(status)
     with contextlib.suppress(ProcessLookupError):
         os.killpg(child.pid, signal.SIGKILL)
-    return child.returncode, log.read_text(encoding="utf-8")
+    times = f"{time.monotonic() - started:.0f} s, {usage.ru_utime + usage.ru_stime:.0f} s of CPU"
+    return Ended(child.returncode, log.read_text(encoding="utf-8"), times)
 
 
-def record(step, started, code, output, new):
+def record(step, ended, new=()):
     """Keeps the results of a step. A bad exit code is a failure even if no result explains it."""
-    if code != 0 and not any(result.outcome == "failed" for result in new):
-        new = [*new, Result(step, f"exit code {code}", "failed", results.cause(output))]
+    if ended.code != 0 and not any(result.outcome == "failed" for result in new):
+        new = [*new, Result(step, f"exit code {ended.code}", "failed", results.cause(ended.output))]
     found.extend(new)
-    print(f"   {step}: {results.count(new) if new else 'done'} in {time.monotonic() - started:.0f} s\n", end="", flush=True)
+    print(f"   {step}: {results.count(new) if new else 'done'} in {ended.times}\n", end="", flush=True)
+    return ended.code == 0
 
 
-def prepare(step, command):
-    """A step that works is no test passed. One that does not is a failure, and what needs it is left out."""
-    started = time.monotonic()
-    code, output = run(step, command)
-    if code == 0 and "warning:" in output:
-        print(f"   {step}: {output.count('warning:')} warnings; CI would refuse them")
-    record(step, started, code, output, [])
-    return code == 0
+def configure(preset, options):
+    def action(step):
+        settings = {"WERROR": "ON" if os.environ.get("CI") else "OFF", "DAPR": "OFF" if os.environ.get("RINGSIDE_WITHOUT_DAPR") else "ON",
+                    "FUZZ_SECONDS": options.fuzz_seconds, "SIMULATOR_SECONDS": 180 if options.sanitized else 60}
+        shutil.rmtree(BUILDS / preset / "catch", ignore_errors=True)  # results of an earlier run; CMake makes the folder again
+        return record(step, run(step, ["cmake", "--preset", preset, "-B", BUILDS / preset,
+                                       *(f"-DRINGSIDE_{name}={value}" for name, value in settings.items())]))
+
+    return Step(f"configure {preset}", BESIDE, action)
 
 
-def configure(preset, *settings):
-    werror = f"-DRINGSIDE_WERROR={'ON' if os.environ.get('CI') else 'OFF'}"
-    dapr = f"-DRINGSIDE_DAPR={'OFF' if os.environ.get('RINGSIDE_WITHOUT_DAPR') else 'ON'}"
-    shutil.rmtree(BUILDS / preset / "catch", ignore_errors=True)  # results of an earlier run; CMake makes the folder again
-    return prepare(f"configure {preset}", ["cmake", "--preset", preset, "-B", BUILDS / preset, werror, dapr, *settings])
+def build(preset, what, targets, lane=COMPILER):
+    """All other builds of a preset need that of the daemon and share a lane, so Ninja never runs twice in one folder."""
+    def action(step):
+        ended = run(step, ["ninja", "-C", BUILDS / preset, *targets], patient=lane == COMPILER)
+        if ended.code == 0 and "warning:" in ended.output:
+            print(f"   {step}: {ended.output.count('warning:')} warnings; CI would refuse them")
+        return record(step, ended)
+
+    return Step(f"build {preset} {what}", lane, action, (f"configure {preset}" if what == "daemon" else f"build {preset} daemon",))
 
 
-def simulator_time(everything):
-    return f"-DRINGSIDE_SIMULATOR_SECONDS={180 if everything else 60}"
+def ctest(preset, label, lane, *choice, needs=None):
+    def action(step):
+        junit = file_of(step, "xml")
+        ended = run(step, ["ctest", "--test-dir", BUILDS / preset, "-L", f"^{label}$", *choice, "-j", UNITS_AT_ONCE, "--no-tests=error",
+                           "--output-on-failure", "--test-output-truncation", "head", "--output-junit", junit], shown=True)
+        return record(step, ended, list(results.of_ctest(preset, junit, BUILDS / preset / "catch")))
+
+    return Step(f"ctest {preset} {label}", lane, action, needs or (f"build {preset} {label}",))
 
 
-def build(preset, targets, under=()):
-    return prepare(f"build {preset} from {targets[0]}", [*under, "ninja", "-C", BUILDS / preset, *targets])
+def pytest(where, files, markers, workers, **settings):
+    """`where` begins with the preset. A test may not notice that a daemon has ended, so every report of a sanitizer or of an
+    assertion is a failure of its own."""
+    preset = where.split()[0]
+
+    def action(step):
+        junit = file_of(step, "xml")
+        environment = {**for_pytest, **settings, "RINGSIDE_BINARY": str(BUILDS / preset / "ringside")}
+        if preset != "release":
+            options = f"log_path={RESULTS}/report-{preset}:handle_abort=1:halt_on_error=1:print_stacktrace=1"
+            environment |= {f"{name}_OPTIONS": options for name in ("ASAN", "UBSAN", "TSAN")}
+        ended = run(step, ["pytest-3", *files, "-m", markers, "-n", workers, f"--timeout={TEST_SECONDS}", "--quiet", "--durations=10",
+                           "--continue-on-collection-errors", f"--junitxml={junit}"], environment, shown=True)
+        reports = [Result(where, f"the sanitizer's {file.name}", "failed", file.read_text(errors="replace"))
+                   for file in sorted(RESULTS.glob(f"report-{preset}.*"))]
+        return record(step, ended, [*results.of_pytest(where, junit), *reports])
+
+    return Step(f"pytest {where}", CLOCKS, action, (f"build {preset} daemon", "fetch peers"))
 
 
-def ctest(preset, label, *choice):
-    step, started = f"ctest {preset} {label}", time.monotonic()
-    junit, catch = RESULTS / f"{step.replace(' ', '-')}.xml", BUILDS / preset / "catch"
-    code, output = run(step, ["ctest", "--test-dir", BUILDS / preset, "-L", f"^{label}$", *choice, "-j", UNITS_AT_ONCE,
-                              "--no-tests=error", "--output-on-failure", "--test-output-truncation", "head", "--output-junit", junit],
-                       shown=True)
-    record(step, started, code, output, list(results.of_ctest(preset, junit, catch)))
-
-
-def pytest(preset, markers, environment, on_epoll=False, workers=FILES_AT_ONCE):
-    """A test may not notice that a daemon has ended, so every report of a sanitizer or of an assertion is a failure of its own."""
-    where = f"{preset} on epoll" if on_epoll else preset
-    step, started = f"pytest {where}", time.monotonic()
-    junit = RESULTS / f"{step.replace(' ', '-')}.xml"
-    environment = {**environment, "RINGSIDE_BINARY": str(BUILDS / preset / "ringside"), "RINGSIDE_MONKEY_SECONDS": MONKEY_SECONDS[preset]}
-    if on_epoll:
-        environment["RINGSIDE_NET_IO"] = "epoll"
-    if preset in SANITIZED:
-        options = f"log_path={RESULTS}/report-{preset}:handle_abort=1:halt_on_error=1:print_stacktrace=1"
-        environment |= {f"{name}_OPTIONS": options for name in ("ASAN", "UBSAN", "TSAN")}
-    code, output = run(step, ["pytest-3", "tests", "-m", markers, "-n", workers, f"--timeout={TEST_SECONDS}", "--quiet",
-                              "--durations=10", "--continue-on-collection-errors", f"--junitxml={junit}"], environment, shown=True)
-    reports = [Result(where, f"the sanitizer's {file.name}", "failed", file.read_text(errors="replace"))
-               for file in sorted(RESULTS.glob(f"report-{preset}.*"))]
-    record(step, started, code, output, [*results.of_pytest(where, junit), *reports])
-
-
-def missing_peers():
+def fetch_peers(step):
     """The programs of others that the interop tests need, fetched once for all of them; what cannot be had is named."""
-    code, output = run("fetch the peers of the interop tests", [sys.executable, "tests/interop/peers.py"])
-    missing = output.strip().splitlines()[-1] if code == 0 else "{}"
-    for name, reason in json.loads(missing).items():
-        print(f"   {name} is missing, its tests are skipped: {reason}")
-    return {"RINGSIDE_MISSING_PEERS": missing}
+    ended = run(step, [sys.executable, "tests/interop/peers.py"])
+    if ended.code == 0:
+        for_pytest["RINGSIDE_MISSING_PEERS"] = ended.output.strip().splitlines()[-1]
+        for name, reason in json.loads(for_pytest["RINGSIDE_MISSING_PEERS"]).items():
+            print(f"   {name} is missing, its tests are skipped: {reason}")
+    return record(step, ended)
 
 
-def optimised(nightly):
-    """Long simulations need an optimised build; allocations are counted in what users run."""
-    if build("release", OPTIMISED, PATIENT):
-        ctest("release", "optimised")
-        if nightly:
-            ctest("release", "nightly")
+def process_steps(options, groups):
+    """The daemons, and the tests with real processes. These take longest, so their builds come first."""
+    def without(names):
+        return ["tests", *(f"--ignore={file}" for name in names for file in selection.files_of(name))]
+
+    left_out = [name for name in GROUPS if name not in groups]
+    yield build("release", "daemon", ["ringside", "ringside_pages"], CLOCKS)
+    if not options.sanitized:
+        yield pytest("release", without(left_out), "not long and not nightly", FILES_AT_ONCE)
+        return
+
+    due = "(drawn or not nightly)"
+    heavy = [name for name in groups if GROUPS[name].heavy and GROUPS[name].files]
+    apart = heavy if len(heavy) > 1 else []  # they would all start at once, and overload the machine
+    yield pytest("release", without(left_out + apart), f"not data_plane and {due}", FILES_AT_ONCE)
+    yield pytest("release on epoll", without(left_out + apart), f"data_plane and {due}", FILES_AT_ONCE, RINGSIDE_NET_IO="epoll")
+    if apart:
+        yield pytest("release heavy", [file for name in apart for file in selection.files_of(name)], due, HEAVY_FILES_AT_ONCE)
+
+    repeated = f"(drawn or sanitized) and not release_only and {due}"
+    yield build("asan", "daemon", ["ringside"])
+    yield pytest("asan", without(left_out), repeated, SANITIZED_FILES_AT_ONCE, RINGSIDE_MONKEY_SECONDS="180" if options.all else "60")
+    if "races" in groups or "brief races" in groups:
+        markers = f"keyed and {repeated}" + ("" if "races" in groups else " and (drawn or monkey)")
+        yield configure("tsan", options)
+        yield build("tsan", "daemon", ["ringside"])
+        yield pytest("tsan", without(left_out), markers, SANITIZED_FILES_AT_ONCE)
 
 
-def plain_units():
-    """With the libraries of the release build, so that the daemon is compiled only once. Each group runs while the next is
-    built. The longest runs come first, so that both cores are busy to the end."""
-    groups = [(["test_net"], "threads", "-E", "_on_epoll$"),
-              (OPTIMISED, "optimised"),
-              (UNIT_TESTS, "unit", "-LE", "threads")]
-    with ThreadPoolExecutor(len(groups)) as beside:
-        runs = [beside.submit(ctest, "release", *choice) for targets, *choice in groups if build("release", targets, PATIENT)]
-    for each in runs:
-        each.result()
+def ctest_steps(options, groups):
+    """tests/CMakeLists.txt has the labels. Long runs come first, so that both cores are busy to the end."""
+    yield build("release", "simulator", ["ringside_simulator"])
+    yield ctest("release", "simulator", BESIDE)
+    if options.sanitized:
+        yield build("asan", "simulator", ["ringside_simulator"])
+        yield ctest("asan", "simulator", BESIDE, needs=("build asan simulator", "build release simulator"))
+    if "slow simulations" in groups:
+        yield build("release", "slow", ["test_core"])
+        yield ctest("release", "slow", BESIDE)
+
+    # Unit tests are compiled in one build only. Under a sanitizer, those with real clocks fill both cores.
+    units, lane = ("asan", CLOCKS) if options.sanitized else ("release", BESIDE)
+    yield build(units, "clocks", ["test_net", "test_state", "test_service"])
+    yield ctest(units, "clocks", lane, *([] if "epoll" in groups else ["-E", "_on_epoll$"]))
+    if "gossip" in groups:
+        yield build("release", "gossip", ["test_core", "ringside_sim_tool"])
+        yield ctest("release", "gossip", BESIDE)
+    yield build(units, "unit", ["test_proto", "test_fuzz", *(["test_core"] if options.sanitized else [])])
+    yield ctest(units, "unit", BESIDE)
+    if "fuzzing" in groups:
+        yield build("asan", "fuzzing", ["fuzzers"])
+        yield ctest("asan", "fuzzing", CLOCKS)
+    if options.nightly:
+        yield build("tsan", "clocks", ["test_net"])
+        yield ctest("tsan", "clocks", CLOCKS, "-R", "^test_net")
+    yield build("release", "allocations", ["test_allocations"])
+    yield ctest("release", "allocations", BESIDE)
+    if "benchmarks" in groups:
+        yield build("release", "benchmarks", BENCHMARKS)
+        yield ctest("release", "benchmarks", ALONE)
+    yield ctest("release", "demo", ALONE, needs=("build release daemon",))
 
 
-def sanitized_build(preset, fuzz_seconds):
-    return configure(preset, f"-DRINGSIDE_FUZZ_SECONDS={fuzz_seconds}", simulator_time(True)) and build(preset, SANITIZED[preset], PATIENT)
+def plan(options, groups):
+    return [configure("release", options), Step("fetch peers", BESIDE, fetch_peers),
+            *([configure("asan", options)] if options.sanitized else []),
+            ctest("release", "style", BESIDE, needs=("configure release",)),
+            *process_steps(options, groups), *ctest_steps(options, groups)]
 
 
-def sanitized_units(built):
-    """With a warm compiler cache these run while the release build's tests wait. They also try the second compiler: above all,
-    the simulator's trace hashes must be those of g++."""
-    if built.result():
-        ctest("asan", "unit", "-LE", "threads")
+def choose(options):
+    """The groups with their reasons, and the parts of the nightly tests."""
+    by_day = [name for name in GROUPS if name != "slow simulations"]
+    if options.nightly:
+        return dict.fromkeys(GROUPS, "--nightly"), range(1, selection.NIGHTLY_PARTS + 1)
+    if options.all:
+        return dict.fromkeys(by_day, "--all"), []
+    if not options.changed:
+        return {"gossip": "by default", **({"slow": "--slow"} if options.slow else {})}, []
+    base, paths = selection.change(options.base)
+    groups, part = selection.choose(paths, options.hash or "".join(selection.git("rev-parse", "HEAD")))
+    if not paths:
+        return dict.fromkeys(by_day, "git shows no change"), [part]
+    print(f"{len(paths)} files differ from {base}")
+    return groups, [part]
 
 
-def sanitized_tests(built, peers, nightly):
-    """The tests with real processes under AddressSanitizer take as long as all the others, which therefore run beside them.
-    Only the unit tests with threads run before: under that sanitizer they fill both cores, and their workers have real clocks."""
-    chosen = "not release_only" if nightly else "sanitized and not release_only and not nightly"
-    if "asan" in built:
-        ctest("asan", "threads")
-    with ThreadPoolExecutor(1) as beside:
-        longest = beside.submit(pytest, "asan", chosen, peers) if "asan" in built else None
-        if "asan" in built:
-            ctest("asan", "fuzzing")
-        if "tsan" in built:
-            if nightly and build("tsan", ["test_net"], PATIENT):
-                ctest("tsan", "threads")
-            pytest("tsan", f"keyed and {chosen}", peers)
-    if longest:
-        longest.result()
+def omissions(options, groups, parts):
+    if not options.sanitized:
+        yield f"left out, `scripts/test --changed` runs it: {ONLY_CI}"
+    if not options.nightly:
+        yield f"groups left out: {', '.join(name for name in GROUPS if name not in groups) or 'none'}"
+        exception = f" except for part {parts[0]} of {selection.NIGHTLY_PARTS} of pytest" if parts else ""
+        yield f"left out{exception}: {ONLY_NIGHTLY}"
+        yield "`scripts/test --nightly` runs everything"
 
 
-def run_steps(everything, nightly, fuzz_seconds):
-    by_day = "" if nightly else " and not nightly"
-    with ThreadPoolExecutor(1) as beside:
-        peers = beside.submit(missing_peers)
-        configured = configure("release", simulator_time(everything))
-        others = [beside.submit(ctest, "release", "style")] if configured else []
-        released = configured and build("release", ["ringside", "ringside_pages"])
-        if released and everything:  # the sanitized builds have the other unit tests
-            others += [beside.submit(optimised, nightly), beside.submit(build, "release", BENCHMARKS, PATIENT)]
-        elif released:
-            others.append(beside.submit(plain_units))
-        builds = {preset: beside.submit(sanitized_build, preset, fuzz_seconds) for preset in SANITIZED if everything}
-        if everything:
-            others.append(beside.submit(sanitized_units, builds["asan"]))
-        if released and everything:
-            pytest("release", "not data_plane" + by_day, peers.result())
-            pytest("release", "data_plane" + by_day, peers.result(), on_epoll=True)
-        elif released:
-            pytest("release", "not long" + by_day, peers.result(), workers=SHORT_FILES_AT_ONCE)
-        for other in others:
-            other.result()
-    sanitized_tests([preset for preset, job in builds.items() if job.result()], peers.result(), nightly)
-    if released:
-        ctest("release", "alone", *([] if everything else ["-R", "^demo$"]))
+def parse_options():
+    parser = argparse.ArgumentParser(prog="scripts/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+                                     epilog="scripts/lib/selection.py lists the groups.", allow_abbrev=False)
+    add = parser.add_argument
+    add("--slow", action="store_true", help="besides: the slow files of the tests with real processes")
+    add("--changed", action="store_true", help=f"what CI runs. --slow, and besides: {ONLY_CI}; the groups that the changed paths "
+        "choose; one more group and a part of --nightly, both drawn from the commit's hash")
+    add("--all", action="store_true", help="the same with all groups except the slow simulations, and with no part of --nightly")
+    add("--nightly", action="store_true", help=f"everything. --all, and besides: the slow simulations; {ONLY_NIGHTLY}")
+    add("--base", help="the commit with which --changed compares "
+        "(default: the upstream branch if the checkout differs from it, or the parent commit)")
+    add("--hash", help="--changed draws from this text in place of the commit's hash")
+    add("--dry-run", action="store_true", help="only print the choice and the steps")
+    add("--fuzz-seconds", type=int, default=15, help="for each fuzz target, two at a time (default %(default)s)")
+    add("--without-dapr", action="store_true", help="build without the adapter for Dapr, and leave out its tests")
+    options = parser.parse_args()
+    options.all |= options.nightly
+    options.sanitized = options.all or options.changed
+    return options
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="scripts/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--all", action="store_true", help=f"besides: {ONLY_ALL}")
-    parser.add_argument("--nightly", action="store_true", help=f"--all, and besides: {ONLY_NIGHTLY}")
-    parser.add_argument("--fuzz-seconds", type=int, default=15, help="for each fuzz target, two at a time (default %(default)s)")
-    parser.add_argument("--without-dapr", action="store_true", help="build without the adapter for Dapr, and leave out its tests")
-    options = parser.parse_args()
-    options.all |= options.nightly
+    options = parse_options()
+    groups, parts = choose(options)
+    steps = plan(options, groups)
+    print(*(f"group {name}: {reason}" for name, reason in groups.items()), *omissions(options, groups, parts), sep="\n")
+    if options.dry_run:
+        print(f"\n{'step':<28}{'lane':<10}needs")
+        print(*(f"{step.name:<28}{step.lane.name:<10}{', '.join(step.needs)}" for step in steps), sep="\n")
+        return
+    for_pytest["RINGSIDE_NIGHTLY_PARTS"] = " ".join(map(str, parts))
     if options.without_dapr:
         os.environ["RINGSIDE_WITHOUT_DAPR"] = "1"
-    signal.signal(signal.SIGINT, signal.SIG_DFL)  # an exception would wait for the steps of the other thread
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # an exception would wait for the steps of the other threads
     started = time.monotonic()
     shutil.rmtree(RESULTS, ignore_errors=True)
     RESULTS.mkdir(parents=True)
-    run_steps(options.all, options.nightly, options.fuzz_seconds)
+    for step in run_all(steps):
+        found.append(Result("not run", step, "failed", "a step that it needs has not succeeded"))
     if os.environ.get("CI"):
         found.extend(results.unlisted_skips(found, ROOT / "tests" / "skips.txt"))
 
-    print(f"\nall of it took {time.monotonic() - started:.0f} s")
-    if not options.all:
-        print(f"left out, `scripts/test --all` runs it: {ONLY_ALL}")
-    elif not options.nightly:
-        print(f"left out, `scripts/test --nightly` runs it: {ONLY_NIGHTLY}")
+    used = os.times()
+    print(f"\nall of it took {time.monotonic() - started:.0f} s, {used.children_user + used.children_system:.0f} s of CPU")
+    print(*omissions(options, groups, parts), sep="\n")
     print(*results.summary(found), sep="\n")
     outcomes = {result.outcome for result in found}
     sys.exit(1 if "failed" in outcomes or "passed" not in outcomes else 0)

@@ -5,12 +5,8 @@ import signal
 import subprocess
 import unittest
 
-import pytest
-
 from test_page import MISSING, ROOT, Page
 from support import ClusterTest, free_port, wait_until
-
-pytestmark = pytest.mark.long
 
 EXAMPLES = ROOT / "config" / "examples"
 PYTHON = "/usr/bin/python3"  # FastAPI is Debian's package

@@ -13,8 +13,6 @@ import time
 import unittest
 from urllib.parse import urlsplit
 
-import pytest
-
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
 from keyed import TwoHosts, state  # noqa: E402
@@ -29,8 +27,6 @@ try:
     from selenium.webdriver.chrome.service import Service
 except ImportError:
     webdriver = None
-
-pytestmark = pytest.mark.long
 
 MISSING = [name for name, there in (("chromium", shutil.which("chromium")), ("chromium-driver", shutil.which("chromedriver")),
                                     ("python3-selenium", webdriver)) if not there]

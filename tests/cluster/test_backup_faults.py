@@ -22,7 +22,7 @@ from senders import call
 from store_case import StoreTest
 from support import BINARY, ROOT, route, run
 
-pytestmark = [pytest.mark.keyed, pytest.mark.release_only, pytest.mark.long]
+pytestmark = [pytest.mark.keyed, pytest.mark.release_only]
 BACKUPS, KILLS, KEYS = (int(os.environ.get(f"RINGSIDE_{name}", usual)) for name, usual in (("BACKUPS", 3), ("BACKUP_KILLS", 5), ("BACKUP_KEYS", 50_000)))
 ACCOUNTS = [f"account{number}" for number in range(40)]
 MOST_MIB = 64

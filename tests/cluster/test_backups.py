@@ -18,7 +18,7 @@ from store_case import logged, needs_pgbouncer
 from support import BINARY
 from postgres import PgBouncer, Postgres
 
-pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
+pytestmark = pytest.mark.keyed
 DAY_MS = 86_400_000
 
 

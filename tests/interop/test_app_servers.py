@@ -16,7 +16,7 @@ SUITE = mixed.peers.HERE / "app_servers" / "suite.py"
 sys.path.append(str(SUITE.parent))
 import suite  # noqa: E402
 
-pytestmark = [pytest.mark.long, pytest.mark.early]
+pytestmark = pytest.mark.early
 
 
 class AppServers(unittest.TestCase):

@@ -18,7 +18,7 @@ import pytest
 import mixed  # noqa: F401 (finds the modules of the cluster tests)
 from support import ROOT, ClusterTest, free_port, wait_until
 
-pytestmark = [pytest.mark.dapr, pytest.mark.long]
+pytestmark = pytest.mark.dapr
 
 SOURCES = ROOT / "tests" / "interop" / "dapr"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ringside" / "dapr"

@@ -10,7 +10,7 @@ from frameworks import suite
 from processes import die_with_parent
 from support import BINARY
 
-pytestmark = [pytest.mark.long, pytest.mark.early]
+pytestmark = pytest.mark.early
 
 
 class Frameworks(unittest.TestCase):

@@ -38,7 +38,7 @@ from support import ROOT, metric, route, wait_until
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 import counts  # noqa: E402
 
-pytestmark = [pytest.mark.long, pytest.mark.early, pytest.mark.release_only]
+pytestmark = [pytest.mark.early, pytest.mark.release_only]
 BEYOND_PATIENCE = 3.5  # seconds; a member abandons a statement after 3 s
 STEPS = 10  # successes of each kind of client that show that it works
 QUIET_KEYS = 12  # changed before a loss and not asked for afterwards

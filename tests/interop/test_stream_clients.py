@@ -23,8 +23,6 @@ from store_case import needs_postgres  # noqa: E402
 from stores import new_server, store_of  # noqa: E402
 from test_page import MISSING, webdriver  # noqa: E402
 
-pytestmark = pytest.mark.long
-
 KILLS = int(os.environ.get("RINGSIDE_STREAM_KILLS", 2))
 PROGRAMS = peers.HERE / "streams"
 KEY, STREAM = "room", "/v1/stream/room/log"

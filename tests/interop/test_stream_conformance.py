@@ -13,7 +13,7 @@ from support import ClusterTest  # noqa: E402
 from store_case import needs_postgres  # noqa: E402
 from stores import new_server, store_of  # noqa: E402
 
-pytestmark = [pytest.mark.long, pytest.mark.release_only]
+pytestmark = pytest.mark.release_only
 
 WAIT_MS = 120_000  # for one case
 SUITE = f"""import {{ runConformanceTests }} from "@durable-streams/server-conformance-tests";

@@ -8,8 +8,6 @@ import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-import pytest
-
 import mixed  # noqa: F401 (finds `support`)
 import peers
 from processes import Process
@@ -18,7 +16,6 @@ from support import BINARY, ROOT, clean_environment, fetch, route, wait_until
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from otlp import Receiver  # noqa: E402
 
-pytestmark = pytest.mark.long
 WAIT_SECONDS = 60  # seconds: a bound, not an expectation
 
 

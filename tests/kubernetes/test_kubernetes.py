@@ -21,7 +21,7 @@ from kube_images import HERE, ROOT
 from kube_namespace import LOGS, Load, Namespace, name_of, new_key, process_in, restarts
 from processes import cpu_seconds, resident_bytes
 
-pytestmark = [pytest.mark.long, pytest.mark.early, pytest.mark.release_only]
+pytestmark = [pytest.mark.early, pytest.mark.release_only]
 
 ROLLOUTS = int(os.environ.get("RINGSIDE_KUBE_ROLLOUTS", "1"))
 MIB = 1 << 20

@@ -14,7 +14,7 @@ MONKEY = pathlib.Path(__file__).resolve().parent / "monkey.py"
 sys.path.append(str(MONKEY.parent.parent.parent / "scripts" / "lib"))
 from processes import die_with_parent  # noqa: E402
 
-pytestmark = [pytest.mark.early, pytest.mark.keyed, pytest.mark.sanitized]
+pytestmark = [pytest.mark.early, pytest.mark.keyed, pytest.mark.monkey, pytest.mark.sanitized]
 
 
 class Monkey(unittest.TestCase):

@@ -17,7 +17,7 @@ from shared import CONFIG, ROOT, wait_until
 sys.path.insert(0, str(ROOT / "scripts" / "lib"))
 from postgres import Postgres, programs  # noqa: E402
 
-pytestmark = [pytest.mark.long, pytest.mark.early, pytest.mark.release_only]
+pytestmark = [pytest.mark.early, pytest.mark.release_only]
 MIB = 1024 * 1024
 RATE = 500
 REQUESTS = int(os.environ.get("RINGSIDE_ENGINE_REQUESTS", 500))

@@ -1,0 +1,122 @@
+"""Chooses the groups of tests that `scripts/test --changed` runs (daemon/decisions/0103). As a program, it tests itself."""
+import fnmatch
+import functools
+import pathlib
+import random
+import subprocess
+import unittest
+import zlib
+from typing import NamedTuple
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+NIGHTLY_PARTS = 12
+
+
+class Group(NamedTuple):
+    """run_tests.py has the steps of a group without files."""
+    paths: str  # a change chooses the group if a path begins with one of these patterns, or is one of its files
+    files: str = ""  # patterns of its files for pytest, below tests/
+    heavy: bool = False  # costs five minutes or more
+    rotates: bool = True  # a commit's hash may choose it
+
+
+GROUPS = {
+    "slow": Group("*", rotates=False, files="""
+        cluster/test_app_health cluster/test_backups cluster/test_dapr_* cluster/test_dev cluster/test_faults cluster/test_hostile_peers
+        cluster/test_remembered_members cluster/test_replacement cluster/test_rolling* cluster/test_run cluster/test_sessions
+        cluster/test_slow_* cluster/test_state_* cluster/test_stay cluster/test_store_* cluster/test_stream_faults
+        cluster/test_stream_stores cluster/test_traces cluster/test_transfers interop/test_balancers interop/test_grpc
+        interop/test_linearizable monkey/test_monkey packaging/test_package scenarios/test_*"""),
+    "containers": Group("Dockerfile .dockerignore config/compose/ config/guide/containers.md daemon/run/ daemon/app/cpu_limit "
+                        "scripts/bootstrap scripts/lib/image_files tests/packaging/engine", "packaging/test_engine", heavy=True),
+    "kubernetes": Group("config/kubernetes/ scripts/lib/kubernetes_node scripts/lib/image_files tests/kubernetes/",
+                        "kubernetes/test_*", heavy=True),
+    "app servers": Group("proto/http1/ daemon/worker/upstream/ tests/interop/app_servers/", "interop/test_app_servers", heavy=True),
+    "frameworks": Group("proto/websocket/ daemon/routes/ config/guide/frameworks tests/interop/frameworks/", "interop/test_frameworks",
+                        heavy=True),
+    "nemesis": Group("daemon/store/ daemon/key_service/ scripts/lib/postgres tests/interop/nemesis_", "interop/test_nemesis", heavy=True),
+    "backup faults": Group("daemon/store/ daemon/cli/", "cluster/test_backup_faults"),
+    "browser": Group("daemon/api/ config/examples/ scripts/cmake/embed_page tests/browser/", "browser/test_*"),
+    "Dapr's SDKs": Group("daemon/dapr/ tests/interop/dapr/", "interop/test_dapr_apps"),
+    "stream clients": Group("daemon/keys/stream daemon/worker/state/stream tests/interop/streams/", "interop/test_stream_*"),
+    "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),
+    "benchmarks": Group("tests/bench/ daemon/forward/ daemon/net/"),
+    "epoll": Group("daemon/net/ daemon/worker/downstream/ daemon/worker/upstream/ tests/unit/net/"),
+    "fuzzing": Group("proto/ daemon/api/ daemon/config/ daemon/routes/ daemon/worker/request/ scripts/lib/fuzz tests/fuzz/"),
+    "gossip": Group("daemon/swim/ daemon/ring/ daemon/sim/ proto/ringpop/ scripts/lib/budgets tests/sim/ tests/unit/sim/"),
+    "slow simulations": Group("tests/unit/sim/ tests/unit/rooms/", heavy=True),
+    "brief races": Group("daemon/keys/commit_queue daemon/keys/row.hpp daemon/obs/ daemon/trace/span_queue daemon/dapr/actors "
+                         "daemon/forward/write_reuse daemon/worker/upstream/app_ tests/monkey/", heavy=True),
+    "races": Group("daemon/key_service/ daemon/store/ daemon/net/io_thread", heavy=True, rotates=False),
+}
+
+
+@functools.cache
+def files_of(name):
+    return sorted(str(file.relative_to(ROOT)) for pattern in GROUPS[name].files.split() for file in ROOT.glob(f"tests/{pattern}.py"))
+
+
+def git(*words):
+    """The lines of the output, or none if git fails."""
+    done = subprocess.run(["git", *words], cwd=ROOT, capture_output=True, text=True, check=False)
+    return done.stdout.splitlines() if done.returncode == 0 else []
+
+
+def change(base):
+    """The base and the paths that differ from it, committed or not. There are none if the history lacks the base."""
+    for each in [base] if base else ["@{upstream}", "HEAD^"]:
+        if paths := git("diff", "--name-only", "--no-renames", "--merge-base", each, "--"):
+            return each, paths + git("ls-files", "--others", "--exclude-standard")
+    return None, []
+
+
+def choose(paths, commit):
+    """The chosen groups with their reasons, and the part of the nightly tests."""
+    chosen = {}
+    for name, group in GROUPS.items():
+        patterns = [*group.paths.split(), *files_of(name)]
+        if matches := [path for pattern in patterns for path in fnmatch.filter(paths, f"{pattern}*")]:
+            chosen[name] = f"{matches[0]} has changed"
+    chance = random.Random(commit)
+    has_heavy = any(GROUPS[name].heavy for name in chosen)
+    if others := [name for name, group in GROUPS.items() if group.rotates and name not in chosen and not (has_heavy and group.heavy)]:
+        chosen[chance.choice(others)] = f"drawn from the hash {commit}"
+    return chosen, chance.randint(1, NIGHTLY_PARTS)
+
+
+def nightly_part(item):
+    """The part to which a test of pytest belongs. A file stays together, since its tests share clusters. Slow variants are spread."""
+    name = item.name if item.get_closest_marker("nightly") else item.path.name
+    return zlib.crc32(name.encode()) % NIGHTLY_PARTS + 1
+
+
+class SelfTest(unittest.TestCase):
+    def test_each_pattern_matches_a_file(self):
+        for group in GROUPS.values():
+            for pattern in group.paths.split():
+                self.assertTrue(any(ROOT.glob(f"{pattern.rstrip('*')}*")), pattern)
+            for pattern in group.files.split():
+                self.assertTrue(any(ROOT.glob(f"tests/{pattern}.py")), pattern)
+
+    def test_no_file_is_in_two_groups(self):
+        files = [file for name in GROUPS for file in files_of(name)]
+        self.assertCountEqual(files, set(files))
+
+    def test_a_changed_test_runs(self):
+        for name in GROUPS:
+            for file in files_of(name):
+                self.assertEqual(choose([file], "0")[0].get(name), f"{file} has changed")
+
+    def test_the_hashes_combine_each_group_with_each_nightly_part(self):
+        choices = [choose(["README.md"], str(commit)) for commit in range(2000)]
+        self.assertEqual({(name, part) for groups, part in choices for name in groups},
+                         {(name, part + 1) for name in GROUPS.keys() - {"races"} for part in range(NIGHTLY_PARTS)})
+
+    def test_a_change_of_the_keys_gets_at_most_one_heavy_group(self):
+        paths = [str(file.relative_to(ROOT)) for file in ROOT.glob("daemon/keys/*")]
+        for commit in range(100):
+            self.assertLessEqual(sum(GROUPS[name].heavy for name in choose(paths, str(commit))[0]), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
