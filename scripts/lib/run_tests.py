@@ -151,7 +151,8 @@ def fetch_peers(step):
         for_pytest["RINGSIDE_MISSING_PEERS"] = ended.output.strip().splitlines()[-1]
         for name, reason in json.loads(for_pytest["RINGSIDE_MISSING_PEERS"]).items():
             print(f"   {name} is missing, its tests are skipped: {reason}")
-    return record(step, ended)
+    record(step, ended)
+    return True  # most tests need no peer
 
 
 def process_steps(options, groups):

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 NIGHTLY_PARTS = 12
+BUILD = "CMake scripts/cmake/ tests/CMakeLists.txt "  # for the groups that have programs of their own
 
 
 class Group(NamedTuple):
@@ -40,10 +41,10 @@ GROUPS = {
     "Dapr's SDKs": Group("daemon/dapr/ tests/interop/dapr/", "interop/test_dapr_apps"),
     "stream clients": Group("daemon/keys/stream daemon/worker/state/stream tests/interop/streams/", "interop/test_stream_*"),
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),
-    "benchmarks": Group("tests/bench/ daemon/forward/ daemon/net/"),
+    "benchmarks": Group(BUILD + "tests/bench/ daemon/forward/ daemon/net/"),
     "epoll": Group("daemon/net/ daemon/worker/downstream/ daemon/worker/upstream/ tests/unit/net/"),
-    "fuzzing": Group("proto/ daemon/api/ daemon/config/ daemon/routes/ daemon/worker/request/ scripts/lib/fuzz tests/fuzz/"),
-    "gossip": Group("daemon/swim/ daemon/ring/ daemon/sim/ proto/ringpop/ scripts/lib/budgets tests/sim/ tests/unit/sim/"),
+    "fuzzing": Group(BUILD + "proto/ daemon/api/ daemon/config/ daemon/routes/ daemon/worker/request/ scripts/lib/fuzz tests/fuzz/"),
+    "gossip": Group(BUILD + "daemon/swim/ daemon/ring/ daemon/sim/ proto/ringpop/ scripts/lib/budgets tests/sim/ tests/unit/sim/"),
     "slow simulations": Group("tests/unit/sim/ tests/unit/rooms/", heavy=True),
     "brief races": Group("daemon/keys/commit_queue daemon/keys/row.hpp daemon/obs/ daemon/trace/span_queue daemon/dapr/actors "
                          "daemon/forward/write_reuse daemon/worker/upstream/app_ tests/monkey/", heavy=True),
