@@ -1,5 +1,7 @@
 #include "tests/simulator/app.hpp"
 
+#include <array>
+
 namespace ringside::simulator {
 namespace {
 
@@ -23,13 +25,16 @@ class Handler {
     sleep(script.takes - before_calls);
 
     // A failure names a value and an alarm too, which ringside must not store.
-    HttpMessage response{.body = to_string(script.writes == Script::Writes::nothing ? run_.saw : run_.id),
-                         .status = !calls_worked || script.failing_runs-- > 0 ? 503 : script.status};
+    HttpMessage response{
+        .body = to_string(script.writes == Script::Writes::nothing ? run_.saw : run_.id),
+        .status = !calls_worked || script.failing_runs-- > 0 ? script.failure : script.status};
     if (script.writes == Script::Writes::by_header) response.fields["ringside-state"] = to_string(run_.id);
     if (script.alarm > 0s) response.fields["ringside-alarm"] = to_string(script.alarm / 1ms) + "ms";
-    if (script.sends_late && response.status >= 500)
+    if (script.sends_late)
       spawn([self = *this]() mutable {
-        sleep(50ms);
+        Rng& rng = self.process_.chance;
+        sleep(
+            between(rng, 1us, rng.chance(1, 2) ? 100us : 50ms));  // it races with the response or the commit
         self.send_to(self.operation_.key);
       });
     run_.status = response.status;
@@ -50,6 +55,8 @@ class Handler {
     if (!script.calls.empty()) call_key(script.calls);
     for (const std::string& receiver : script.sends_to)
       if (!send_to(receiver)) return false;
+    for (const HttpMessage& request : script.joined_calls)
+      if (!joins(request)) return false;
     if (script.appends &&
         !joins({"POST", "/v1/stream/" + key, {{"content-type", "text/plain"}}, "r" + id + ";"}))
       return false;
@@ -69,14 +76,19 @@ class Handler {
       called.script.writes = Script::Writes::nothing;
     else if (!comes_back && process_.chance.chance(1, 2))
       called.script.calls = operation_.key;
+    else if (!comes_back)
+      called.script.sends_to = operation_.script.sends_to;  // these belong to the inner turn
     call({key, called.id}, {reads ? "GET" : "POST", "/v1/route/" + key + "/" + to_string(called.id)});
   }
 
   bool send_to(const std::string& receiver) {
-    const Script script{.takes = between(process_.chance, 0s, 10ms),
-                        .failing_runs = process_.chance.chance(1, 10) ? 1 : 0};
-    const Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
-    return joins({"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
+    const Script script{.takes = operation_.script.deliveries_take + between(process_.chance, 0s, 10ms),
+                        .failing_runs = process_.chance.chance(1, 10) ? 1 : 0,
+                        .failure = std::array{408, 429, 500}[process_.chance.below(3)]};
+    Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
+    const Call& sent = call({operation_.key}, {"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
+    message.promise = sent.promise();
+    return sent.response.is_success();
   }
 
   bool joins(HttpMessage request) {
@@ -101,7 +113,23 @@ class Handler {
   Run& run_;
 };
 
-HttpMessage handle(History& history, const HttpMessage& request) {
+// Alarms fail only during the load, so that the last pause ends in time.
+Script script_of_alarm() {
+  Rng& rng = Scheduler::current()->process.chance;
+  if (now() > Plan::load_ends || rng.chance(4, 5)) return {};
+  return {.status = rng.chance(1, 2) ? 302 : 500};
+}
+
+// The values of a key only grow, so a lower one is from before the turn.
+void check_sender_is_stored(History& history, Cluster& cluster, const Operation& message) {
+  const std::string& sender = history.operation(history.run(message.parent).operation).key;
+  if (id_in(cluster.stored_value(sender)) < message.parent)
+    history.violations.push_back(
+        {"unsent_message_arrived", sender, now(),
+         "run " + to_string(message.parent) + " is not stored, and its message has come"});
+}
+
+HttpMessage handle(History& history, Cluster& cluster, const HttpMessage& request) {
   const std::string& target = request.target;
   const std::string key = request.field("ringside-key"), last = target.substr(target.rfind('/') + 1);
   if (target == "/") return {.status = 200};
@@ -109,10 +137,12 @@ HttpMessage handle(History& history, const HttpMessage& request) {
     return {.fields = {{"location", "/learn/keys/" + last}},
             .body = Scheduler::current()->process.host.name,
             .status = 201};
-  Operation& operation =
-      target == "/alarm" ? history.add({Operation::Kind::alarm, key}) : history.operation(id_in(last));
+  Operation& operation = target == "/alarm" ? history.add({Operation::Kind::alarm, key, script_of_alarm()})
+                                            : history.operation(id_in(last));
   if (operation.key != key)
     history.violations.push_back({"wrong_key", operation.key, now(), target + " came for " + key});
+  if (operation.kind == Operation::Kind::message && operation.parent != 0)
+    check_sender_is_stored(history, cluster, operation);
   HttpMessage response = Handler(history, operation, request).respond();
   if (request.fields.contains("upgrade")) {
     response.status = 101;
@@ -123,8 +153,8 @@ HttpMessage handle(History& history, const HttpMessage& request) {
 
 }  // namespace
 
-void run_app(History& history) {
-  serve_http(app_port, std::bind_front(handle, std::ref(history)));
+void run_app(History& history, Cluster& cluster) {
+  serve_http(app_port, std::bind_front(handle, std::ref(history), std::ref(cluster)));
 }
 
 }  // namespace ringside::simulator

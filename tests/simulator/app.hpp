@@ -1,13 +1,13 @@
 // The scripted app. The path of a request ends with the id of its operation, whose Script says what to do.
 #pragma once
 
-#include "tests/simulator/history.hpp"
+#include "tests/simulator/cluster.hpp"
 
 namespace ringside::simulator {
 
 inline constexpr std::uint16_t app_port = 5000, api_port = 7600, peer_port = 7601, ingress_port = 8080;
 
 // Serves on app_port of the current host. Never returns.
-void run_app(History&);
+void run_app(History&, Cluster&);
 
 }  // namespace ringside::simulator

@@ -147,9 +147,8 @@ class Judge {
 
   void check_message(const Operation& message) {
     using enum Operation::Promise;
-    const auto promise = message.parent == 0            ? message.promise
-                         : is_committed(message.parent) ? arrives
-                                                        : never_arrives;
+    const auto promise =
+        message.parent == 0 || is_committed(message.parent) ? message.promise : never_arrives;
     const auto effect = effects_.find(message.id);
     if (effect == effects_.end()) {
       if (promise == arrives && has_settled_)
@@ -159,7 +158,7 @@ class Judge {
     }
     const Run& run = *effect->second;
     if (promise == never_arrives)
-      report("unsent_message_arrived", run, " is of a message that was not sent, or withdrawn");
+      report("unsent_message_arrived", run, " is of a message that was not sent, withdrawn or done before");
     if (run.span.begin < message.began + message.delay - clock_error(history_, run.span))
       report("early_delivery", run, " began before its message was due");
   }
@@ -170,6 +169,7 @@ class Judge {
     for (const Run* run : key.commits) {
       const Operation& message = operation_of(*run);
       if (message.kind != Operation::Kind::message || !is_committed(message.parent)) continue;
+      if (message.began > history_.run(message.parent).span.end) continue;  // it may be stored on its own
       const std::string& sender = operation_of(history_.run(message.parent)).key;
       const std::pair sent(positions_[message.parent], message.id);
       if (std::exchange(last[sender], sent) > sent)
@@ -206,6 +206,7 @@ class Judge {
       else if (!take_prefix(record, "p") || id_in(record) != produced++)
         return broken("wrong_stream", "the producer's records are not 0, 1, 2 and so on");
     }
+    if (!stream.contents->ends_with(';')) broken("reader_missed_data", "the last record is cut off");
     if (produced < stream.produced) broken("wrong_stream", "a confirmed append is missing");
     for (const Run* run : keys_[name].commits)
       if (operation_of(*run).script.appends) committed.push_back(run->id);

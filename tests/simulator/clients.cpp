@@ -80,8 +80,11 @@ void Clients::make_load() {
   offer(plan_.has(Work::expiry), 2, {&Clients::expire, true});
   offer(plan_.has(Work::stay), 4, {&Clients::stay, true});
   offer(plan_.has(Work::learn), 4, {&Clients::learn, true});
-  for (const Task task : {&Clients::withdraw_message, &Clients::repeat_message, &Clients::refuse_message})
+  for (const Task task : {&Clients::withdraw_message, &Clients::repeat_message, &Clients::cancel_in_turn,
+                          &Clients::refuse_message, &Clients::inherit_messages})
     offer(plan_.has(Work::timed_messages), 1, {task, true});
+  for (const Task task : {&Clients::fan_out, &Clients::fan_in})
+    offer(plan_.has(Work::messages), 1, {task, true});
 
   for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.tasks_a_second))) {
     const Choice choice = choices[rng_.below(choices.size())];
@@ -115,8 +118,11 @@ const Call* Clients::try_all_keys() {
   return nullptr;
 }
 
+// The last record of one stream exceeds a member's buffer for a reader, who is slow if the network's window is small.
+// During the load it would delay the other requests between two members by seconds.
 void Clients::finish_streams() {
   for (auto& [key, stream] : history_.streams) {
+    if (key == keys_.front()) append_record(key, 400'000);
     insist({key}, {"POST", "/v1/stream/" + key, {{"stream-closed", "true"}}});
     const HttpMessage& read = insist({key}, {"GET", "/v1/stream/" + key}).response;
     if (read.is_success())
@@ -162,8 +168,7 @@ Call& Clients::send(Operation& message, Fields fields) {
   const HttpMessage request{"POST", "/v1/send/" + message.key + "/" + to_string(message.id), fields};
   const bool repeats = fields.contains("idempotency-key");
   Call& sent = repeats ? insist({message.key}, request) : call({message.key}, request);
-  if (sent.response.is_success()) message.promise = Operation::Promise::arrives;
-  if (sent.had_no_effect() && !repeats) message.promise = Operation::Promise::never_arrives;
+  if (sent.response.is_success() || !repeats) message.promise = sent.promise();
   return sent;
 }
 
@@ -239,19 +244,24 @@ void Clients::send_message(const std::string& key) {
 
 // Some records are longer than the window of a connection.
 void Clients::produce(const std::string& key) {
-  for (std::size_t& confirmed = history_.streams[key].produced; now() < Plan::load_ends; ++confirmed) {
-    const std::string number = to_string(confirmed), padding(rng_.chance(1, 20) ? 20'000 : 0, '.');
-    const HttpMessage append{"POST",
-                             "/v1/stream/" + key,
-                             {{"content-type", "text/plain"},
-                              {"producer-id", "p"},
-                              {"producer-epoch", "0"},
-                              {"producer-seq", number}},
-                             "p" + number + padding + ";"};
-    if (!insist({key}, append).response.is_success()) return;
-    if (rng_.chance(1, 5)) call({key}, append);
+  while (now() < Plan::load_ends && append_record(key, rng_.chance(1, 20) ? 20'000 : 0))
     sleep(between(rng_, 0s, 1500ms));
-  }
+}
+
+bool Clients::append_record(const std::string& key, std::size_t padding) {
+  std::size_t& confirmed = history_.streams[key].produced;
+  const std::string number = to_string(confirmed);
+  const HttpMessage append{"POST",
+                           "/v1/stream/" + key,
+                           {{"content-type", "text/plain"},
+                            {"producer-id", "p"},
+                            {"producer-epoch", "0"},
+                            {"producer-seq", number}},
+                           "p" + number + std::string(padding, '.') + ";"};
+  if (!insist({key}, append).response.is_success()) return false;
+  ++confirmed;
+  if (rng_.chance(1, 5)) call({key}, append);
+  return true;
 }
 
 void Clients::follow(const std::string& key) {

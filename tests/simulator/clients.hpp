@@ -52,6 +52,7 @@ class Clients {
   void read_and_put(const std::string& key);
   void send_message(const std::string& key);
   void produce(const std::string& key);
+  bool append_record(const std::string& key, std::size_t padding);  // false: it is not confirmed
   void follow(const std::string& key);
 
   // Stories, each for a new key (stories.cpp).
@@ -60,9 +61,15 @@ class Clients {
   void stay(const std::string& key);
   void learn(const std::string& key);
   void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);
+
+  // Stories about messages (stories_of_messages.cpp).
   void withdraw_message(const std::string& key);
   void repeat_message(const std::string& key);
+  void cancel_in_turn(const std::string& key);
   void refuse_message(const std::string& key);
+  void inherit_messages(const std::string& key);
+  void fan_out(const std::string& key);
+  void fan_in(const std::string& key);
 
   const Plan& plan_;
   History& history_;

@@ -61,10 +61,9 @@ Cluster::Cluster(const Plan& plan, History& history, const std::string& folder)
       history_(history),
       store_file_("file:" + folder + "/state.db"),
       store_(checked(store::open({.where = store_file_}))) {
-  const Host& own = Scheduler::current()->process.host;
   for (std::uint32_t i = 0; i < most_members; ++i) {
     Host& host = Network::get().add_host({member_name(i), first_ip + i, between(rng_, 1h, 1000h),
-                                          own.wall_offset + between(rng_, 0s, plan.clock_error)});
+                                          server_.host.wall_offset + between(rng_, 0s, plan.clock_error)});
     members_.push_back({i, host, {server_, plan.store_latency}});
   }
   for (Member& member : std::span(members_).first(plan.members))
@@ -75,7 +74,7 @@ Cluster::~Cluster() = default;
 
 void Cluster::start_app(Member& member) {
   member.app = &scheduler_.add_process(member.host);
-  scheduler_.spawn(*member.app, [this] { run_app(history_); });
+  scheduler_.spawn(*member.app, [this] { run_app(history_, *this); });
 }
 
 void Cluster::start_daemon(Member& member) {
@@ -276,8 +275,25 @@ void Cluster::change_links(const Member& member, const Fault& fault,
 
 // --- the store
 
+// Many threads share the connection, so none may be preempted in a statement.
+keys::Row Cluster::stored_row(std::string_view key) {
+  return checked(scheduler_.at_host(server_.host, [&] { return store_->read(std::span(&key, 1)); })).front();
+}
+
+void Cluster::change_row(std::string_view key, const std::function<void(keys::Write&)>& change) {
+  const keys::Row row = stored_row(key);
+  keys::Write write{
+      .key = key, .row = row, .was = row.version, .had = row.outbox, .had_streams = row.streams};
+  write.row.version = row.version.next(rng_);
+  change(write);
+  const auto written = checked(scheduler_.at_host(server_.host, [&] {
+    return store_->write(std::span(&write, 1), std::chrono::floor<Millis>(std::chrono::system_clock::now()));
+  }));
+  if (!written.front().stored) throw std::runtime_error("the store has refused a direct write");
+}
+
 std::string Cluster::stored_value(std::string_view key) {
-  const keys::Row row = checked(store_->read(std::span(&key, 1))).front();
+  const keys::Row row = stored_row(key);
   return row.value ? std::string(row.value->bytes()) : std::string();
 }
 

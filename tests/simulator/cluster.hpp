@@ -25,6 +25,8 @@ class Cluster {
   // These reach the store directly.
   [[nodiscard]] store::Store& store() { return *store_; }
   [[nodiscard]] StoreServer& server() { return server_; }
+  [[nodiscard]] keys::Row stored_row(std::string_view key);
+  void change_row(std::string_view key, const std::function<void(keys::Write&)>&);
   [[nodiscard]] std::string stored_value(std::string_view key);
   [[nodiscard]] std::string
   key_with_delivery();  // one that has an alarm or a message that is not dead; empty: none

@@ -21,6 +21,11 @@ bool Call::has_failed() const {
   return response.fields.contains("ringside-error");
 }
 
+Operation::Promise Call::promise() const {
+  using enum Operation::Promise;
+  return response.is_success() ? arrives : had_no_effect() ? never_arrives : none;
+}
+
 Operation& History::add(Operation operation) {
   operation.id = operations.size() + 1;
   operation.began = now();

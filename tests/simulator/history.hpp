@@ -23,11 +23,14 @@ struct Script {
   Duration takes{};
   enum class Writes : std::uint8_t { nothing, by_header, by_call } writes = Writes::by_header;
   int status = 200;
-  int failing_runs = 0;  // so many further runs respond with 503 instead
+  int failing_runs = 0;  // so many further runs respond with `failure` instead
+  int failure = 503;
   std::vector<std::string> sends_to{};
-  std::string calls{};  // a key; empty: none
+  Duration deliveries_take{};               // at least, for each of those messages
+  std::vector<HttpMessage> joined_calls{};  // further calls that must join the turn
+  std::string calls{};                      // a key; empty: none
   bool appends = false;
-  bool sends_late = false;   // a turn that has failed sends a message after its response
+  bool sends_late = false;   // it sends a message after its response
   Duration alarm{};          // zero: sets none
   bool call_writes = false;  // even if it is for the handler's own key
   bool is_invalid = false;   // ringside must refuse the response, which has no body
@@ -42,7 +45,7 @@ struct Operation {
   Id parent = 0;               // the run that has sent this message or made this call
   bool has_turn = true;        // false: a call that comes back to its caller's key
   Duration delay{}, period{};  // of a message
-  // What the sender of a message has been told. For the message of a turn, the turn decides.
+  // What the sender of a message has been told. The message of a turn also needs the commit of that turn.
   enum class Promise : std::uint8_t { none, arrives, never_arrives } promise = Promise::none;
   bool may_fail = false;  // as in Call
   Id id = 0;
@@ -63,6 +66,7 @@ struct Call {
   // No response, or an error of ringside. Only the API may say that something is missing, or differs.
   [[nodiscard]] bool has_failed() const;
   [[nodiscard]] bool had_no_effect() const { return response.field("ringside-executed") == "no"; }
+  [[nodiscard]] Operation::Promise promise() const;  // of a call that sends a message
 };
 
 // One run of the app's handler. A conditional PUT counts as a run at its client.

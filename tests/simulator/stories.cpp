@@ -1,6 +1,4 @@
 // The work of clients that needs a key of its own. A story ends at the first step whose result is unknown.
-#include <algorithm>
-
 #include "tests/simulator/checks.hpp"
 #include "tests/simulator/clients.hpp"
 
@@ -8,13 +6,6 @@ namespace ringside::simulator {
 namespace {
 
 constexpr Duration stay_time = 3s;  // as in the routes of cluster.cpp
-
-std::string message_path(const Call& sent) {
-  constexpr std::string_view name = R"("id":")";
-  const std::string& body = sent.response.body;
-  const std::size_t begin = body.find(name) + name.size();
-  return "/v1/messages/" + sent.key + "/" + body.substr(begin, body.find('"', begin) - begin);
-}
 
 }  // namespace
 
@@ -81,59 +72,6 @@ void Clients::use_session(const std::string& key, const std::string& prefix, std
     holder = run.host;
     if (renews) used = run.span.end;
   }
-}
-
-// Cancels a message before it is due, or replaces it by its name.
-void Clients::withdraw_message(const std::string& key) {
-  const Fields name{{"ringside-name", "reminder"}};
-  Operation& first = history_.add({.kind = Operation::Kind::message, .key = key, .delay = 8s});
-  const Call& sent = send(first, name);
-  if (!sent.response.is_success()) return;
-  sleep(between(rng_, 0s, 4s));
-  first.promise = Operation::Promise::none;
-  const Call& withdrawn = rng_.chance(1, 2) ? call({key}, {"DELETE", message_path(sent)})
-                                            : send(history_.add({Operation::Kind::message, key}), name);
-  if (withdrawn.response.is_success() &&
-      now() < first.began + first.delay - clock_error(history_, withdrawn.span))
-    first.promise = Operation::Promise::never_arrives;
-}
-
-// If its first deliveries fail, the message misses some of its times.
-void Clients::repeat_message(const std::string& key) {
-  const Script script{.takes = 200ms, .failing_runs = rng_.chance(1, 2) ? 2 : 0};
-  Operation& message =
-      history_.add({.kind = Operation::Kind::message, .key = key, .script = script, .period = 1s});
-  const Call& sent = send(message, {{"idempotency-key", key}});
-  message.promise = Operation::Promise::none;
-  if (!sent.response.is_success()) return;
-  sleep(8s);
-  insist({key}, {"DELETE", message_path(sent)});
-  if (!history_.is_calm({sent.span.begin, now()})) return;
-
-  std::vector<Time> delivered;
-  for (const Run& run : history_.runs)
-    if (run.operation == message.id && run.status == 200) delivered.push_back(run.span.begin);
-  if (delivered.size() < (script.failing_runs == 0 ? 8 : 4))
-    return report("period_missed", key, "a message has skipped some of 8 periods");
-  // The second delivery may have waited for the first.
-  const Time origin = sent.span.begin - clock_error(history_, sent.span);
-  for (const Time at : std::span(delivered).subspan(2))
-    if ((at - origin) % message.period > sent.span.end - origin + 100ms)
-      return report("period_missed", key,
-                    "the delivery at " + seconds(at) + " is not at a multiple of the period");
-}
-
-// A dead message is not sent again, and does not block the next one.
-void Clients::refuse_message(const std::string& key) {
-  Operation& refused = history_.add({Operation::Kind::message, key, {.status = 400}});
-  send(refused);
-  refused.promise = Operation::Promise::never_arrives;
-  sleep(between(rng_, 0s, 2s));
-  send(history_.add({Operation::Kind::message, key}));
-  sleep(3s);
-  if (history_.is_calm({refused.began, now()}) &&
-      std::ranges::count(history_.runs, refused.id, &Run::operation) != 1)
-    report("dead_message_sent", key, "a message that the app refuses did not come exactly once");
 }
 
 }  // namespace ringside::simulator
