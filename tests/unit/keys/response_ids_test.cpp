@@ -186,6 +186,19 @@ TEST_CASE("no response stops counting early, or more than a fifteenth of its lif
   CHECK(sizes.bytes() < 1000);
 }
 
+TEST_CASE("a message that becomes late during its lookup is looked up again, as its receipt may be deleted") {
+  Node node;
+  node.put_stored(1, "k", "v");
+  const RepeatId message = message_id(node.now.wall, "sender", node.rng);
+  REQUIRE(node.begin(2, "k", {.repeat = message, .is_message = true}) == Begun::waits);
+  for (const char* const events : {"", "2 runs"}) {
+    REQUIRE(node.take_lookups() == std::vector{message});
+    node.now.wall += 3min;
+    node.table.looked_up(std::vector<StoredResponsePtr>(1), node.now);
+    CHECK(node.events() == events);
+  }
+}
+
 TEST_CASE("with a limit, a new id waits for the listing and sees the sizes; a message does not wait") {
   ListingNode node(std::nullopt, {.response_bytes = 1 << 20});
   REQUIRE(node.begin(1, "k", {.takes_turn = false, .repeat = id(1)}) == Begun::waits);

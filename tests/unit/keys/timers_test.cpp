@@ -289,6 +289,16 @@ TEST_CASE("a message is not sent before it is stored, and never if its write is 
   CHECK(node.fire_all(0s) == (is_refused ? "" : "b1"));
 }
 
+TEST_CASE("a message does not overtake one whose cancel is not stored") {
+  Timers node;
+  const MessageChange first = node.message("a1");
+  node.send({first, node.message("a2")});
+  node.edit("k", {.messages = {{first.message->id}}});
+  CHECK(node.fire_all(0s) == "");
+  node.flush();
+  CHECK(node.fire_all(0s) == "a2");
+}
+
 TEST_CASE("after failures of the store all messages of a key pause, until a write succeeds") {
   Timers node;
   node.send({node.message("a1"), node.message("b1")});
