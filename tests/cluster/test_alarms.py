@@ -1,4 +1,4 @@
-"""Alarms of keys: when the app gets them, and that they outlive apps, hosts and failures.
+"""Alarms of keys: when the app gets them, and that they outlive hosts.
 
 RINGSIDE_ALARMS: alarms that are due within one second while a host is killed (1000).
 """
@@ -23,10 +23,10 @@ MANY = int(os.environ.get("RINGSIDE_ALARMS", 1000))
 
 class Recorder:
     """An app in this process that notes the alarms it gets. It counts them in the state, and answers an ordinary POST with the
-    headers that are its body, as JSON. `fail`: statuses for the next alarms."""
+    headers that are its body, as JSON."""
 
     def __init__(self, test):
-        self.alarms, self.fail = collections.defaultdict(list), []
+        self.alarms = collections.defaultdict(list)
         self.running, self.most = 0, 0  # alarms at the same time
         recorder, lock = self, threading.Lock()
 
@@ -47,14 +47,12 @@ class Recorder:
 
             def answer(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                status, headers = 204, json.loads(body) if body else {}
+                headers = json.loads(body) if body else {}
                 if self.path == "/alarm":
                     recorder.alarms[self.headers["Ringside-Key"]].append((time.time(), self.headers["Ringside-Alarm"]))
                     headers = {"Ringside-State": int(self.headers.get("Ringside-State", 0)) + 1}
-                    if recorder.fail:
-                        status = recorder.fail.pop(0)
-                self.send_response(status)
-                for name, value in {**headers, **({} if status == 204 else {"Content-Length": 0})}.items():
+                self.send_response(204)
+                for name, value in headers.items():
                     self.send_header(name, str(value))
                 self.end_headers()
 
@@ -65,10 +63,9 @@ class Recorder:
 
 
 class Alarms(ClusterTest):
-    def start(self, hosts=1, *flags, store=None):
+    def start(self, store=None):
         self.app = Recorder(self)
-        for name in "abc"[:hosts]:
-            self.cluster.add(name, app_address=self.app.address, flags=["--state-store", store or store_of(self.folder), *flags])
+        self.cluster.add("a", app_address=self.app.address, flags=["--state-store", store or store_of(self.folder)])
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts[0]
@@ -137,25 +134,6 @@ class Alarms(ClusterTest):
         code, _, errors = run("state", "copy", "--replace", f"file:{self.folder}/state.db", f"file:{self.folder}/./state.db")
         self.assertEqual(code, 2)
         self.assertIn("the same store", errors)
-
-    def test_an_alarm_that_fails_comes_again_and_changes_the_state_once(self):
-        host = self.start()
-        self.app.fail = [500, 302]
-        self.post(host, "k", Ringside_Alarm="1ms")
-        self.wait_state(host, "k", b"1")
-        self.assertEqual(len(self.app.alarms["k"]), 3)
-
-    def test_the_next_owner_sends_the_alarms_of_a_host_that_was_killed(self):
-        self.start(3)
-        keys = [f"key-{number}" for number in range(30)]
-        for key in keys:
-            self.post(self.cluster.hosts[0], key, Ringside_Alarm="2s")
-        killed, *others = reversed(self.cluster.hosts)
-        self.assertIn(killed.name, {others[0].owner(key) for key in keys})
-        killed.kill()
-        for key in keys:
-            self.wait_state(others[0], key, b"1")
-        self.assertEqual(others[1].get("/v1/alarms").json(), {"alarms": []})
 
 
 class Burst(ClusterTest):

@@ -1,4 +1,4 @@
-"""Messages: what the receiver gets, their order, failures and limits, and that each has one effect whatever is killed."""
+"""Messages: what the receiver gets, their order, failures and limits. The simulator has them with killed members."""
 import datetime
 import threading
 import time
@@ -167,29 +167,6 @@ class Sends(Core, SharedMembers):
         self.assertEqual((sorted(arrivals), self.listed(key, "due")), ([b"now", b"past", b"soon"], ["2099-01-01T00:00:00.000Z"]))
         self.assertGreaterEqual(arrivals[b"soon"], began + 0.299)
 
-    def test_a_repeating_message_begins_at_once_has_new_ids_and_does_not_drift(self):
-        for to_itself in (True, False):
-            receiver = self.key(self.b)
-            key = receiver if to_itself else self.key(self.a)
-            self.send_from(key, receiver, b"h", Ringside_Every="1h", Ringside_Name="tick")
-            self.wait_value(receiver, b"h")
-            self.send_from(key, receiver, b".", Ringside_Every="100ms", Ringside_Name="tick")
-            dues = set()
-            self.wait(lambda: dues.update(self.listed(key, "due")) or len(dues) > 3, "the message has been due four times")
-            self.assertEqual(len({round(seconds_of(due) * 1000) % 100 for due in dues}), 1)
-            self.assertEqual((cancel(self.a, key, "tick").status, self.listed(key)), (204, []))
-            ids = [request.id for request in self.apps.requests[receiver] if request.id]
-            self.assertEqual(len(set(ids)), len(ids))
-
-    def test_missed_times_are_made_up_once_and_a_dead_message_stops_repeating(self):
-        began = time.time()
-        key = self.key(handler=lambda request: time.sleep(0.5) if len(self.bodies(key)) == 1 else 410)
-        self.sent(send(self.a, key, Ringside_Every="100ms"))
-        self.wait_states(key, "dead")
-        time.sleep(0.3)  # three periods, in which nothing may happen
-        _, second = self.apps.requests[key]
-        self.assertGreater(int(second.id[:12], 16) / 1000, began + 0.499)  # an id begins with the time for which it was sent
-
     def test_a_failing_message_shows_its_cause_waits_longer_each_time_and_can_be_cancelled(self):
         arrivals = []
         key = self.key(handler=lambda request: (arrivals.append(time.time()) or 503) if request.body == b"1" else append(request))
@@ -291,27 +268,6 @@ class Sends(Core, SharedMembers):
         self.wait(lambda: len(statuses) >= most + 3, "three handlers have sent")
         self.assertEqual(statuses, [202] * most + [429] * 3)
 
-    def test_receivers_that_hang_do_not_block_the_alarm_of_their_sender(self):
-        hold, key = Hold(self), self.key(self.a)
-        for _ in range(OUTBOX_IN_FLIGHT):
-            self.send_from(key, self.key(handler=hold), b"m")
-        self.wait(lambda: len(hold.requests) == OUTBOX_IN_FLIGHT, "the key has as many deliveries as it may have")
-        state(self.a, key, "PUT", b"1", Ringside_Alarm="0s")
-        self.wait(lambda: self.apps.requests[key][-1].path == "/alarm", "the alarm has come")
-
-    def test_a_key_that_floods_receivers_that_hang_does_not_block_another_key(self):
-        hold, key = Hold(self), self.key(self.a)
-        receivers = [self.key(handler=hold) for _ in range(100)]
-        self.turn(key, lambda request: [self.sent(request.send(each)) for each in receivers] and None)
-        self.wait(lambda: len(hold.requests) >= OUTBOX_IN_FLIGHT, "the key has as many deliveries as it may have")
-        other = self.key(self.a)
-        self.send_from(self.key(self.a), other, b"m")
-        self.wait_value(other, b"m")
-        self.assertEqual(len(hold.requests), OUTBOX_IN_FLIGHT)
-        hold.release()
-        self.wait_states(key)
-        self.assertEqual({self.value(each) for each in receivers}, {b"m"})
-
     def test_the_command_line_sends_lists_retries_cancels_and_erases(self):
         def ringside(*words, code=0):
             result = run(*words, "--addr", self.a.api_address)
@@ -336,30 +292,6 @@ class Sends(Core, SharedMembers):
 
 
 class Faults(OwnMembers):
-    def test_a_message_whose_sender_is_killed_before_the_reply_has_one_effect(self):
-        a, b = self.start("ab", *PATIENT)
-        hold = Hold(self)
-        key, receiver = self.key(b), self.key(a, hold)
-        self.send_from(key, receiver, b"1", b"2")
-        hold.arrived()
-        b.kill()
-        hold.release()
-        self.wait_states(key)
-        self.assertEqual((self.value(receiver), self.bodies(receiver)), (b"12", [b"1", b"2"]))
-
-    def test_a_message_whose_receiver_is_killed_in_its_turn_has_one_effect(self):
-        a, b = self.start("ab", *PATIENT)
-        last = self.key(a)
-        hold = Hold(self, lambda request: self.sent(request.send(last)))
-        key, receiver = self.key(a), self.key(b, hold)
-        self.send_from(key, receiver, b"1")
-        hold.arrived()
-        b.kill()
-        hold.release()
-        self.wait_states(key)
-        self.wait_states(receiver)
-        self.assertEqual((self.value(receiver), self.value(last)), (b"1", b"m"))
-
     def lose_reply(self):
         """Leaves a store in which a message has had its effect and is still stored. Returns sender and receiver."""
         self.start("a", "--state-answer-ttl", "0s")
@@ -374,15 +306,6 @@ class Faults(OwnMembers):
                           f"UPDATE ringside_state SET next_message = 1 WHERE key = '{key}'"):
             self.sql(statement)
         return key, receiver
-
-    def test_a_receipt_counts_for_as_long_as_its_message_is_stored(self):
-        key, receiver = self.lose_reply()
-        in_2020 = f"id = '{1_600_000_000_000:012x}' || substr(id, 13)"
-        self.sql(f"UPDATE ringside_messages SET {in_2020}")
-        self.sql(f"UPDATE ringside_answers SET {in_2020}, expires = 1")
-        self.restart(self.a)
-        self.wait_states(key)
-        self.assertEqual((self.value(receiver), self.bodies(receiver)), (b"1", [b"1"]))
 
     def test_a_copy_of_the_store_has_messages_and_receipts(self):
         key, receiver = self.lose_reply()

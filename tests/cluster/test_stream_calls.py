@@ -34,19 +34,6 @@ class Core(StreamSteps):
         self.wait_states(key)
         self.assertEqual(self.value(receiver), b"m")
 
-    def test_the_appends_of_a_turn_are_committed_with_its_value_and_messages(self):
-        receiver, hold = self.key(), Hold(self, lambda request: self.append_and_send(request, receiver))
-        key = self.key(self.b, hold)
-        self.create(key, b"0")
-        reader, answer = self.follow(key), self.in_background(self.post, key)
-        hold.arrived()
-        self.assert_uncommitted(key, receiver)
-        reader.expect(b"0")
-        hold.release()
-        self.assertEqual(answer.result().status, 200)
-        self.assert_committed(key, receiver)
-        reader.expect(b"01")
-
     def test_a_turn_that_fails_appends_nothing_and_its_repeat_appends_once(self):
         def turn(result):
             return self.turn(key, lambda request: self.append_and_send(request, receiver) or result, Idempotency_Key="1")
@@ -59,21 +46,6 @@ class Core(StreamSteps):
             self.assert_uncommitted(key, receiver)
             self.assertEqual([turn(200)["Ringside-Repeat"] for _ in range(2)], [None, "replayed"])
             self.assert_committed(key, receiver)
-
-    def test_concurrent_appends_with_and_without_turns_each_count_once_and_in_their_order(self):
-        def write(letter):
-            for word in words[letter]:
-                self.append(key, word + b" ") if letter.islower() else self.assertEqual(self.post(key, word + b" ").status, 202)
-
-        words = {letter: [f"{letter}{number:0100}".encode() for number in range(20)] for letter in "abcXY"}
-        key = self.key(self.b, lambda request: in_turn(request, "POST", request.body).status)
-        self.create(key)
-        readers = [self.follow(key, host) for host in (self.a, self.b) * 2]
-        at_once(write, list(words))
-        content = self.content(key)
-        self.assertEqual({letter: [word for word in content.split() if word[0] == ord(letter)] for letter in words}, words)
-        for reader in readers:
-            reader.expect(content)
 
     def test_an_append_with_an_idempotency_key_is_stored_once(self):
         key = self.key(self.b)

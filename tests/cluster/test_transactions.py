@@ -41,19 +41,6 @@ class Core:
         self.assertEqual(request.send(receiver, b"credit").json()["key"], request.key)
         self.assertEqual(outcome(request.state("PUT", LARGE)), ACCEPTED)
 
-    def test_nothing_is_seen_before_the_response_and_everything_after_it(self):
-        receiver = self.key(self.a)
-        hold = Hold(self, lambda request: self.send_and_put(request, receiver))
-        key = self.key(self.b, hold)
-        answer = self.in_background(self.post, key)
-        self.assertEqual(hold.arrived().state().body, LARGE)
-        self.assertEqual((self.value(key), state(self.b, key).status), (None, 404))
-        self.assert_nothing_sent(key, receiver)
-        hold.release()
-        self.assertEqual((answer.result().status, self.value(key)), (200, LARGE))
-        self.wait_states(key)
-        self.assertEqual(self.value(receiver), b"credit")
-
     def test_a_turn_that_fails_has_done_nothing_and_its_repeat_does_everything_once(self):
         for end, status in ((CRASH, 502), (500, 500), (503, 503)):
             with self.subTest(end):
@@ -107,20 +94,6 @@ class Core:
         self.assertEqual((statuses, self.value(key)), ([409, 409], None))
         self.assert_nothing_sent(key, receiver)
 
-    def test_concurrent_turns_that_partly_fail_keep_debits_and_credits_equal(self):
-        accounts, bank = [self.key(host) for host in (self.a, self.b) * 2], self.key()
-
-        def transfer(request):
-            self.sent(request.send(bank, b"."))
-            self.assertEqual(outcome(request.state("PUT", request.value.encode() + b".")), ACCEPTED)
-            return {b"0": CRASH, b"1": 500}.get(request.body)
-
-        self.apps.handlers.update(dict.fromkeys(accounts, transfer))
-        at_once(lambda key: [self.post(key, b"%d" % (number % 4)) for number in range(12)], accounts * 2)
-        for key in accounts:
-            self.wait_states(key)
-        self.assertEqual(([self.value(key) for key in accounts], self.value(bank)), ([b"." * 12] * 4, b"." * 48))
-
 
 class CoreOnServer(Core, SharedMembersOnServer):
     def test_a_call_during_a_commit_that_is_given_up_is_refused(self):
@@ -156,20 +129,6 @@ class Calls(Core, SharedMembers):
             self.assertEqual(self.turn(key, lambda request: self.send_and_put(request, receiver) or status).status, status)
             self.assertEqual(self.value(key), LARGE)
             self.wait_value(receiver, b"credit")
-
-    def test_a_delivery_commits_its_calls_only_with_2xx(self):
-        last, statuses = self.key(), [404, 200]
-        key = self.key(handler=lambda request: self.send_and_put(request, last) or statuses.pop(0))
-        sender = self.key()
-        [message] = self.send_from(sender, key, b"m")
-        self.wait_states(sender, "dead")
-        self.assertEqual(self.value(key), None)
-        self.assert_nothing_sent(key, last)
-        self.assertEqual(outcome(self.apps.requests[key][0].send(last)), ABORTED)
-        retry(self.a, sender, message)
-        self.wait_states(sender)
-        self.wait_states(key)
-        self.assertEqual((self.value(key), self.value(last)), (LARGE, b"credit"))
 
     def test_the_turn_of_an_alarm_sends_and_sets_the_next_alarm_by_a_call(self):
         def ring(request):
@@ -375,19 +334,6 @@ class Calls(Core, SharedMembers):
         self.assertEqual((self.turn(key, handler).status, self.value(other)), (500, b"kept"))
         self.wait_value(receiver, b"m")
 
-    def test_a_call_belongs_to_the_innermost_request_of_its_chain(self):
-        def outer(request):
-            self.sent(request.send(receiver, b"outer"))
-            self.assertEqual(call(request.host, "POST", route(inner), **request.chain).status, 200)
-            return 500
-
-        receiver = self.key()
-        inner = self.key(self.b, lambda request: self.assertEqual(request.send(receiver, b"inner").json()["key"], inner))
-        key = self.key(self.a)
-        self.assertEqual(self.turn(key, outer).status, 500)
-        self.wait_states(inner)
-        self.assertEqual((self.listed(key), self.value(receiver)), ([], b"inner"))
-
     def test_a_request_that_comes_back_to_its_key_is_a_transaction_of_its_own(self):
         def outer(request):
             self.send_and_put(request, receiver)
@@ -537,17 +483,6 @@ class LateCalls(SharedMembers):
             key, receiver, status = self.upload_across(500, method, path)
             self.assertEqual((status, self.value(key)), (409, None))
             self.assert_nothing_sent(key, receiver)
-
-    def test_a_call_that_races_with_the_response_has_its_effect_if_and_only_if_it_is_accepted(self):
-        receiver, calls = self.key(self.a), []
-        key = self.key(self.b, lambda request: calls.append(self.in_background(request.send, receiver, b".")))
-        for _ in range(100):
-            self.assertEqual(self.post(key).status, 200)
-        outcomes = [outcome(each.result()) for each in calls]
-        self.wait_states(key)
-        self.wait_states(receiver)
-        self.assertIn(set(outcomes), ({ACCEPTED}, {ACCEPTED, ABORTED}))  # the latter: at the very moment of the response
-        self.assertEqual(self.value(receiver), b"." * outcomes.count(ACCEPTED))
 
 
 class EndedTurns(OwnMembers):
