@@ -241,13 +241,13 @@ class Judge {
       if (turn->host != call.response.field("ringside-owner"))
         return report("deadlock_in_move", call, " comes back to the key of " + name_of(*turn));
     }
-    const auto is_long = [&](const Run* run) {
-      return run->span.overlaps(call.span) && run->span.end - run->span.begin > handover_wait / 2;
+    const auto is_long_in_move = [&](const Run* run) {
+      return run->span.overlaps(call.span) && run->span.end - run->span.begin > handover_wait / 2 &&
+             history_.has_move({std::min(run->span.begin, call.span.begin), call.span.end});
     };
     // A repeat that meets a second conflict gets 502 with these words.
     const bool is_conflict = call.response.body.find("the key's state had changed") != std::string::npos &&
-                             history_.has_move(call.span) &&
-                             std::ranges::any_of(keys_[call.key].runs, is_long);
+                             std::ranges::any_of(keys_[call.key].runs, is_long_in_move);
     report(is_conflict ? "conflict_in_move" : "request_failed", call,
            ": " + call.response.outcome() + " " + call.response.body);
   }
