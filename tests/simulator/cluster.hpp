@@ -23,7 +23,6 @@ class Cluster {
   [[nodiscard]] std::vector<const Host*> running() const;
 
   // These reach the store directly.
-  [[nodiscard]] store::Store& store() { return *store_; }
   [[nodiscard]] StoreServer& server() { return server_; }
   [[nodiscard]] keys::Row stored_row(std::string_view key);
   void change_row(std::string_view key, const std::function<void(keys::Write&)>&);

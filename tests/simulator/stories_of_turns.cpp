@@ -21,19 +21,15 @@ Fields repeatable(const Operation& operation) {
   return {{"idempotency-key", std::to_string(operation.id)}};
 }
 
-keys::Row row_in(store::Store& store, std::string_view key) {
-  return checked(store.read(std::span(&key, 1))).front();
-}
-
 // Changes the key as another member would that takes itself for the owner. Returns the row that it has replaced.
-keys::Row write_as_rival(store::Store& store, Rng& rng, const std::string& key,
+keys::Row write_as_rival(Cluster& cluster, const std::string& key,
                          const std::vector<keys::RepeatId>& answered = {}, std::size_t bytes = 1) {
   const WallTime time = std::chrono::floor<Millis>(std::chrono::system_clock::now());
-  const keys::Row old = row_in(store, key);
-  keys::Write write{key, {old.version.next(rng), keys::Value::make(std::string(bytes, 'x'))}, old.version};
-  for (const keys::RepeatId id : answered) write.answers.push_back(keys::erased({id, "", time + 1h}));
-  Scheduler::get().at_host(Scheduler::current()->process.host,
-                           [&] { return checked(store.write({&write, 1}, time)); });
+  const keys::Row old = cluster.stored_row(key);
+  cluster.change_row(key, [&](keys::Write& write) {
+    write.row.value = keys::Value::make(std::string(bytes, 'x'));
+    for (const keys::RepeatId id : answered) write.answers.push_back(keys::erased({id, "", time + 1h}));
+  });
   return old;
 }
 
@@ -149,22 +145,21 @@ void Clients::obstruct_row(const std::string& key) {
 
 // A rival changes the row while the owner reads or writes it. A conditional PUT is refused only for a true reason.
 void Clients::contend(const std::string& key) {
-  store::Store& store = cluster_.store();
-  write_as_rival(store, rng_, key);
+  write_as_rival(cluster_, key);
   for (int round = 0; round < 8 && now() < Plan::load_ends; ++round) {
-    const keys::Version before = row_in(store, key).version;
+    const keys::Version before = cluster_.stored_row(key).version;
     const keys::Version named = rng_.chance(1, 4) ? before.next(rng_) : before;
     const Call* first = nullptr;
     Thread& client = spawn([&] { first = &call({key}, put_over(key, named, "first")); });
     for (auto left = 1 + rng_.below(2); left > 0 && first == nullptr; --left)
       cluster_.server().await_statement(key, 2s);
 
-    const bool was_stored = write_as_rival(store, rng_, key).version != before;
-    const keys::Version latest = row_in(store, key).version;
+    const bool was_stored = write_as_rival(cluster_, key).version != before;
+    const keys::Version latest = cluster_.stored_row(key).version;
     const bool rejects = was_stored && rng_.chance(1, 3);
     if (rejects) cluster_.server().obstacles[key] = keys::Obstacle::rejected;
     const Call& second = call({.key = key, .may_fail = rejects}, put_over(key, latest, "second"));
-    if (second.response.status == 412 && row_in(store, key).version == latest)
+    if (second.response.status == 412 && cluster_.stored_row(key).version == latest)
       report("outdated_condition", key, "a PUT has named the stored version, and has got 412");
     Scheduler::get().join(client);
     cluster_.server().obstacles.erase(key);
@@ -186,14 +181,14 @@ void Clients::repeat_after_rival(const std::string& key) {
   const Script script{.writes = Script::Writes::nothing};
   std::vector<keys::RepeatId> many(2 * limits::response_ids_read);
   for (keys::RepeatId& id : many) id.low = rng_.next();
-  write_as_rival(cluster_.store(), rng_, key, many);
+  write_as_rival(cluster_, key, many);
   const Operation& fresh = history_.add({Operation::Kind::post, key, script});
   Thread& client = spawn([&] { route(fresh, "/keys/", repeatable(fresh)); });
   for (int i = 0; i < 2; ++i) cluster_.server().await_statement(key, 2s);  // the row, and the list
 
   const Operation& answered =
       history_.add({.kind = Operation::Kind::post, .key = key, .script = script, .may_fail = true});
-  write_as_rival(cluster_.store(), rng_, key, {stored_id_of(answered)});
+  write_as_rival(cluster_, key, {stored_id_of(answered)});
   call({key}, put_over(key, keys::Version().next(rng_), "never"));  // the owner reads the row again
   Scheduler::get().join(client);
   route(answered, "/keys/", repeatable(answered));
@@ -204,7 +199,7 @@ void Clients::repeat_after_rival(const std::string& key) {
 
 // Two such values exceed state.memory.
 void Clients::fill_memory(const std::string& key) {
-  write_as_rival(cluster_.store(), rng_, key, {}, Plan::little_memory * 6 / 10);
+  write_as_rival(cluster_, key, {}, Plan::little_memory * 6 / 10);
   get(key);
 }
 
