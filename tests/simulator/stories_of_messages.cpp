@@ -45,7 +45,7 @@ void Clients::repeat_message(const std::string& key) {
   if (!sent.response.is_success()) return;
   sleep(8s);
   insist({key}, {"DELETE", message_path(sent)});
-  if (!history_.is_calm({sent.span.begin, now()})) return;
+  if (!history_.is_calm({message.began, now()})) return;
 
   std::vector<Time> delivered;
   for (const Run& run : history_.runs)
