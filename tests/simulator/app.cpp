@@ -113,6 +113,15 @@ class Handler {
   Run& run_;
 };
 
+// The name of a method is the id of its operation. Other requests activate or deactivate an actor.
+HttpMessage handle_actors(History& history, const HttpMessage& request, Id id) {
+  const std::string &host = Scheduler::current()->process.host.name, type = actor_type_of(host);
+  if (request.target == "/dapr/config") return {.body = R"({"entities":[")" + type + R"("]})", .status = 200};
+  if (!request.target.starts_with("/actors/" + type + "/"))
+    history.violations.push_back({"wrong_actor_type", "", now(), request.target + " came to " + host});
+  return id == 0 ? HttpMessage{.status = 200} : Handler(history, history.operation(id), request).respond();
+}
+
 // Alarms fail only during the load, so that the last pause ends in time.
 Script script_of_alarm() {
   Rng& rng = Scheduler::current()->process.chance;
@@ -133,6 +142,8 @@ HttpMessage handle(History& history, Cluster& cluster, const HttpMessage& reques
   const std::string& target = request.target;
   const std::string key = request.field("ringside-key"), last = target.substr(target.rfind('/') + 1);
   if (target == "/") return {.status = 200};
+  if (target == "/dapr/config" || target.starts_with("/actors/"))
+    return handle_actors(history, request, id_in(last));
   if (target.starts_with("/learn/new/"))
     return {.fields = {{"location", "/learn/keys/" + last}},
             .body = Scheduler::current()->process.host.name,
@@ -152,6 +163,10 @@ HttpMessage handle(History& history, Cluster& cluster, const HttpMessage& reques
 }
 
 }  // namespace
+
+std::string actor_type_of(const std::string& member) {
+  return member.front() % 2 == 0 ? "Even" : "Odd";
+}
 
 void run_app(History& history, Cluster& cluster) {
   serve_http(app_port, std::bind_front(handle, std::ref(history), std::ref(cluster)));

@@ -138,11 +138,27 @@ class Judge {
         if (history_.has_fault(both, excuses)) continue;
         const bool is_move =
             run->host != other->host && history_.has_move(both) && both.end - both.begin > handover_wait;
-        report(is_move ? "long_turn_overlaps_in_move" : "turns_overlap", *run,
-               " began during " + name_of(*other));
+        report(is_move                        ? "long_turn_overlaps_in_move"
+               : rings_differed(*other, *run) ? "turn_overlaps_as_rings_differ"
+                                              : "turns_overlap",
+               *run, " began during " + name_of(*other));
       }
       running.push_back(run);
     }
+  }
+
+  // Whether the host of `first` had another ring when the host of `second` asked for its keys in use. It has either
+  // heard of a second change by then, or of the first one too late.
+  [[nodiscard]] bool rings_differed(const Run& first, const Run& second) const {
+    std::vector<Time> heard;
+    for (const auto& [at, member] : history_.ring_changes)
+      if (member == first.host && at > first.span.begin - handover_wait) heard.push_back(at);
+    if (heard.empty() || first.host == second.host) return false;
+    if (heard.size() > 1 && heard[1] < second.span.begin) return true;
+    const Span much_earlier{heard[0] - 2s, std::min(heard[0], second.span.begin) - handover_wait};
+    return std::ranges::any_of(history_.ring_changes, [&](const auto& change) {
+      return change.second == second.host && much_earlier.overlaps({change.first, change.first});
+    });
   }
 
   void check_message(const Operation& message) {

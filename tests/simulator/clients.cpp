@@ -40,6 +40,7 @@ Clients::Clients(const Plan& plan, History& history, Cluster& cluster)
 }
 
 void Clients::make_load() {
+  meet_planned_changes();
   for (const std::string& key : std::span(keys_).first(plan_.has(Work::streams) ? keys_with_stream : 0)) {
     call({key}, {"PUT", "/v1/stream/" + key, {{"content-type", "text/plain"}}});
     history_.streams[key];
@@ -82,6 +83,7 @@ void Clients::make_load() {
   offer(plan_.has(Work::erasure), 2, {&Clients::erase, true});
   offer(plan_.has(Work::expiry), 2, {&Clients::expire, true});
   offer(plan_.has(Work::stay), 4, {&Clients::stay, true});
+  offer(plan_.has(Work::stay), 8, {&Clients::crowd, true});
   offer(plan_.has(Work::learn), 4, {&Clients::learn, true});
   for (const Task task : {&Clients::withdraw_message, &Clients::repeat_message, &Clients::cancel_in_turn,
                           &Clients::refuse_message, &Clients::inherit_messages})
@@ -146,9 +148,11 @@ void Clients::report(std::string check, const std::string& key, std::string text
 // --- requests
 
 Call& Clients::call(Call about, const HttpMessage& request, Duration patience) {
-  const Host& entry = cluster_.entry();
+  const Host& entry = cluster_.entry(about.entry);
   about.entry = entry.name;
-  const std::uint16_t port = request.target.starts_with("/v1/") ? api_port : ingress_port;
+  const std::uint16_t port = request.target.starts_with("/v1/")     ? api_port
+                             : request.target.starts_with("/v1.0/") ? dapr_port
+                                                                    : ingress_port;
   return history_.call(std::move(about), {entry.ip, port}, request, patience);
 }
 

@@ -57,12 +57,21 @@ class Clients {
   bool append_record(const std::string& key, std::size_t padding);  // false: it is not confirmed
   void follow(const std::string& key);
 
+  // Stories about where a key is served (stories_of_placement.cpp).
+  void meet_planned_changes();
+  void stay(const std::string& key);
+  void learn(const std::string& key);
+  void learn_twice(const std::string& key);
+  void crowd(const std::string& key);
+  void call_actor(const std::string& name);
+  const Call& read_learned(const std::string& key, Duration takes);
+  void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);
+  void expect_unknown(const std::string& key);
+  void expect_holder(const std::string& key, const std::string& holder, const std::string& server);
+
   // Stories, each for a new key (stories.cpp).
   void erase(const std::string& key);
   void expire(const std::string& key);
-  void stay(const std::string& key);
-  void learn(const std::string& key);
-  void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);
 
   // Stories about messages (stories_of_messages.cpp).
   void withdraw_message(const std::string& key);

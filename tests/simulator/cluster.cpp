@@ -100,6 +100,8 @@ void Cluster::run_daemon(Member& member) {
                                  .connect_store = std::bind_front(remote_store, std::cref(member.store))};
   for (const Member& seed : members_)
     surroundings.arguments.insert(surroundings.arguments.end(), {"--join", peer_address(seed.index)});
+  if (RINGSIDE_DAPR && plan_.has(Work::actors))
+    surroundings.arguments.push_back("--listen-dapr=0.0.0.0:" + std::to_string(dapr_port));
   auto loaded = config::load(surroundings.arguments, {}, surroundings.read_file);
   if (!loaded) throw std::runtime_error(config::render_problems(loaded.error()));
 
@@ -156,10 +158,12 @@ void Cluster::check_readiness(Member& member) {
     member.is_ready = fetch({member.host.ip, api_port}, {"GET", "/v1/readyz"}, 1s).is_success();
 }
 
-const Host& Cluster::entry() {
+const Host& Cluster::entry(std::string_view wanted) {
   std::vector<const Host*> ready;
   for (const Member& member : members_)
     if (member.is_ready) ready.push_back(&member.host);
+  for (const Host* host : ready)
+    if (host->name == wanted) return *host;
   return ready.empty() ? members_[rng_.below(most_members)].host : *ready[rng_.below(ready.size())];
 }
 

@@ -18,8 +18,8 @@ class Cluster {
   // Stops all daemons with SIGTERM, and waits for their exit.
   void stop();
 
-  // A host that the load balancer takes for ready, or any if it has none.
-  [[nodiscard]] const Host& entry();
+  // A host that the load balancer takes for ready, or any if it has none. It is `wanted` if that is ready.
+  [[nodiscard]] const Host& entry(std::string_view wanted = {});
   [[nodiscard]] std::vector<const Host*> running() const;
 
   // These reach the store directly.

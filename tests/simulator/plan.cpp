@@ -16,7 +16,7 @@ constexpr std::array<const char*, kinds_of_work> work_names = {
     "long turns", "few writes",    "queues",        "busy keys",       "odd turns",   "obstructed rows",
     "rivals",     "little memory", "failing turns", "leaving clients", "state calls", "calls among keys",
     "repeats",    "alarms",        "messages",      "timed messages",  "streams",     "erasure",
-    "expiry",     "stay",          "learn"};
+    "expiry",     "stay",          "learn",         "actors"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {

@@ -69,8 +69,9 @@ enum class Work : std::uint8_t {
   expiry,
   stay,
   learn,
+  actors,
 };
-inline constexpr std::size_t kinds_of_work = 21;
+inline constexpr std::size_t kinds_of_work = 22;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
