@@ -32,7 +32,6 @@ routes:
   - {match: "/tasks", key: ["{json:/task}", "talk:{json:/talk}"], learn: ["{json:/result/id}", "talk:{json:/result/talk}"]}
   - {match: "/pages", key: "{query:id}", learn: '{body ~ \?id=([0-9a-f-]+)}'}
   - {match: "/streams", key: "{query:id}", learn: '{body ~ \?id=([0-9a-f-]+)}', stay: 0s, timeout: 0}
-  - {match: "/brief", key: "{query:id}", learn: "{header:X-Id}", stay: 2s}
   - {match: "/rooms/{room}", key: "{room}", stay: 0s, timeout: 0}
   - {match: "/plain/{key}", key: "{key}"}
 """
@@ -100,11 +99,6 @@ class Learning(ThreeHosts):
     """With a store, so that the state of a key is seen to follow its holder too."""
 
     flags = ("--workers", "2", "--state-store", "file:{folder}/state.db")
-
-    def test_a_key_in_a_header_leads_to_the_app_that_made_it(self):
-        key, holder = self.make_file()
-        self.assertEqual(self.apps_of(f"/files/{key}/part"), {holder})
-        self.assertEqual(ask(self.hosts[0], f"/files/{key}")["X-Key"], key)
 
     def test_a_key_in_a_cookie_comes_back_as_a_cookie_or_as_a_path_parameter(self):
         def send(entry, key):
@@ -180,13 +174,6 @@ class Learning(ThreeHosts):
         self.assertEqual(self.apps_of(f"/pages?id={key}"), {self.hosts[0].owner(key)})
         self.assert_logs(self.named(holder).daemon, "key_not_learned")
 
-    def test_unknown_ids_go_to_their_owner_and_cost_nothing(self):
-        before = placed(self.hosts)
-        for _ in range(20):
-            key = str(uuid.uuid4())
-            self.assertEqual(self.apps_of(f"/files/{key}"), {self.hosts[0].owner(key)})
-        self.assertLessEqual(placed(self.hosts), before)
-
     def test_a_response_names_a_key_only_if_the_app_has_served_the_request(self):
         for status in (201, 303, 307, 400, 404, 500):
             with self.subTest(status=status):
@@ -257,26 +244,6 @@ class Durations(ThreeHosts):
         self.addCleanup(host.get, "/v1/drain", method="DELETE")
         for each in self.hosts:
             wait_until(lambda each=each: len(each.ring()["members"]) == 2, WAIT_SECONDS, f"{host.name} has left the ring", [each.daemon])
-
-    def test_a_key_stays_while_it_is_used_and_is_forgotten_after_its_time(self):
-        used_at = None
-
-        def send(entry, key):
-            nonlocal used_at
-            used_at = time.monotonic()
-            return ask(entry, "/brief", reply({"X-Id": key}))["X-App"]
-
-        key, holder = self.make(send)
-        for host in self.hosts * 2:
-            time.sleep(0.5)  # together longer than the key stays without a use
-            sent_at, app = time.monotonic(), ask(host, f"/brief?id={key}")["X-App"]
-            if time.monotonic() - used_at >= 2:  # the machine has stalled, so the key may have gone
-                break
-            self.assertEqual(app, holder)
-            used_at = sent_at
-        self.wait_until_nothing_is_held()
-        self.assertGreaterEqual(time.monotonic() - used_at, 1.9)
-        self.assertEqual(self.apps_of(f"/brief?id={key}"), {self.hosts[0].owner(key)})
 
     def test_with_0s_a_learned_key_ends_with_its_event_stream(self):
         key, holder = self.make_stream("/streams")

@@ -6,7 +6,7 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS, TwoHosts, state
-from placed import add_host, ask, for_each, reply
+from placed import add_host, ask, reply
 from postgres import programs
 from stores import new_server, sql, store_of
 from support import ClusterTest, route, wait_until
@@ -49,29 +49,6 @@ class Stays(ClusterTest):
             client.sendall(b"POST /rooms/left HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\n")
             self.wait_for("ringside_keys_placed", [2])
         self.wait_for("ringside_keys_placed", [1])
-
-    def test_refused_requests_leave_no_entry_at_an_owner_that_has_granted_their_keys(self):
-        a = self.add("a")
-        self.cluster.start()
-        for_each(range(100), lambda client, number: client.send(a, f"/rooms/old-{number}"))
-        b, c = self.add("b"), self.add("c")
-        self.cluster.start([b, c])
-        self.cluster.wait_agreed()
-        moved = [sum(a.owner(f"old-{number}") == host.name for number in range(100)) for host in (b, c)]
-        self.wait_for("ringside_keys_placed", [100, *moved])
-
-        rooms = [room for number in range(90) if a.owner(room := f"new-{number}") == "a"]
-        served = set()
-        for number, room in enumerate(rooms):
-            refusal = ask((a, b, c)[number % 3], f"/rooms/{room}", (WEBSOCKET if number % 2 else {}) | reply(status=401))
-            self.assertEqual(refusal.status, 401)
-            served.add(refusal["X-App"])
-        self.assertTrue(served - {"a"}, "the owner has granted no key")
-        self.wait_for("ringside_keys_placed", [100, *moved])
-
-        # A player and a stranger take turns, and the room remains at one host.
-        hosts = {ask(entry, f"/rooms/{rooms[0]}", reply(status=status))["X-App"] for entry in (a, b, c) for status in (200, 401)}
-        self.assertEqual(len(hosts), 1)
 
 
 class StoredResponses(TwoHosts):

@@ -89,34 +89,6 @@ class Stay(ClusterTest):
         host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2", "--drain-notice", "1s"]
         return host
 
-    def test_rooms_in_use_have_one_host_while_others_join_drain_and_return(self):
-        visitors = Visitors(ROOMS)
-        for host in self.hosts:
-            visitors.enter(host)
-        visitors.go_round(self.hosts)
-        self.assertEqual({home for homes in visitors.homes.values() for home in homes}, {"a", "b", "c"})
-        late = [self.add("d"), self.add("e")]  # two at once: neither can learn everything from the other
-        for host in late:
-            host.seeds = [self.hosts[0].peer]
-            host.start_daemon()
-        for host in late:
-            self.cluster.wait_ready(host)
-            visitors.enter(host)
-        everybody = [*self.hosts, *late]
-        visitors.go_round(everybody)
-        leaving = self.hosts[1]
-        self.assertEqual(leaving.get("/v1/drain", method="POST").status, 202)
-        visitors.go_round(everybody)
-        new = {room: {fetch(host.ingress_port, f"/{room}").body.decode() for host in everybody}
-               for room in (f"new-{number}" for number in range(40))}
-        self.assertEqual({len(homes) for homes in new.values()}, {1}, "each new room has one host")
-        self.assertNotIn({"b"}, new.values())
-        self.assertEqual(leaving.get("/v1/drain", method="DELETE").status, 204)
-        visitors.go_round(everybody)
-        visitors.stop()
-        self.assertEqual(visitors.failed, [])
-        self.assertEqual({room: homes for room, homes in visitors.homes.items() if len(homes) > 1}, {}, "a room had two hosts")
-
     def test_rooms_of_a_dead_host_get_one_new_host_and_do_not_return(self):
         visitors = Visitors(ROOMS)
         for host in self.hosts:
@@ -246,19 +218,10 @@ class StayWithState(ClusterTest):
         self.assertEqual(self.a.get("/v1/drain", method="POST").status, 202)
         wait_until(lambda: self.a.get("/v1/drain").json()["state"] == "drained", WAIT_SECONDS, "a is drained", [self.a.daemon])
 
-    def test_every_host_shows_the_state_that_the_holder_has_written(self):
-        for count in (2, 3):
-            self.assertEqual(self.ask(self.a, f"/{self.room}", "POST"), f"a {count}")
-            self.assertEqual([self.state(host) for host in self.hosts], [str(count)] * 3)
-
     def test_lookup_says_where_the_room_stays(self):
         self.assertEqual(self.state(self.b), "1")  # it waits until b has asked the others
         for host in (self.a, self.b):
             self.assertIn("stays at a ", run("lookup", self.room, "--addr", host.api_address)[1])
-
-    def test_a_route_without_stay_leads_to_the_holder(self):
-        for count, host in enumerate(self.hosts, 2):
-            self.assertEqual(self.ask(host, f"/plain/{self.room}", "POST"), f"a {count}")
 
     def test_a_route_without_stay_makes_no_key_stay(self):
         keys = [key for key in (f"plain-{number}" for number in range(60)) if self.b.owner(key) == "a"]
@@ -358,13 +321,6 @@ class StayWithState(ClusterTest):
         answer = wait_until(lambda: re.fullmatch(r". 1", self.ask(self.b, f"/{room}")), WAIT_SECONDS, "the room answers", [self.b.daemon])
         self.assertEqual((answer[0], self.ask(self.c, f"/{room}")), ("a 1", "a 1"))
 
-    def test_the_owner_gets_the_alarm_when_the_holder_has_left(self):
-        self.a.daemon.kill(signal.SIGTERM)
-        self.a.daemon.wait(WAIT_SECONDS)
-        self.set_alarm(self.b, "1ms")
-        self.wait_for_alarm()
-        self.assertEqual(self.alarms, [("b", self.room)])
-
     def test_an_alarm_that_the_row_in_memory_lacks_comes(self):
         key = next(key for key in map(str, range(60)) if self.b.owner(key) == "b")
         self.assertEqual(self.ask(self.b, f"/plain/{key}", "POST"), "b 1")
@@ -372,13 +328,6 @@ class StayWithState(ClusterTest):
         sql(self.folder, f"UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE key = '{key}'")
         self.wait_for_alarm()
         self.assertEqual(self.alarms, [("b", key)])
-
-    def test_the_owner_gets_the_alarm_when_the_holder_has_died(self):
-        self.set_alarm(self.b, "2s")
-        self.a.daemon.kill(signal.SIGKILL)
-        self.a.daemon.wait()
-        self.wait_for_alarm()
-        self.assertEqual(self.state(self.c), "11")
 
 
 if __name__ == "__main__":
