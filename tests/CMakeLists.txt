@@ -1,17 +1,12 @@
 # One binary per layer, so that editing a core does not relink Asio: proto, core, service, net.
 ringside_test(test_proto DIRS unit/proto LINK proto_tchannel proto_ringpop proto_http1 proto_http2 proto_websocket proto_proxy_protocol llhttp PkgConfig::nghttp2 nlohmann_json::nlohmann_json)
 ringside_test(test_core DIRS unit/base unit/routes unit/ring unit/swim unit/forward unit/sim unit/rooms LINK ringside_keys ringside_routes ringside_swim ringside_ring ringside_forward sim_checks proto_ringpop nlohmann_json::nlohmann_json)
-# Thousands of simulated runs take a second if their machinery is optimised, whatever the preset says.
-ringside_join(sources state_world unit/keys/judge.cpp unit/keys/world.cpp unit/keys/world_requests.cpp)
-add_library(state_world STATIC ${sources})
-target_compile_options(state_world PRIVATE -O2)
-target_link_libraries(state_world PUBLIC ringside_keys PRIVATE ringside_warnings)
 if(RINGSIDE_DAPR)
   set(adapter_tests unit/dapr)
   set(adapter ringside_dapr)
   set(adapter_stage_tests unit/dapr_stages)
 endif()
-ringside_test(test_state DIRS unit/keys unit/store ${adapter_tests} LINK ringside_keys ringside_store ${adapter} state_world)
+ringside_test(test_state DIRS unit/keys unit/store ${adapter_tests} LINK ringside_keys ringside_store ${adapter})
 ringside_test(test_service DIRS unit/obs unit/trace unit/config unit/api unit/run unit/cli unit/tools unit/security LINK ringside_security ringside_trace ringside_obs ringside_config ringside_api ringside_tools nlohmann_json::nlohmann_json)
 ringside_test(test_net DIRS unit/net unit/control unit/key_service unit/stages ${adapter_stage_tests} unit/worker unit/app LINK ringside_app ringside_control ringside_worker nlohmann_json::nlohmann_json)
 if(NOT RINGSIDE_SANITIZE)  # sanitizers bring a malloc of their own

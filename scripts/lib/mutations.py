@@ -1,6 +1,6 @@
 """scripts/dev sim --mutations: do the tests find what is wrong? Faults of one line each are planted, one at a time, in a copy
 of the sources below the build folder. The simulator has to find those in membership (daemon/swim) within --count seeds, the
-unit tests those in the life of a request (daemon/forward, with --request) and in the state of keys (daemon/keys, with --state).
+unit tests those in the life of a request (daemon/forward, with --request).
 Prints a table and the count; fails when fewer than --wanted are found.
 """
 import argparse
@@ -96,7 +96,7 @@ REQUEST_MUTATIONS = [
      "return give_up(Failure::limit);"),
 ]
 
-# The same in daemon/keys.
+# The same in daemon/keys. tests/simulator/planted.py plants the faults of the next three lists.
 STATE_MUTATIONS = [
     ("a value counts for every owner", "key.cpp", "access.tenure != 0 && tenure == access.tenure &&", "access.tenure != 0 &&"),
     ("a change that was replaced counts", "key.cpp", "has_unstored() && !traffic->writes.has_tried(row.version)", "has_unstored()"),
@@ -137,7 +137,7 @@ STATE_MUTATIONS = [
     ("memory is never free again", "table.cpp", "bytes_ -= std::exchange(key.bytes, 0);", "key.bytes = 0;"),
 ]
 
-# Faults in the placement of keys, also in daemon/keys. tests/simulator/planted.py plants them, and those above.
+# Faults in the placement of keys, also in daemon/keys.
 PLACEMENT_MUTATIONS = [
     ("the holder is ignored", "placement.cpp", "if (!known.holder.address.empty())", "if (false)"),
     ("a new owner does not wait for the handover", "placement.cpp",
@@ -164,7 +164,7 @@ PLACEMENT_MUTATIONS = [
      "use == StayUse::request && basis_ != Basis::here", "use != StayUse::visit && basis_ != Basis::here"),
 ]
 
-# Faults in messages, also in daemon/keys. tests/simulator/planted.py plants them.
+# Faults in messages, also in daemon/keys.
 MESSAGE_MUTATIONS = [
     ("a message is sent before it is stored", "timers.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
     ("a message is sent before it is due", "timers.cpp", "due > now.steady ? nullptr", "due == never ? nullptr"),
@@ -249,8 +249,6 @@ SUITES = {
     "swim": ("daemon/swim", MUTATIONS, "release", "ringside_sim_tool", simulated),
     "request": ("daemon/forward", REQUEST_MUTATIONS, "dev", "test_core",
                 functools.partial(tested, "test_core", ["request_test", "routing_test", "outdated_test", "destinations_test"])),
-    "state": ("daemon/keys", STATE_MUTATIONS, "dev", "test_state",
-              functools.partial(tested, "test_state", ["table_test", "shared_turns_test", "response_ids_test", "world_test"])),
 }
 
 
@@ -258,7 +256,6 @@ def main():
     parser = argparse.ArgumentParser(prog="scripts/dev sim --mutations", description=__doc__)
     parser.add_argument("--request", dest="suite", action="store_const", const="request", default="swim",
                         help="faults in the life of a request")
-    parser.add_argument("--state", dest="suite", action="store_const", const="state", help="faults in the state of keys")
     parser.add_argument("--count", type=int, default=1000, help="seeds for each (1000)")
     parser.add_argument("--wanted", type=int, help="how many must be found (all but one)")
     parser.add_argument("--only", type=int, help="this number of the list alone")
@@ -267,7 +264,7 @@ def main():
     for folder, mutations, *_ in SUITES.values():
         for mutation in mutations:
             planted_in(folder, mutation)
-    for mutation in PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS:
+    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS:
         planted_in("daemon/keys", mutation)
     if options.fit:
         return

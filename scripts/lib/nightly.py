@@ -110,8 +110,6 @@ PARTS = {
     "mutations": Part("whether the simulator finds the faults planted in the core", ["scripts/dev", "sim", "--mutations"]),
     "request-mutations": Part("whether the unit tests find the faults planted in the life of a request",
                               ["scripts/dev", "sim", "--mutations", "--request"]),
-    "state-mutations": Part("whether the unit tests find the faults planted in the state of keys",
-                            ["scripts/dev", "sim", "--mutations", "--state"]),
     "simulator-planted": Part("whether the simulator of whole daemons finds the faults planted in them", ["tests/simulator/planted.py"]),
     "loss": Part("1,000 simulated hours of loss without a false alarm", ["scripts/dev", "sim", "--lossy-hours", "1000"]),
     "suite": Part("all groups, slow variants and runs under sanitizers, of which CI runs a part", ["scripts/test", "--nightly"]),

@@ -64,18 +64,6 @@ class Membership(ClusterTest):
         victim.kill()
         wait_until(lambda: {m["name"] for m in left.ring()["members"]} == {"a"}, 1, "b is dropped", [left.daemon])
 
-    def test_a_killed_daemon_that_returns_at_once_has_all_its_keys_again(self):
-        hosts = self.five()
-        self.cluster.wait_agreed()
-        before = owners(hosts[0])
-        for host in hosts[:3]:
-            host.kill()
-            host.start_daemon()
-            self.cluster.wait_ready(host)
-            self.cluster.wait_agreed(10)
-            for other in hosts:
-                self.assertEqual(owners(other), before)
-
     def test_without_proof_a_killed_daemon_is_dropped_after_the_suspicion_and_no_other_key_moves(self):
         hosts = self.five(["--gossip-proof-of-death", "false"])
         self.cluster.wait_agreed()

@@ -62,18 +62,6 @@ class Core:
             self.wait_states(key)
             self.assertNotEqual(state(self.a, receiver)["ETag"], tags[1])
 
-    def test_messages_keep_their_order_behind_one_that_fails(self):
-        key, other = self.key(self.a), self.key()
-        receivers = [self.key(self.b, fail_first(first)) for first in (408, 429, 500, CRASH)] + [key]
-        self.apps.handlers[key] = fail_first(503)
-        for receiver in receivers:
-            self.send_from(key, receiver, b"1", b"2")
-            self.send_from(key, receiver, b"3")
-        self.send_from(key, other, b"m")
-        self.wait_states(key)
-        self.assertEqual([(self.value(each), self.bodies(each)) for each in receivers], [(b"123", [b"1", b"1", b"2", b"3"])] * 5)
-        self.assertEqual([len({request.id for request in self.apps.requests[each]} - {None}) for each in receivers], [3] * 5)
-
     def test_a_refused_message_is_dead_blocks_nothing_and_is_out_of_order_when_retried(self):
         for status, to_itself in ((400, False), (302, False), (409, True)):
             receiver = self.key(self.b, fail_first(status))

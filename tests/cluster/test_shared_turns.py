@@ -255,23 +255,6 @@ class ReadsThatWrite(TwoHosts):
         key = headers["Ringside-Key"]
         return state(self.owner(key), key, *arguments, Ringside_Call_Chain=headers["Ringside-Call-Chain"], **fields)
 
-    def test_no_update_by_the_response_is_lost(self):
-        self.start_counting(self.by_field)
-        self.check_no_update_is_lost("k")
-
-    def test_no_update_by_a_call_is_lost(self):
-        self.start_counting(self.by_call)
-        self.check_no_update_is_lost("k")
-
-    def test_no_update_by_a_request_that_comes_back_to_the_key_is_lost(self):
-        def by_request(headers, number):
-            called = self.hosts[number % 2].get(route("k"), method="POST", timeout=WAIT_SECONDS,
-                                                headers={"X-Count": "1", "Ringside-Call-Chain": headers["Ringside-Call-Chain"]})
-            return {}, called.body, called.status
-
-        self.start_counting(by_request)
-        self.check_no_update_is_lost("k")
-
     def test_no_update_by_a_call_with_a_condition_that_always_holds_is_lost(self):
         def by_call(headers, number):
             put = self.call(headers, "PUT", b"%d" % number, If_Match="*")

@@ -60,17 +60,6 @@ class Counter(ClusterTest):
         self.assertEqual(self.owner("cart"), owner)
         self.assertEqual(count(other, "cart"), 6)
 
-    def test_the_count_goes_on_when_its_host_is_drained_and_returns(self):
-        self.assertEqual([count(host, "cart") for host in self.cluster.hosts], [1, 2, 3])
-        owner = self.owner("cart")
-        self.assertEqual(run("drain", "--addr", owner.api_address, timeout=40)[0], 0)
-        self.assertNotEqual(self.owner("cart"), owner)
-        self.assertEqual(count(owner, "cart"), 4)
-        self.assertEqual(run("drain", "--cancel", "--addr", owner.api_address)[0], 0)
-        self.cluster.wait_agreed()
-        self.assertEqual(self.owner("cart"), owner)
-        self.assertEqual(count(owner, "cart"), 5)
-
     def test_the_count_goes_on_when_all_hosts_are_killed_at_once_and_start_again(self):
         self.assertEqual([count(host, "cart") for host in self.cluster.hosts], [1, 2, 3])
         for host in self.cluster.hosts:
@@ -156,18 +145,6 @@ class AppsView(ClusterTest):
         self.assertEqual(sorted(int(each.body) for each in served), list(range(1, len(served) + 1)))
         self.assertGreater(len(served), 1)
         self.assertEqual(set(most), {1})
-
-    def test_requests_for_different_keys_run_at_the_same_time(self):
-        both = threading.Barrier(2, timeout=WAIT_SECONDS)
-
-        def answer(*_):
-            both.wait()
-            return {}, b""
-
-        host = self.start(answer)
-        with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            replies = list(pool.map(lambda key: host.get(route(key), method="POST", timeout=WAIT_SECONDS).status, ["k", "l"]))
-        self.assertEqual(replies, [200, 200])
 
     def test_a_call_that_comes_back_to_its_key_is_served_at_once(self):
         def answer(_, headers, body):
@@ -293,19 +270,6 @@ class Api(SharedClusterTest):
         self.assertEqual(state(a, "cond", If_None_Match=first["ETag"]).body, b"2")
         self.assertEqual(state(b, "cond", "DELETE", If_Match=second["ETag"]).status, 204)
         self.assertEqual(state(b, "cond", "PUT", b"4", If_Match="*").status, 412)
-
-    def test_clients_that_compare_and_set_lose_no_change(self):
-        def add(number):
-            host = self.cluster.hosts[number % 3]
-            while True:
-                now = state(host, "cas")
-                condition = {"If_Match": now["ETag"]} if now.status == 200 else {"If_None_Match": "*"}
-                value = int(now.body) + 1 if now.status == 200 else 1
-                if state(host, "cas", "PUT", str(value), **condition).status == 204:
-                    return value
-
-        with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            self.assertEqual(sorted(pool.map(add, range(40))), list(range(1, 41)))
 
     def test_the_app_and_the_api_change_the_same_state(self):
         a, b, _ = self.cluster.hosts

@@ -244,19 +244,6 @@ class StayWithState(ClusterTest):
         self.assertEqual(self.state(self.b), "3")
         self.assertEqual(self.ask(self.c, f"/{self.room}", "POST"), "b 4")
 
-    def test_the_holder_gets_the_alarm_once(self):
-        for host, after in zip(self.hosts, ("1ms", "300ms", "2500ms")):  # the last one is found only in the store
-            self.set_alarm(host, after)
-            self.wait_for_alarm()
-            self.assertEqual((self.alarms, self.state(host)), ([("a", self.room)], "11"))
-            self.alarms.clear()
-
-    def test_the_owner_gets_the_alarm_when_the_stay_has_ended(self):
-        self.end_stay()
-        sql(self.folder, f"UPDATE ringside_state SET alarm = 1 WHERE key = '{self.room}'")  # a call would tell the owner of the end
-        self.wait_for_alarm()
-        self.assertEqual(self.alarms, [("b", self.room)])
-
     def test_a_holder_that_was_taken_for_dead_gives_up_the_rooms_that_have_moved_on(self):
         rooms = {self.b.owner(room): room for room in ROOMS}.values()  # one for each owner
         streams = [self.open_stream(room) for room in rooms]

@@ -6,7 +6,7 @@ import pytest
 
 from followers import GONE, JSON, MIB, MISSING, TEXT, Follower, StreamSteps, in_turn, path_of, producer, stream
 from keyed import WAIT_SECONDS, state
-from senders import CRASH, PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, outcome
+from senders import CRASH, PATIENT, OwnMembers, SharedMembers, SharedMembersOnServer, call, outcome
 from support import BINARY, clean_environment, fetch, free_port, metric, route, run
 from test_http2 import curl
 from test_shared_turns import at_once

@@ -42,16 +42,6 @@ class Survival(TwoHosts):
         answer = hosts[0].get(route(self.keys_of(hosts[1], 1)[0]), headers={"Ringside-Route": "prefer-local"}, timeout=WAIT_SECONDS)
         self.assertEqual((answer["Ringside-Served-By"], answer["Ringside-Attempts"]), (hosts[1].name, "1"))
 
-    def test_a_websocket_may_close_while_its_state_is_stored(self):
-        switch = b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nRingside-State: %d\r\n\r\n\x88\x00"
-        hosts = self.start(lambda _, headers, __: switch % (int(headers.get("Ringside-State", 0)) + 1))
-        for host in hosts * 10:
-            with self.send_raw(host, "room", UPGRADE, "GET") as client, client.makefile("rb") as reader:
-                self.assertIn(b" 101 ", reader.readline())
-                client.sendall(b"\x88\x80\0\0\0\0")
-                self.assertTrue(reader.read().endswith(b"\r\n\r\n\x88\x00"))
-        self.assertEqual(state(hosts[0], "room").body, b"20")
-
     def test_an_event_stream_that_the_app_has_got_does_not_count_as_unexecuted_when_its_key_moves(self):
         arrived, release = threading.Event(), threading.Event()
         self.addCleanup(release.set)
@@ -183,16 +173,6 @@ class End(TwoHosts):
             with self.subTest(host=host.name, method=method):
                 late = host.get(route(key), method=method, headers={"Ringside-Timeout": "3s"}, timeout=WAIT_SECONDS)
                 self.assertEqual((late.status, late["Ringside-Executed"], self.began.get(timeout=WAIT_SECONDS)), (504, "maybe", 1))
-                self.check_the_turn_goes_on(key)
-
-    def test_the_turn_outlasts_its_client(self):
-        hosts = self.start(self.answer)
-        for key, (host, method) in zip(self.keys_of(hosts[0], 4), [(host, method) for host in hosts for method in ("POST", "GET")]):
-            with self.subTest(host=host.name, method=method):
-                before = metric(host, "ringside_requests_abandoned_total")
-                with self.send_raw(host, key, method=method):
-                    self.began.get(timeout=WAIT_SECONDS)
-                wait_until(lambda: metric(host, "ringside_requests_abandoned_total") > before, WAIT_SECONDS, "the client is gone")
                 self.check_the_turn_goes_on(key)
 
     def test_the_turn_outlasts_a_client_that_breaks_its_upload_off_and_nothing_of_it_is_stored(self):

@@ -237,8 +237,9 @@ class Judge {
     if (!call.has_failed() || history_.has_failure_of_members(call.span)) return;
     if (call.response.status == 504 && call.request.find(" /v1/state/") != std::string::npos)
       report("wrong_error", call, " has timed out: " + call.response.body);
-    const bool has_one_writer =
-        call.key.starts_with("key") && !history_.has_move({Plan::load_begins, call.span.end});
+    const auto renews = [](const Fault& fault) { return fault.kind == Fault::Kind::renewal; };
+    const bool has_one_writer = call.key.starts_with("key") && !history_.has_fault(call.span, renews) &&
+                                !history_.has_move({Plan::load_begins, call.span.end});
     if (has_one_writer && call.response.body.find("another member has changed") != std::string::npos)
       report("wrong_error", call, " blames another member, and the key has had one owner");
   }
@@ -262,8 +263,9 @@ class Judge {
              history_.has_move({std::min(run->span.begin, call.span.begin), call.span.end});
     };
     // A repeat that meets a second conflict gets 502 with these words.
-    const bool is_conflict = call.response.body.find("the key's state had changed") != std::string::npos &&
-                             std::ranges::any_of(keys_[call.key].runs, is_long_in_move);
+    const bool is_conflict =
+        call.response.body.find("the key's state had changed") != std::string::npos &&
+        (std::ranges::any_of(keys_[call.key].runs, is_long_in_move) || history_.has_troubled_move(call.span));
     report(is_conflict ? "conflict_in_move" : "request_failed", call,
            ": " + call.response.outcome() + " " + call.response.body);
   }
@@ -296,15 +298,9 @@ void report_outdated(History& history, const Call& read, Span write, const std::
     return fault.is_silence() && (fault.kind != Fault::Kind::pause || fault.lasts > 5s);
   };
   const bool has_two_owners = owner != writer && history.has_move({Plan::load_begins, write.end});
-  // One planned change alone disturbs no question to the former owner.
-  const Span near{write.begin - 3s, write.end + 1s};
-  int changes = 0;
-  for (const auto& [fault, span] : history.faults)
-    for (const Time at : {span.begin, span.end}) changes += near.overlaps({at, at});
-  const bool is_troubled_move = history.has_move(write) && (changes > 1 || history.has_failure(write));
   const char* const check = !has_two_owners                    ? "outdated_read"
                             : history.has_fault(write, splits) ? "outdated_read_in_split"
-                            : is_troubled_move                 ? "outdated_read_after_handover"
+                            : history.has_troubled_move(write) ? "outdated_read_after_handover"
                                                                : "outdated_read";
   history.violations.push_back(
       {check, read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});

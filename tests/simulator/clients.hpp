@@ -34,6 +34,8 @@ class Clients {
   void report(std::string check, const std::string& key, std::string text);
 
   // Stories of turns and rows, each for a new key (stories_of_turns.cpp).
+  void erase(const std::string& key);
+  void expire(const std::string& key);
   void queue_up(const std::string& key);
   void write_in_reads(const std::string& key);
   void overwrite_unseen(const std::string& key);
@@ -68,10 +70,6 @@ class Clients {
   void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);
   void expect_unknown(const std::string& key);
   void expect_holder(const std::string& key, const std::string& holder, const std::string& server);
-
-  // Stories, each for a new key (stories.cpp).
-  void erase(const std::string& key);
-  void expire(const std::string& key);
 
   // Stories about messages (stories_of_messages.cpp).
   void withdraw_message(const std::string& key);

@@ -68,6 +68,7 @@ Cluster::Cluster(const Plan& plan, History& history, const std::string& folder)
   }
   for (Member& member : std::span(members_).first(plan.members))
     begin(member, {Fault::Kind::join, {}, {}, {}});
+  if (plan.has(Work::moving_shards)) spawn([this] { move_shards(); });
 }
 
 Cluster::~Cluster() = default;
@@ -232,13 +233,19 @@ void Cluster::begin(Member& member, const Fault& fault) {
     case slow_store: ++member.store.slow; return;
     case lost_replies: ++member.store.loses_replies; return;
     case no_store: ++member.store.cut; return;
+    case renewal:
+      if (const auto done =
+              scheduler_.at_host(server_.host, [&] { return store::renew({.where = store_file_}); });
+          !done)
+        throw std::runtime_error(done.error().text);
   }
 }
 
 void Cluster::end(Member& member, const Fault& fault) {
   using enum Fault::Kind;
   switch (fault.kind) {
-    case join: break;
+    case join:
+    case renewal: return;
     case power_loss:
       member.host.has_power = true;
       start_app(member);
@@ -278,6 +285,15 @@ void Cluster::change_links(const Member& member, const Fault& fault,
 }
 
 // --- the store
+
+void Cluster::move_shards() {
+  for (; now() < Plan::load_ends; sleep(between(rng_, 0s, 10s))) {
+    store::Layout layout{.addresses = {"", "first worker", "second worker"}};
+    const std::uint64_t servers = 1 + rng_.below(3);
+    for (auto& server : layout.map) server = static_cast<keys::ServerId>(rng_.below(servers));
+    server_.layout = std::make_shared<const store::Layout>(layout);
+  }
+}
 
 // Many threads share the connection, so none may be preempted in a statement.
 keys::Row Cluster::stored_row(std::string_view key) {

@@ -32,6 +32,7 @@ class Cluster {
 
  private:
   struct Member;
+  void move_shards();
   void start_app(Member&);
   void start_daemon(Member&);
   void run_daemon(Member&);

@@ -43,7 +43,7 @@ Run& History::add(Run run) {
 Call& History::call(Call about, Endpoint to, const HttpMessage& request, Duration patience) {
   Call& made = calls.emplace_back(std::move(about));
   made.request = request.method + " " + request.target;
-  if (made.operation != 0) made.may_fail = operation(made.operation).may_fail;
+  if (made.operation != 0) made.may_fail |= operation(made.operation).may_fail;
   made.span.begin = now();
   made.response = fetch(to, request, patience);
   made.span.end = now();
@@ -73,6 +73,14 @@ bool History::has_move(Span span) const {
   return std::ranges::any_of(ring_changes, [&](const auto& change) {
     return span.overlaps({change.first - 1s, change.first + 1s});
   });
+}
+
+bool History::has_troubled_move(Span span) const {
+  const Span near{span.begin - 3s, span.end + 1s};
+  int changes = 0;
+  for (const Played& each : faults)
+    for (const Time at : {each.span.begin, each.span.end}) changes += near.overlaps({at, at});
+  return has_move(span) && (changes > 1 || has_failure(span));
 }
 
 std::string History::story_of(const Violation& violation) const {

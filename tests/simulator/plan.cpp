@@ -8,15 +8,18 @@
 namespace ringside::simulator {
 namespace {
 
-constexpr std::array<const char*, Fault::kinds> fault_names = {
-    "join",     "restart", "drain", "kill",        "power loss", "app crash",
-    "app hang", "pause",   "split", "one-way cut", "slow store", "lost replies of the store",
-    "no store"};
+constexpr std::array<const char*, Fault::kinds> fault_names = {"join",       "restart",
+                                                               "drain",      "kill",
+                                                               "power loss", "app crash",
+                                                               "app hang",   "pause",
+                                                               "split",      "one-way cut",
+                                                               "slow store", "lost replies of the store",
+                                                               "no store",   "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",   "obstructed rows",
-    "rivals",     "little memory", "failing turns", "leaving clients", "state calls", "calls among keys",
-    "repeats",    "alarms",        "messages",      "timed messages",  "streams",     "erasure",
-    "expiry",     "stay",          "learn",         "actors"};
+    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",    "obstructed rows",
+    "rivals",     "little memory", "failing turns", "leaving clients", "state calls",  "calls among keys",
+    "repeats",    "alarms",        "messages",      "timed messages",  "streams",      "erasure",
+    "expiry",     "stay",          "learn",         "actors",          "moving shards"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -35,12 +38,13 @@ Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
     fault.members.set(members++);
   else if (kind == power_loss || kind == split || kind == one_way_cut)
     fault.members = 1 + rng.below(all - 1);
-  else if (fault.is_of_store() && rng.chance(1, 3))
+  else if (kind == renewal || (fault.is_of_store() && rng.chance(1, 3)))
     fault.members = all;
   else
     fault.members.set(rng.below(members));
   const bool may_last = kind == restart || kind == kill || kind == power_loss;
-  if (kind == join || (may_last && rng.chance(1, kind == power_loss ? 2 : 4))) fault.lasts = forever;
+  if (kind == join || kind == renewal || (may_last && rng.chance(1, kind == power_loss ? 2 : 4)))
+    fault.lasts = forever;
   return fault;
 }
 
@@ -72,6 +76,9 @@ Plan draw_plan(std::uint64_t seed) {
 
   if (rng.chance(1, 3))
     for (const Work kind : {Work::stay, Work::learn}) plan.work.reset(static_cast<std::size_t>(kind));
+
+  if (rng.chance(1, 2))
+    plan.work.reset(static_cast<std::size_t>(Work::moving_shards));  // it triples the threads
 
   // A third of the seeds have only planned changes, because most is promised for those. The others mix
   // failures into them. A pause is the most common failure of real hosts.

@@ -32,8 +32,9 @@ struct Fault {
     slow_store,
     lost_replies,
     no_store,
+    renewal,  // the store gets a new generation, as after a restore that has lost nothing
   };
-  static constexpr std::size_t kinds = 13;
+  static constexpr std::size_t kinds = 14;
 
   Kind kind;
   Members members;
@@ -70,8 +71,9 @@ enum class Work : std::uint8_t {
   stay,
   learn,
   actors,
+  moving_shards,
 };
-inline constexpr std::size_t kinds_of_work = 22;
+inline constexpr std::size_t kinds_of_work = 23;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Does the simulator find what is wrong? Plants the faults of keyed state, placement and messages (scripts/lib/mutations.py)
-in a copy of the sources below the build folder. Fails if it misses one.
+and those of the random tester in a copy of the sources below the build folder. Fails if it misses one.
 
 All faults are compiled into one program, and the environment variable PLANTED_FAULT selects one of them.
 """
@@ -19,6 +19,8 @@ from tests.monkey import planted as monkey  # noqa: E402
 
 FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS]
 TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS]
+BEYOND_REACH = {"a request that ends changes the table without the lock":
+                "a data race, and simulated threads switch only at locks; tests/monkey/planted.py finds it"}
 
 
 def function_around(text, place):
@@ -69,6 +71,9 @@ def main():
     wrong = 0
     for number, title in enumerate(["no fault: the simulator must find nothing", *TITLES]):
         if options.numbers and number not in options.numbers:
+            continue
+        if title in BEYOND_REACH:
+            print(f"{number:3}  {title:65}  not tried: {BEYOND_REACH[title]}")
             continue
         began = time.monotonic()
         played = run([tree / "ringside_simulator", "--count", options.count, "--brief"], cwd=ROOT,

@@ -64,6 +64,7 @@ class RemoteStore final : public store::Store {
     const Instant asked = Clock::now();
     auto found = ask(&Store::status);
     if (!found) return found;
+    found->layout = link_.server.layout;
     found->asked = asked;
     found->answered = Clock::now();
     return found;

@@ -15,6 +15,7 @@ namespace ringside::simulator {
 struct StoreServer {
   const Host& host;
   std::map<std::string, keys::Obstacle, std::less<>> obstacles{};  // by key: why members cannot write its row
+  std::shared_ptr<const store::Layout> layout{};  // as with Citus, but all servers have the same file
   std::set<keys::RepeatId> looked_up{};
   std::map<std::string, WaitQueue, std::less<>> watchers{};  // by key
 

@@ -22,10 +22,6 @@ void together(std::uint64_t count, const std::function<void()>& work) {
   for (Thread* client : clients) Scheduler::get().join(*client);
 }
 
-bool is_undisturbed(const History& history, Time since) {
-  return !history.has_failure({since, now()}) && !history.has_move({since, now()});
-}
-
 // All members hear of a drain within a second.
 bool is_drained(const History& history, const std::string& member, Time since) {
   for (const auto& [fault, span] : history.faults)
@@ -115,7 +111,7 @@ void Clients::learn_twice(const std::string& key) {
   together(4, [&] { read_learned(key, takes); });
   const Time named = call({key}, {"POST", "/learn/new/" + key}).span.begin;
   const Call& read = read_learned(key, 0s);
-  if (is_undisturbed(history_, named) && now() < made.span.begin + takes + stay_time)
+  if (history_.is_undisturbed({named, now()}) && now() < made.span.begin + takes + stay_time)
     expect_holder(key, made.response.body, read.response.field("ringside-served-by"));
   sleep(stay_time + 100ms);
   expect_unknown(key);
@@ -125,7 +121,7 @@ void Clients::expect_unknown(const std::string& key) {
   const Time began = now();
   const std::string server = read_learned(key, 0s).response.field("ringside-served-by");
   const std::string owner = look_up(cluster_.entry(), key, owner_field);
-  if (server != owner && is_undisturbed(history_, began))
+  if (server != owner && history_.is_undisturbed({began, now()}))
     report("unused_key_stays", key, "its owner is " + owner + ", and " + server + " has served it");
 }
 
@@ -141,7 +137,7 @@ void Clients::crowd(const std::string& key) {
     HttpMessage request{"POST", prefix + key + "/" + std::to_string(id)};
     if (timeout != forever) request.fields["ringside-timeout"] = std::to_string(timeout / 1ms) + "ms";
     Id run = history_.runs.size();
-    call({.key = key, .operation = id, .entry = owner, .client_left = timeout != forever}, request);
+    call({.key = key, .operation = id, .entry = owner, .may_fail = timeout != forever}, request);
     while (run < history_.runs.size())
       if (history_.run(++run).operation == id) return history_.run(run).host;
     return std::string();
@@ -152,7 +148,7 @@ void Clients::crowd(const std::string& key) {
   if (rng_.chance(1, 2)) {
     // The owner cannot know that its grant has arrived. So no other host may serve the key for 500 ms (decision 0092).
     sleep(100ms);
-    if (ask("/keys/") != granted && now() < began + 500ms && is_undisturbed(history_, began))
+    if (ask("/keys/") != granted && now() < began + 500ms && history_.is_undisturbed({began, now()}))
       report("lost_grant_forgotten", key, "a grant to " + granted + " might still have arrived");
   }
   for (auto rounds = rng_.below(6); rounds > 0; --rounds) {
@@ -165,7 +161,7 @@ void Clients::crowd(const std::string& key) {
   }
   sleep(4s);
   const std::string holder = look_up(cluster_.entry(owner), key, holder_field);
-  if (!holder.empty() && is_undisturbed(history_, began))
+  if (!holder.empty() && history_.is_undisturbed({began, now()}))
     report("unused_key_stays", key, "the app has refused all requests, and a lookup names " + holder);
 }
 
