@@ -43,7 +43,7 @@ PARTS = {
                           ["python3", "scripts/lib/fresh_systems.py"]),
     "frameworks": Part("every recipe of the guide, with real servers and clients, while hosts are drained, join and are killed",
                        ["scripts/dev", "interop", "frameworks"]),
-    "scenarios": Part("long cuts, splits, members that stand still, half an hour with a fault every minute",
+    "scenarios": Part("long cuts, splits, members that stand still, half an hour with a fault every minute (RINGSIDE_SOAK_MINUTES)",
                       ["scripts/dev", "scenarios", "--long"]),
     "starts": Part("30 daemons started at once, 100 times", ["scripts/dev", "scenarios", "30_that_start"], {"RINGSIDE_STARTS": "100"}),
     "rolling": Part("twenty rounds of restarts, and of three members to six and back, under load",
