@@ -35,8 +35,8 @@ bool is_drained(const History& history, const std::string& member, Time since) {
 
 // A handover takes milliseconds, so work that begins at random times seldom meets one.
 void Clients::meet_planned_changes() {
-  const auto begin_at = [this](Time at, Task story) {
-    for (int i = 0; i < 6; ++i)
+  const auto begin_at = [this](Time at, int count, Task story) {
+    for (int i = 0; i < count; ++i)
       start([=, this, key = "moved" + std::to_string(tasks_.size())] {
         sleep(at - now());
         (this->*story)(key);
@@ -44,8 +44,9 @@ void Clients::meet_planned_changes() {
   };
   for (const Fault& fault : plan_.faults) {
     if (!fault.is_planned()) break;  // a failure suspends the checks of these stories
-    if (plan_.has(Work::learn)) begin_at(fault.at - 500ms, &Clients::learn_twice);
-    if (RINGSIDE_DAPR && plan_.has(Work::actors)) begin_at(fault.at - 200ms, &Clients::call_actor);
+    if (plan_.has(Work::stay) || plan_.has(Work::learn))
+      begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
+    if (RINGSIDE_DAPR && plan_.has(Work::actors)) begin_at(fault.at - 200ms, 6, &Clients::call_actor);
   }
 }
 
