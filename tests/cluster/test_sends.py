@@ -7,7 +7,7 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS, state
-from senders import CRASH, PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, append, call, cancel, outcome, retry, send
+from senders import PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, append, call, cancel, outcome, retry, send
 from stores import store_of
 from support import metric, run
 from test_shared_turns import at_once
@@ -29,7 +29,7 @@ def fail_first(*results):
 
     def handler(request):
         result = results.pop(0) if results else 200
-        return result if result == CRASH else (result, append(request)[1])
+        return result, append(request)[1]
 
     return handler
 

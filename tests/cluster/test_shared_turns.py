@@ -208,8 +208,6 @@ class ReadsThatWrite(TwoHosts):
         def answer(_, headers, __):
             if "X-Only-Read" in headers:
                 return {}, b""
-            if "X-Count" in headers:
-                return self.by_field(headers, int(headers.get("Ringside-State", 0)) + 1)
             if name := headers["X-Meet"]:
                 self.runs.append(name)
                 if self.runs.count(name) == 1:

@@ -43,7 +43,7 @@ class Visitors:
     """Go from room to room, each through one host, and note who has served them."""
 
     def __init__(self, rooms):
-        self.rooms, self.homes, self.failed, self.rounds = rooms, collections.defaultdict(list), [], collections.Counter()
+        self.rooms, self.homes, self.rounds = rooms, collections.defaultdict(list), collections.Counter()
         self.threads, self.stopping = [], False
 
     def enter(self, host):
@@ -55,9 +55,7 @@ class Visitors:
                     except (OSError, http.client.HTTPException):
                         return  # the host has gone
                     home = answer.body.decode()
-                    if answer.status != 200:
-                        self.failed.append((host.name, room, home))
-                    elif self.homes[room][-1:] != [home]:
+                    if answer.status == 200 and self.homes[room][-1:] != [home]:
                         self.homes[room].append(home)
                 self.rounds[host.name] += 1
         self.threads.append(threading.Thread(target=visit, daemon=True))
@@ -205,10 +203,6 @@ class StayWithState(ClusterTest):
 
     def state(self, host):
         return host.get(f"/v1/state/{self.room}", timeout=WAIT_SECONDS).body.decode()
-
-    def set_alarm(self, host, after):
-        answer = host.get(f"/v1/state/{self.room}", method="PUT", body=b"10", headers={"Ringside-Alarm": after}, timeout=WAIT_SECONDS)
-        self.assertEqual(answer.status, 204)
 
     def wait_for_alarm(self):
         """Asks nothing about the room, because that could tell the owner where the room is."""

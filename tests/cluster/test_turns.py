@@ -13,7 +13,6 @@ from keyed import WAIT_SECONDS, TwoHosts, state
 from support import fetch, free_port, metric, route, wait_until
 
 pytestmark = pytest.mark.keyed
-UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: k\r\n\r\n"
 
 
 def status_of(client):

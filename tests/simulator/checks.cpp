@@ -255,7 +255,8 @@ class Judge {
       if (history_.operation(call.operation).has_turn) return;  // the scripts of two keys may call each other
       const Run* turn = &history_.run(call.caller);
       if (operation_of(*turn).key != call.key) turn = &history_.run(operation_of(*turn).parent);
-      if (turn->host != call.response.field("ringside-owner"))
+      if (turn->host != call.response.field("ringside-owner") &&
+          history_.has_move({turn->span.begin, call.span.end}))
         return report("deadlock_in_move", call, " comes back to the key of " + name_of(*turn));
     }
     const auto is_long_in_move = [&](const Run* run) {
@@ -292,7 +293,9 @@ void report_outdated(History& history, const Call& read, Span write, const std::
   const std::string owner = read.response.field("ringside-owner");
   // A statement that has begun during the fault fails up to 3 s later, and the next try follows a pause.
   for (const auto& [fault, span] : history.faults)
-    if (fault.is_of_store() && fault.hits(owner) && read.span.overlaps({span.begin, span.end + 5s})) return;
+    if (fault.is_of_store() && fault.kind != Fault::Kind::renewal && fault.hits(owner) &&
+        read.span.overlaps({span.begin, span.end + 5s}))
+      return;
   // After a long pause the others have declared the member faulty, as in a split.
   const auto splits = [](const Fault& fault) {
     return fault.is_silence() && (fault.kind != Fault::Kind::pause || fault.lasts > 5s);

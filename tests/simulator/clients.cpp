@@ -199,6 +199,10 @@ Script Clients::draw_script() {
 void Clients::post(const std::string& key) {
   Operation& operation = history_.add({Kind::post, key, draw_script()});
   operation.script.appends = history_.streams.contains(key) && rng_.chance(1, 2);
+  route_or_leave(operation);
+}
+
+void Clients::route_or_leave(const Operation& operation) {
   if (sometimes(Work::leaving_clients, 10))
     route(operation, "", {}, between(rng_, 0s, 50ms)).client_left = true;
   else
@@ -207,7 +211,7 @@ void Clients::post(const std::string& key) {
 
 void Clients::get(const std::string& key) {
   const Duration longest = sometimes(Work::long_turns, 20) ? 1000ms : 20ms;
-  route(history_.add({Kind::get, key, {between(rng_, 0s, longest), Script::Writes::nothing}}));
+  route_or_leave(history_.add({Kind::get, key, {between(rng_, 0s, longest), Script::Writes::nothing}}));
 }
 
 // One repeat meets the first request, and one comes much later.

@@ -51,6 +51,7 @@ class Clients {
 
   // Work for one of the plan's keys (clients.cpp).
   void post(const std::string& key);
+  void route_or_leave(const Operation&);
   void get(const std::string& key);
   void repeat(const std::string& key);
   void read_and_put(const std::string& key);

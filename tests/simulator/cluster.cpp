@@ -49,6 +49,7 @@ struct Cluster::Member {
   std::function<void(int)> send_signal{};  // null: the daemon does not serve
   bool is_ready = false;                   // for the load balancer
   bool is_out = true;  // it has not joined, or a fault has stopped or drained it or its app
+  Time told_to_exit{};
 
   [[nodiscard]] bool runs() const {
     return daemon != nullptr && daemon->process.state != Process::State::ended;
@@ -120,11 +121,12 @@ void Cluster::run_daemon(Member& member) {
 
 void Cluster::terminate(Member& member) {
   member.is_out = true;
+  member.told_to_exit = now();
   member.send_signal(SIGTERM);
 }
 
 void Cluster::await_exit(Member& member) {
-  const Time told = now();
+  const Time told = member.told_to_exit;
   const bool has_exited = scheduler_.join(*member.daemon, told + exit_time);
   const Time drained = history_.drained[member.host.name];
   const bool has_lingered = drained > told && now() > end_of_work(drained) + 5s;
@@ -318,10 +320,12 @@ std::string Cluster::stored_value(std::string_view key) {
 }
 
 std::string Cluster::key_with_delivery() {
-  for (const auto& each : checked(store_->list_messages("", 0, false, 100'000)))
-    if (!each.message->is_dead()) return each.key;
-  const auto alarms = checked(store_->alarms({}, WallTime::max(), 1));
-  return alarms.empty() ? std::string() : alarms.front().key;
+  return scheduler_.at_host(server_.host, [this] {
+    for (const auto& each : checked(store_->list_messages("", 0, false, 100'000)))
+      if (!each.message->is_dead()) return each.key;
+    const auto alarms = checked(store_->alarms({}, WallTime::max(), 1));
+    return alarms.empty() ? std::string() : alarms.front().key;
+  });
 }
 
 }  // namespace ringside::simulator

@@ -127,6 +127,7 @@ struct History {
   std::deque<Played> faults;
   std::vector<std::pair<Time, std::string>> ring_changes;  // with the member's name
   std::map<std::string, Time> drained;                     // when each member has last finished a drain
+  std::map<std::string, std::string> rings;                // the checksum of each member's present ring
   std::vector<Violation> violations;
   bool never_healed = false;  // then the effect of each fault lasts, and later failures say nothing new
 };

@@ -87,8 +87,10 @@ class Director {
     const auto running = cluster_.running();
     for (const Host* host : running) {
       const std::string metrics = metrics_of(*host);
-      const bool is_alone = running.size() == 1 && history_.has_failure({0s, now()});
-      if (value_of(metrics, "ring_servers") != running.size())
+      const std::size_t servers = value_of(metrics, "ring_servers");
+      const bool is_alone = running.size() == 1 && servers > 1 && servers <= most_members &&
+                            history_.has_failure_of_members({0s, now()});
+      if (servers != running.size() || history_.rings[host->name] != history_.rings[running.front()->name])
         return Violation{is_alone ? "lone_survivor_not_healed" : "not_healed", "", now(),
                          "the ring of " + host->name + " is not that of the running members"};
       if (value_of(metrics, "ready") != 1)
@@ -136,7 +138,10 @@ class Director {
   History history;
   obs::divert_log(prints_log ? obs::Level::debug : obs::Level::info, [&](std::string_view line) {
     const std::string& member = Scheduler::current()->process.host.name;
-    if (line.find(" ring_changed ") != line.npos) history.ring_changes.emplace_back(now(), member);
+    if (line.find(" ring_changed ") != line.npos) {
+      history.ring_changes.emplace_back(now(), member);
+      history.rings[member] = line.substr(line.find(" checksum="));
+    }
     if (line.find(" drained ") != line.npos) history.drained[member] = now();
     if (prints_log || line.find(" unexpected_exception ") != line.npos)
       std::cout << seconds(now()) << ' ' << member << line.substr(line.find(' ')) << std::endl;

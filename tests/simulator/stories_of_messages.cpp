@@ -137,8 +137,11 @@ void Clients::fan_out(const std::string& key) {
     for (int i = 0; i < 6; ++i) script.sends_to.push_back(key + "-to" + std::to_string(receivers++));
     start([this, key, script] { route(history_.add({Operation::Kind::post, key, script})); });
   }
-  sleep(2s);
+  sleep(1s);
+  start([this, key] { send(history_.add({Operation::Kind::message, key + "-other"})); });
+  sleep(1s);
   if (!history_.is_calm({began, now()})) return;
+  if (cluster_.stored_value(key + "-other").empty()) report("delivery_limit", key, "it delays another key");
   int deliveries = 0;
   bool has_rung = false;
   for (const Run& run : history_.runs) {

@@ -172,7 +172,10 @@ void Clients::call_actor(const std::string& name) {
   together(2, [&, key = "dapr/" + actor, end = now() + 400ms] {
     for (; now() < end; sleep(between(rng_, 0s, 50ms))) {
       const Id id = history_.add({Operation::Kind::post, key, {100ms, Script::Writes::nothing}}).id;
-      call({key, id}, {"PUT", "/v1.0/actors/" + actor + "/method/" + std::to_string(id)});
+      const Call& called =
+          call({key, id}, {"PUT", "/v1.0/actors/" + actor + "/method/" + std::to_string(id)});
+      if (!called.response.is_success() && history_.is_calm(called.span))
+        report("request_failed", key, called.response.body);
     }
   });
 }
