@@ -1,5 +1,6 @@
 """Every listed reply, and the timing and lifetime of connections, through real daemons: at the owner itself, and over two
 hops."""
+import pathlib
 import socket
 import struct
 import threading
@@ -215,7 +216,8 @@ class Timing(HttpCaseTest):
                 wait_until(lambda: used in self.app.ended, WAIT_SECONDS, "the app sees its connection end")
 
     def test_a_reply_that_the_client_does_not_read_waits_at_the_app(self):
-        size = 64 * 1024 * 1024
+        # Twice what the kernel can buffer for three connections. Newer kernels let one receive buffer grow to 32 MiB.
+        size = 2 * 3 * sum(int(pathlib.Path(f"/proc/sys/net/ipv4/tcp_{side}mem").read_text().split()[2]) for side in "rw")
         for way, port in self.each_way():
             with self.subTest(**way):
                 sent = []
