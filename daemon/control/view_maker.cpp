@@ -183,7 +183,7 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   view->tenure = tenure_;
   // A higher incarnation means that this node has refuted a report that it is suspect or dead.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) {
-    alone_since_ = std::max(alone_since_ + 1, net::wall_now().time_since_epoch().count());
+    alone_since_ = ++latest_since_;
     // Other members may have taken this node's keys meanwhile, even if the ring here has not changed.
     if (base.routes && routes::have_keys_that_stay(*base.routes)) ask_holders_again();
   }
@@ -245,9 +245,11 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
   for (const auto& row : rows) seen = std::max(seen, row.incarnation);
   const std::int64_t time = net::wall_now().time_since_epoch().count();
   tenure_ = std::make_shared<const ring::Tenure>(tenure_->after(*ring_, node.self(), time, seen));
-  if (!before || !std::ranges::includes(before->servers(), ring_->servers(), {}, &ring::Server::address,
-                                        &ring::Server::address))
-    alone_since_ = std::max({alone_since_ + 1, time, seen});
+  const bool has_joiner = !before || !std::ranges::includes(before->servers(), ring_->servers(), {},
+                                                            &ring::Server::address, &ring::Server::address);
+  // While this node's clock is behind, a key that returns gets its former tenure, and its old row would be valid.
+  if (has_joiner || std::max(time, seen) <= latest_since_) alone_since_ = ++latest_since_;
+  latest_since_ = std::max({latest_since_, time, seen});
   metrics_.ring_changes.add();
   obs::log(obs::Level::info, "ring_changed",
            {{"version", version},

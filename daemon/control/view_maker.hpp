@@ -103,8 +103,9 @@ class ViewMaker {
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // copied to View::tenure
   // Key state cached before this time (Unix ms) may have been changed by another member (View::alone_since).
   std::int64_t alone_since_ = 1;
-  std::int64_t incarnation_ = 0;  // this node's incarnation in last_
-  api::ViewPtr last_;             // the previous view
+  std::int64_t latest_since_ = 1;  // the highest of alone_since_ and of all times of tenures so far
+  std::int64_t incarnation_ = 0;   // this node's incarnation in last_
+  api::ViewPtr last_;              // the previous view
 };
 
 }  // namespace ringside::control

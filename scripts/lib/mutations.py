@@ -135,6 +135,8 @@ STATE_MUTATIONS = [
      "(!traffic->queue.waiting.empty() && handover == Handover::done)", "false"),
     ("a former owner does not name keys that reads run for", "key.cpp", "!run.reads_only || run.takes_turn", "!run.reads_only"),
     ("memory is never free again", "table.cpp", "bytes_ -= std::exchange(key.bytes, 0);", "key.bytes = 0;"),
+    ("a key that returns to a member with a slow clock has its old row", "../control/view_maker.cpp",
+     "<= latest_since_) alone_since_ = ++latest_since_;", "<= latest_since_) alone_since_ = latest_since_;"),
 ]
 
 # Faults in the placement of keys, also in daemon/keys.

@@ -34,7 +34,7 @@ def planted_files():
     """The text of each file that has faults, by its path from the root. A function has a copy of its body for each of its faults."""
     variants = collections.defaultdict(str)
     for number, (_, name, there, planted) in enumerate(FAULTS, 1):
-        path = f"daemon/keys/{name}"
+        path = os.path.normpath(f"daemon/keys/{name}")
         text = (ROOT / path).read_text()
         head, body = function_around(text, text.index(there))
         variants[path, head] += f"if (planted_fault == {number}) {{\n{body.replace(there, planted)}}} else "

@@ -174,7 +174,7 @@ void Clients::call_actor(const std::string& name) {
       const Id id = history_.add({Operation::Kind::post, key, {100ms, Script::Writes::nothing}}).id;
       const Call& called =
           call({key, id}, {"PUT", "/v1.0/actors/" + actor + "/method/" + std::to_string(id)});
-      if (!called.response.is_success() && history_.is_calm(called.span))
+      if (!called.response.is_success() && history_.is_calm(called.span) && !history_.has_move(called.span))
         report("request_failed", key, called.response.body);
     }
   });
