@@ -45,6 +45,10 @@ class Faults(StreamSteps, OwnMembers):
         staying, leaving = ([self.follow(key, host) for key in keys] for host in (a, b))
         for reader in staying + leaving:
             reader.expect(b"0")
+        self.create("large", b"\n" * 2_000_000)  # 12 MB as events
+        stalled = self.enterContext(socket.create_connection(("127.0.0.1", b.api_port), WAIT_SECONDS))
+        stalled.sendall(f"GET {path_of('large')}?offset=-1&live=sse HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        stalled.recv(1)
         b.daemon.kill(signal.SIGTERM)
         self.assertEqual(b.daemon.wait(WAIT_SECONDS - 5), 0)  # a request for a page would end by itself after 20 s
         for key, stayed, left in zip(keys, staying, leaving):

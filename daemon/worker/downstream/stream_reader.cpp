@@ -241,7 +241,9 @@ void StreamReaders::drain() {
   for (auto next = readers_.begin(); next != readers_.end();) {
     StreamReader& reader = *next++;
     if (!reader.until_ && reader.page_) reader.begin_response();
-    if (reader.until_ && !reader.page_ && reader.read_.mode == StreamReader::Mode::events) reader.finish();
+    if (!reader.until_ || reader.read_.mode != StreamReader::Mode::events) continue;
+    // A client that is behind would delay the exit. It resumes elsewhere, after its last complete event.
+    reader.page_ ? reader.abort() : reader.finish();
   }
 }
 
