@@ -3,6 +3,7 @@ import http.server
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -97,6 +98,15 @@ class ClusterTest(unittest.TestCase):
         host.start_daemon()
         wait_until(lambda: host.answers("/v1/livez"), 15, f"{name} answers", [host.daemon])
         return host
+
+    def redeploy(self, host):
+        host.daemon.kill(signal.SIGTERM)
+        self.assertEqual(host.daemon.wait(30), 0, host.daemon.tail())
+        host.app.kill(signal.SIGTERM)
+        host.app.wait()
+        host.start_app()
+        host.start_daemon()
+        self.cluster.wait_ready(host)
 
     def assert_logs(self, process, text):
         """The log has a thread of its own, so a line may appear later than the event that it reports."""

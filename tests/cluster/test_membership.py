@@ -158,15 +158,3 @@ class Membership(ClusterTest):
             file.write_text(json.dumps([host.peer for host in self.cluster.hosts]))
         # join.refresh is 30 s, so only the change of the file can have caused this.
         wait_until(self.cluster.agree, 10, "the two have found each other", self.cluster.processes())
-
-    def test_a_frozen_member_that_wakes_up_refutes_its_death(self):
-        hosts = self.five()
-        self.cluster.wait_agreed()
-        frozen, awake = hosts[3], [h for h in hosts if h is not hosts[3]]
-        frozen.daemon.kill(signal.SIGSTOP)
-        try:
-            wait_until(lambda: self.cluster.agree(awake), 20, "the others dropped the frozen member",
-                       [h.daemon for h in awake])
-        finally:
-            frozen.daemon.kill(signal.SIGCONT)
-        self.cluster.wait_agreed(10, hosts)

@@ -81,13 +81,7 @@ class Rolling(ClusterTest):
 
     def restart(self, hosts, load):
         for host in hosts:
-            host.daemon.kill(signal.SIGTERM)
-            self.assertEqual(host.daemon.wait(30), 0, host.daemon.tail())
-            host.app.kill(signal.SIGTERM)
-            host.app.wait()
-            host.start_app()
-            host.start_daemon()
-            self.cluster.wait_ready(host)
+            self.redeploy(host)
             self.go_on(load)
 
     def test_from_three_members_to_six_and_back_loses_and_repeats_nothing(self):

@@ -6,7 +6,6 @@ RINGSIDE_STATE_KEYS keys (500), at least RINGSIDE_STATE_REQUESTS requests (one r
 """
 import collections
 import os
-import signal
 import sys
 import unittest
 
@@ -34,7 +33,7 @@ class StateRolling(ClusterTest):
         self.go_on(load)
         while load.sent < max(REQUESTS, 2 * RATE):
             for host in self.cluster.hosts:
-                self.restart(host)
+                self.redeploy(host)
                 self.go_on(load)
         load.stop()
         requests = counts.read(self.folder / "record")
@@ -47,15 +46,6 @@ class StateRolling(ClusterTest):
         """Keeps the load for another second."""
         until = load.sent + RATE
         wait_until(lambda: load.sent >= until, 60, "a second's requests are sent")
-
-    def restart(self, host):
-        host.daemon.kill(signal.SIGTERM)
-        self.assertEqual(host.daemon.wait(30), 0, host.daemon.tail())
-        host.app.kill(signal.SIGTERM)
-        host.app.wait()
-        host.start_app()
-        host.start_daemon()
-        self.cluster.wait_ready(host)
 
 
 if __name__ == "__main__":
