@@ -54,5 +54,9 @@ if(RINGSIDE_SANITIZE)
     if(RINGSIDE_SANITIZE MATCHES "thread")
       add_compile_options(-Wno-tsan) # Asio's fences
     endif()
+  else()
+    # Most of the code comes from the headers of libraries. AddressSanitizer still checks each access there.
+    file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/unchecked.txt CONTENT "[{null,alignment,vptr,pointer-overflow,object-size,function}]\nsrc:/usr/*\n")
+    add_compile_options(-fsanitize-ignorelist=unchecked.txt "SHELL:-mllvm -fast-isel") # both shorten the build
   endif()
 endif()

@@ -169,8 +169,9 @@ def process_steps(options, groups):
     due = "(drawn or not nightly)"
     heavy = [name for name in groups if GROUPS[name].heavy and GROUPS[name].files]
     apart = heavy if len(heavy) > 1 else []  # they would all start at once, and overload the machine
-    yield pytest("release", without(left_out + apart), f"not data_plane and {due}", FILES_AT_ONCE)
-    yield pytest("release on epoll", without(left_out + apart), f"data_plane and {due}", FILES_AT_ONCE, RINGSIDE_NET_IO="epoll")
+    in_release = due if "both builds" in groups else f"{due} and (release_only or not sanitized)"
+    yield pytest("release", without(left_out + apart), f"not data_plane and {in_release}", FILES_AT_ONCE)
+    yield pytest("release on epoll", without(left_out + apart), f"data_plane and {in_release}", FILES_AT_ONCE, RINGSIDE_NET_IO="epoll")
     if apart:
         yield pytest("release heavy", [file for name in apart for file in selection.files_of(name)], due, HEAVY_FILES_AT_ONCE)
 

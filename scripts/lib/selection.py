@@ -43,6 +43,7 @@ GROUPS = {
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),
     "benchmarks": Group(BUILD + "tests/bench/ daemon/forward/ daemon/net/"),
     "epoll": Group("daemon/net/ daemon/worker/downstream/ daemon/worker/upstream/ tests/unit/net/"),
+    "both builds": Group(BUILD + "proto/ daemon/net/ daemon/worker/ tests/cluster/ tests/monkey/"),
     "fuzzing": Group(BUILD + "proto/ daemon/api/ daemon/config/ daemon/routes/ daemon/worker/request/ scripts/lib/fuzz tests/fuzz/"),
     "gossip": Group(BUILD + "daemon/swim/ daemon/ring/ daemon/sim/ proto/ringpop/ scripts/lib/budgets tests/sim/ tests/unit/sim/"),
     "slow simulations": Group("tests/unit/sim/ tests/unit/rooms/", heavy=True),
