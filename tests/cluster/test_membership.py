@@ -1,7 +1,6 @@
 """Daemons as real processes: they find each other, agree, remove dead members and accept returning ones."""
 import json
 import pathlib
-import signal
 import time
 
 from support import ClusterTest, metric, wait_until
