@@ -290,7 +290,8 @@ void check_history(History& history, const std::function<std::string(const std::
 
 void report_outdated(History& history, const Call& read, Span write, const std::string& writer,
                      const std::string& what) {
-  const std::string owner = read.response.field("ringside-owner");
+  const std::string owner =
+      read.response.field("ringside-served-by");  // the entry may have named a former one
   // A statement that has begun during the fault fails up to 3 s later, and the next try follows a pause.
   for (const auto& [fault, span] : history.faults)
     if (fault.is_of_store() && fault.kind != Fault::Kind::renewal && fault.hits(owner) &&

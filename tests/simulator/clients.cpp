@@ -50,7 +50,7 @@ void Clients::make_load() {
 
   // Some work matters most at the beginning of a fault.
   for (const Fault& fault : plan_.faults)
-    if (fault.is_planned() ? plan_.has(Work::busy_keys) : fault.is_of_store() && plan_.has(Work::rivals))
+    if (fault.is_planned() ? plan_.has(Work::busy_keys) : fault.is_of_store())
       start([this, fault] {
         sleep(fault.at - lead_time - now());
         const Task task = fault.is_planned() ? &Clients::keep_busy : &Clients::contend;

@@ -49,21 +49,24 @@ void print_shortened(Plan plan, const std::string& check, std::string report) {
 
 void measure_speed() {
   constexpr Duration load = Plan::load_ends - Plan::load_begins;
+  auto work = ~std::bitset<kinds_of_work>();
+  for (const Work kind : {Work::few_writes, Work::little_memory, Work::moving_shards})
+    work.reset(static_cast<std::size_t>(kind));
   std::vector<Outcome> runs;
   for (std::uint64_t seed = 1; seed <= 5; ++seed)
     runs.push_back(run_plan({.seed = seed,
                              .members = 5,
                              .workers = 2,
                              .keys = 30,
-                             .tasks_a_second = 22,
+                             .tasks_a_second = 15,
                              .network = {1ms, 1 << 20},
                              .store_latency = 1ms,
-                             .work = ~(1ULL << static_cast<int>(Work::few_writes))}));
+                             .work = work}));
   std::ranges::sort(runs, {}, &Outcome::real_for_load);
   const Outcome& median = runs[runs.size() / 2];
   std::cout << "5 members, " << median.requests / (load / 1s)
-            << " requests a second, all kinds of work: " << load / median.real_for_load
-            << " x faster than real time (median of 5)\n";
+            << " requests a second, all work but large values and moving shards: "
+            << load / median.real_for_load << " x faster than real time (median of 5)\n";
 }
 
 // Of all runs so far. A limit of real time would leave a busy machine with few seeds.

@@ -37,7 +37,7 @@ Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
   if (kind == join)
     fault.members.set(members++);
   else if (kind == power_loss || kind == split || kind == one_way_cut)
-    fault.members = 1 + rng.below(all - 1);
+    fault.members = rng.chance(1, 3) ? all & ~(1U << rng.below(members)) : 1 + rng.below(all - 1);
   else if (kind == renewal || (fault.is_of_store() && rng.chance(1, 3)))
     fault.members = all;
   else
@@ -80,6 +80,13 @@ Plan draw_plan(std::uint64_t seed) {
   if (rng.chance(1, 2))
     plan.work.reset(static_cast<std::size_t>(Work::moving_shards));  // it triples the threads
 
+  // Many apps use few features, and mostly read. Other work would overwrite an outdated value at once.
+  if (rng.chance(1, 3)) {
+    for (int i = 0; i < 2; ++i) plan.work &= rng.next();
+    for (const Work kind : {Work::long_turns, Work::few_writes, Work::busy_keys})
+      plan.work.set(static_cast<std::size_t>(kind));
+  }
+
   // A third of the seeds have only planned changes, because most is promised for those. The others mix
   // failures into them. A pause is the most common failure of real hosts.
   constexpr std::size_t planned = static_cast<std::size_t>(Fault::Kind::drain) + 1;
@@ -96,7 +103,7 @@ Plan draw_plan(std::uint64_t seed) {
     // The second of two faults often meets what the first has begun.
     if (!plan.faults.empty() && rng.chance(1, 2)) {
       const Fault& first = plan.faults.back();
-      fault.at = first.at + between(rng, 0s, 1s);
+      fault.at = first.at + between(rng, 0s, one_of<Duration>(rng, {50ms, 1s}));
       if (fault.is_silence() || fault.is_of_store()) fault.members = first.members;
     }
     plan.faults.push_back(fault);

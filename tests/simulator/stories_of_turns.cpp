@@ -51,7 +51,8 @@ void Clients::erase(const std::string& key) {
   for (const std::string& target : {value, stream}) {
     sleep(between(rng_, 0s, 3s));
     if (const Call& read = call({key}, {"GET", target}); read.response.is_success())
-      report_outdated(history_, read, erasure.span, erasure.response.field("ringside-owner"), "the erasure");
+      report_outdated(history_, read, erasure.span, erasure.response.field("ringside-served-by"),
+                      "the erasure");
   }
 }
 
@@ -63,7 +64,7 @@ void Clients::expire(const std::string& key) {
     const Call& read = call({key}, {"GET", "/v1/state/" + key});
     const Duration error = clock_error(history_, read.span);
     if (read.response.status == 404 && read.span.end < put.span.begin + 4s - error)
-      report_outdated(history_, read, put.span, put.response.field("ringside-owner"), "the PUT");
+      report_outdated(history_, read, put.span, put.response.field("ringside-served-by"), "the PUT");
     if (read.response.is_success() && read.span.begin > put.span.end + 4s + error)
       report("expired_value_read", key, "a value with a TTL of 4 s is still there");
   }
@@ -231,13 +232,13 @@ void Clients::fill_memory(const std::string& key) {
   get(key);
 }
 
-// Two clients keep the key in short turns for a second.
+// A writer and a reader keep the key in short turns for half a second.
 void Clients::keep_busy(const std::string& key) {
-  for (int i = 0; i < 2; ++i)
-    start([this, key, end = now() + 1s] {
-      while (now() < end &&
-             !route(history_.add({Operation::Kind::post, key, {between(rng_, 20ms, 60ms)}})).has_failed()) {
-      }
+  for (const auto kind : {Operation::Kind::post, Operation::Kind::get})
+    start([=, this, end = now() + 500ms] {
+      const auto writes = kind == Operation::Kind::get ? Script::Writes::nothing : Script::Writes::by_header;
+      while (now() < end)
+        if (route(history_.add({kind, key, {between(rng_, 20ms, 60ms), writes}})).has_failed()) return;
     });
 }
 
@@ -254,7 +255,7 @@ void Clients::begin_keys(const std::string& prefix) {
       const Call& put = call({key}, {"PUT", read.target, {}, "first"});
       if (!put.response.is_success()) return;
       if (const Call& after = call({key}, read); after.response.status == 404)
-        report_outdated(history_, after, put.span, put.response.field("ringside-owner"), "the PUT");
+        report_outdated(history_, after, put.span, put.response.field("ringside-served-by"), "the PUT");
     });
 }
 
