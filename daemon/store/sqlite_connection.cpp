@@ -140,6 +140,11 @@ Answer<SqliteConnection::ContentsAndMissing> SqliteConnection::read_contents(con
   const char* const sql = "SELECT *, 0 FROM ringside_store LIMIT 1";  // another format may have no generation
   if (has.parts.contains("ringside_store") && !execute(compile(sql), {}, identify)) return failure();
   auto missing = missing_parts(has, {"text", "BLOB", "next_message, key, slice"}, path_, expected);
+  // A store that is refused stays as it is. The last connection would otherwise merge the log that a crash has left.
+  std::error_code error;
+  const int keeps_log =
+      !missing && state_of(std::filesystem::canonical(path_, error).string() + "-wal").size > 0;
+  sqlite()->sqlite3_db_config(db(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, keeps_log, static_cast<int*>(nullptr));
   if (!missing) return std::move(missing).error();
   return std::pair(std::move(has), std::move(*missing));
 }

@@ -1,4 +1,5 @@
 """A store of an earlier format and a member with another protocol are refused."""
+import shutil
 import socket
 import sys
 
@@ -45,6 +46,18 @@ class EarlierStore:
 class File(EarlierStore, FileTest):
     def contents(self):
         return self.file.read_bytes()
+
+
+class FileOfAKilledMember(EarlierStore, FileTest):
+    def execute(self, statements):
+        """Leaves the changes in the log."""
+        with self.connect(self.folder / "open.db") as store:
+            store.executescript(f"PRAGMA journal_mode=WAL; {statements}")
+            for suffix in "", "-wal":
+                shutil.copy(f"{self.folder}/open.db{suffix}", f"{self.file}{suffix}")
+
+    def contents(self):
+        return [file.read_bytes() for file in (self.file, *self.folder.glob("state.db-wal"))]
 
 
 class Server(EarlierStore, ServerTest):
