@@ -144,24 +144,29 @@ class File final : public SqlStore, SqliteConnection {
     return list;
   }
 
-  // A search in each slice takes milliseconds in all, so the index by time is asked first whether any is needed.
+  // A search in each slice takes milliseconds in all, so the index by time is asked first which slices have alarms.
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     if (scan.of_messages) return scan_messages(scan, most);
     keys::AlarmPage page;
-    bool has_any = false;
+    keys::Slices with_alarms;
+    int found = 0;
+    const auto note_slice = [&](const ResultRow& row) {
+      with_alarms.set(static_cast<std::size_t>(keys::slice_of(key_of(row.text(0)))));
+      if (++found == most) with_alarms.set();  // there may be more
+    };
     if (!execute(cached("BEGIN"))) return failure();
-    bool is_good =
-        execute(cached(R"(SELECT 1 FROM ringside_state INDEXED BY ringside_state_alarm
-                                     WHERE alarm >= ?1 AND alarm < ?2 AND alarm > 0 LIMIT 1)"),
-                {millis(scan.from), millis(scan.until)}, [&](const ResultRow&) { has_any = true; });
+    bool is_good = execute(cached(R"(SELECT key FROM ringside_state INDEXED BY ringside_state_alarm
+                                     WHERE alarm >= ?1 AND alarm < ?2 AND alarm > 0 LIMIT ?3)"),
+                           {millis(scan.from), millis(scan.until), most}, note_slice);
+    const keys::Slices searched = scan.slices & with_alarms;
     const Statement& query =
         cached(R"(SELECT slice, key, alarm FROM ringside_state INDEXED BY ringside_state_due
                                        WHERE slice = ?1 AND (alarm, key) > (?2, ?3) AND alarm < ?4 AND alarm > 0
                                        ORDER BY alarm, key LIMIT ?5)");
     const keys::Alarm start{{}, scan.from};
     for (int slice = scan.after ? scan.after->slice : 0;
-         is_good && has_any && !page.last && std::cmp_less(slice, keys::slice_count); ++slice) {
-      if (!scan.slices[static_cast<std::size_t>(slice)]) continue;
+         is_good && found > 0 && !page.last && std::cmp_less(slice, keys::slice_count); ++slice) {
+      if (!searched[static_cast<std::size_t>(slice)]) continue;
       const keys::Alarm& after = scan.after && scan.after->slice == slice ? scan.after->alarm : start;
       is_good = execute(
           query,

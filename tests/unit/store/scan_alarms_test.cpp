@@ -36,11 +36,11 @@ TEST_CASE("the pages of a scan have each alarm of its slices and times once") {
   write(*store, alarms);
 
   std::size_t later_pages = 0;
-  for (int round = 0; round < 40; ++round) {
+  for (int round = 0; round < 80; ++round) {
     keys::AlarmScan scan{.from = rng.chance(1, 2) ? WallTime{} : now + Millis(rng.below(3)),
                          .until = now + Millis(1 + rng.below(4))};
     for (const keys::Slice slice : used) scan.slices[static_cast<std::size_t>(slice)] = rng.chance(2, 3);
-    const int most = 1 + static_cast<int>(rng.below(12));
+    const int most = 1 + static_cast<int>(rng.below(round < 40 ? 12 : 60));
     CAPTURE(round, most);
     do {
       const auto page = store->scan_alarms(scan, most);
