@@ -131,9 +131,10 @@ class Judge {
           return operation_of(*each).kind == Operation::Kind::get;
         };
         if (is_read(run) && is_read(other)) continue;
-        // A fault of the store gives no app two turns of a key.
+        // An app gets two turns of a key only if its own host has failed.
         const auto excuses = [&](const Fault& fault) {
-          return !fault.is_planned() && (run->host != other->host || !fault.is_of_store());
+          return !fault.is_planned() &&
+                 (run->host != other->host || (fault.hits(run->host) && !fault.is_of_store()));
         };
         if (history_.has_fault(both, excuses)) continue;
         const bool is_move =
@@ -248,8 +249,9 @@ class Judge {
   void check_served(const Call& call) {
     const std::string error = call.response.field("ringside-error");
     const bool is_late = call.caller != 0 && call.span.begin > history_.run(call.caller).span.end;
-    if (!call.has_failed() || call.client_left || call.may_fail || is_late || call.span.end == forever ||
-        history_.has_failure(call.span))
+    if (!call.has_failed() || call.client_left || call.may_fail || is_late) return;
+    if (history_.has_failure_of_members(call.span) ||
+        history_.has_fault(call.span, &Fault::is_of_store, store_healing_time))
       return;
     if (error == "deadlock" && call.caller != 0 && call.operation != 0) {
       if (history_.operation(call.operation).has_turn) return;  // the scripts of two keys may call each other

@@ -12,7 +12,7 @@ using std::to_string;
 // No queue gets long enough to excuse a failure. Reads have more room, so that they go on during a long turn.
 constexpr int tasks_per_key = 3, reads_per_key = 20;
 constexpr std::size_t keys_with_stream = 3;
-constexpr Time last_try = Plan::load_ends + 2 * healing_time;
+constexpr Time last_try = Plan::load_ends + 4 * healing_time;
 
 // Adds the data of each complete pair of events to `text`. Returns whether the stream is closed.
 bool take_events(std::string_view events, std::string& text, std::string& offset) {
@@ -39,24 +39,38 @@ Clients::Clients(const Plan& plan, History& history, Cluster& cluster)
     keys_.push_back("key" + to_string(i) + "-" + to_string(rng_.below(100)));
 }
 
+// A handover takes milliseconds, and some faults are short. So work that begins at random times seldom meets one.
+void Clients::meet_faults() {
+  const auto begin_at = [this](Time at, int count, Task story) {
+    for (int i = 0; i < count; ++i)
+      start([=, this, key = "story" + to_string(tasks_.size())] {
+        sleep(at - now());
+        (this->*story)(key);
+      });
+  };
+  bool follows_failure = false;
+  for (const Fault& fault : plan_.faults) {
+    if (fault.is_of_store()) begin_at(fault.at, 3, &Clients::contend);
+    if (fault.is_planned() && plan_.has(Work::busy_keys)) {
+      begin_at(fault.at - 200ms, 3, &Clients::keep_busy);
+      begin_at(fault.at - 3 * plan_.store_latency - 6 * plan_.network.latency, 1, &Clients::begin_keys);
+    }
+    follows_failure |= !fault.is_planned();
+    if (follows_failure) continue;  // the remaining stories check only what a planned change promises
+    if (plan_.has(Work::stay) || plan_.has(Work::learn))
+      begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
+    if (RINGSIDE_DAPR && plan_.has(Work::actors)) begin_at(fault.at - 200ms, 6, &Clients::call_actor);
+  }
+}
+
 void Clients::make_load() {
-  meet_planned_changes();
+  meet_faults();
   for (const std::string& key : std::span(keys_).first(plan_.has(Work::streams) ? keys_with_stream : 0)) {
     call({key}, {"PUT", "/v1/stream/" + key, {{"content-type", "text/plain"}}});
     history_.streams[key];
     start([this, key] { produce(key); });
     for (int i = 0; i < 2; ++i) readers_.push_back(&spawn([this, key] { follow(key); }));
   }
-
-  // Some work matters most at the beginning of a fault.
-  for (const Fault& fault : plan_.faults)
-    if (fault.is_planned() ? plan_.has(Work::busy_keys) : fault.is_of_store())
-      start([this, fault] {
-        sleep(fault.at - lead_time - now());
-        const Task task = fault.is_planned() ? &Clients::keep_busy : &Clients::contend;
-        for (int i = 0; i < 3; ++i) start(std::bind_front(task, this, "story" + to_string(tasks_.size())));
-        if (fault.is_planned()) begin_keys("story" + to_string(tasks_.size()));
-      });
 
   struct Choice {
     Task task;
@@ -68,6 +82,7 @@ void Clients::make_load() {
   };
   offer(true, 40, {&Clients::post, false});
   offer(true, plan_.has(Work::few_writes) ? 200 : 40, {&Clients::get, false});
+  offer(plan_.has(Work::long_turns), plan_.has(Work::few_writes) ? 20 : 4, {&Clients::watch_job, true});
   offer(plan_.has(Work::queues), 2, {&Clients::queue_up, true});
   for (const Task task : {&Clients::write_in_reads, &Clients::overwrite_unseen,
                           &Clients::repeat_with_other_body, &Clients::upgrade})
@@ -229,12 +244,16 @@ void Clients::repeat(const std::string& key) {
   send_once();
 }
 
+const Call& Clients::read_state(const std::string& key) {
+  const Id read = history_.add({Kind::state_get, key, {.writes = Script::Writes::nothing}}).id;
+  return call({key, read}, {"GET", "/v1/state/" + key});
+}
+
 // A change from outside would void a running turn, so the PUT has keys of its own.
 void Clients::read_and_put(const std::string& key_with_turns) {
   const bool puts = rng_.chance(1, 2);
   const std::string key = puts ? "put-" + key_with_turns : key_with_turns, target = "/v1/state/" + key;
-  const Id read = history_.add({Kind::state_get, key, {.writes = Script::Writes::nothing}}).id;
-  const Call& got = call({key, read}, {"GET", target});
+  const Call& got = read_state(key);
   if (!puts || got.has_failed()) return;
 
   const Id put = history_.add({Kind::state_put, key}).id;

@@ -19,8 +19,8 @@ class Clients {
   void finish_streams();
 
  private:
-  static constexpr Duration lead_time = 200ms;  // some work begins this long before a fault
   using Task = void (Clients::*)(const std::string& key);
+  void meet_faults();
   void start(std::function<void()>);
   Call& call(Call, const HttpMessage&, Duration patience = 70s);
   // Repeats the request until the response is no failure of the cluster, or until that should have healed.
@@ -45,6 +45,7 @@ class Clients {
   void contend(const std::string& key);
   void repeat_after_rival(const std::string& key);
   void fill_memory(const std::string& key);
+  void watch_job(const std::string& key);
   void keep_busy(const std::string& key);
   void begin_keys(const std::string& prefix);
   void await_append(const std::string& key);
@@ -54,6 +55,7 @@ class Clients {
   void route_or_leave(const Operation&);
   void get(const std::string& key);
   void repeat(const std::string& key);
+  const Call& read_state(const std::string& key);
   void read_and_put(const std::string& key);
   void send_message(const std::string& key);
   void produce(const std::string& key);
@@ -61,7 +63,6 @@ class Clients {
   void follow(const std::string& key);
 
   // Stories about where a key is served (stories_of_placement.cpp).
-  void meet_planned_changes();
   void stay(const std::string& key);
   void learn(const std::string& key);
   void learn_twice(const std::string& key);

@@ -201,6 +201,12 @@ void Cluster::play(Fault fault) {
   span.end = now();
 }
 
+void Cluster::end_lasting_faults() {
+  for (const auto& [fault, span] : history_.faults)
+    for (Member& member : members_)
+      if (fault.lasts == forever && fault.members[member.index]) end(member, fault);
+}
+
 bool Cluster::is_spared(const Member& member, const Fault& fault) const {
   if (fault.kind == Fault::Kind::join) return false;
   if (!member.runs()) return true;

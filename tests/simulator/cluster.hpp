@@ -15,6 +15,7 @@ class Cluster {
   // Blocks from the beginning of the fault to its end. A member is spared if an earlier fault has stopped it, or if it
   // is the last one.
   void play(Fault);
+  void end_lasting_faults();  // starts the members again that a fault has stopped for good
   // Stops all daemons with SIGTERM, and waits for their exit.
   void stop();
 

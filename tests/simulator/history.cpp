@@ -50,10 +50,9 @@ Call& History::call(Call about, Endpoint to, const HttpMessage& request, Duratio
   return made;
 }
 
-bool History::has_fault(Span span, const std::function<bool(const Fault&)>& is_such) const {
+bool History::has_fault(Span span, const std::function<bool(const Fault&)>& is_such, Duration healing) const {
   return std::ranges::any_of(faults, [&](const Played& each) {
-    return is_such(each.fault) &&
-           span.overlaps({each.span.begin, never_healed ? forever : each.span.end + healing_time});
+    return is_such(each.fault) && span.overlaps({each.span.begin, each.span.end + healing});
   });
 }
 

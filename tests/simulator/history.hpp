@@ -87,6 +87,10 @@ struct Violation {
   std::string text;
 };
 
+// How long after its last fault a cluster may take to serve all keys again.
+inline constexpr Duration healing_time = 60s;
+inline constexpr Duration store_healing_time = 10s;  // the same after a fault of the store
+
 struct History {
   struct Played {
     Fault fault;
@@ -107,7 +111,8 @@ struct History {
   Call& call(Call, Endpoint, const HttpMessage& request, Duration patience = 70s);
 
   // Whether such a fault was in effect during the span, or so shortly before that the cluster may not have healed.
-  [[nodiscard]] bool has_fault(Span, const std::function<bool(const Fault&)>&) const;
+  [[nodiscard]] bool has_fault(Span, const std::function<bool(const Fault&)>&,
+                               Duration healing = healing_time) const;
   [[nodiscard]] bool has_failure(Span) const;  // any fault but a planned change
   [[nodiscard]] bool is_calm(Span) const;      // no fault at all
   // Whether some member has changed its ring during the span, or within a second of it.
@@ -129,10 +134,6 @@ struct History {
   std::map<std::string, Time> drained;                     // when each member has last finished a drain
   std::map<std::string, std::string> rings;                // the checksum of each member's present ring
   std::vector<Violation> violations;
-  bool never_healed = false;  // then the effect of each fault lasts, and later failures say nothing new
 };
-
-// How long after its last fault a cluster may take to serve all keys again.
-inline constexpr Duration healing_time = 60s;
 
 }  // namespace ringside::simulator

@@ -118,10 +118,11 @@ std::string HttpMessage::outcome() const {
   return std::to_string(status) + (error.empty() ? "" : " " + error);
 }
 
-HttpMessage fetch(Endpoint to, const HttpMessage& request, Duration patience) {
+HttpMessage fetch(Endpoint to, const HttpMessage& request, Duration patience, Duration stall) {
   Connection connection(new_socket(), now() + patience);
   connection.connect(to);
   connection.write(request.method + " " + request.target + " HTTP/1.1\r\nhost: localhost\r\n", request);
+  if (stall > 0s) sleep(stall);
   HttpMessage response = connection.read(HTTP_RESPONSE);
   if (response.status == 101) connection.write({"\x88\x80\0\0\0\0", 6});  // a close frame (RFC 6455 5.5.1)
   return response;

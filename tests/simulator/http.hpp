@@ -23,7 +23,8 @@ struct HttpMessage {
 };
 
 // Sends a request on a new connection. Returns as much of the response as has come within `patience`.
-HttpMessage fetch(Endpoint, const HttpMessage& request, Duration patience);
+// The client reads nothing during `stall`.
+HttpMessage fetch(Endpoint, const HttpMessage& request, Duration patience, Duration stall = {});
 
 // Serves each connection with a thread of its own. Never returns.
 void serve_http(std::uint16_t port, const std::function<HttpMessage(const HttpMessage&)>& handler);

@@ -79,6 +79,8 @@ Duration processor_time() {
 // Returns whether all seeds have passed.
 bool run_seeds(const Options& options) {
   const std::set<std::string> known = known_failures();
+  if (!options.find.empty() && !known.contains(options.find))
+    throw std::runtime_error("--find: tests/simulator/known_failures.txt does not list " + options.find);
   const Instant began = Clock::now();
   const auto is_over = [&](std::uint64_t done) {
     if (options.seconds > 0 && processor_time() >= std::chrono::seconds(options.seconds)) return true;
@@ -96,7 +98,7 @@ bool run_seeds(const Options& options) {
     if (options.traces) std::cout << "trace of seed " << plan.seed << ": " << hex(outcome.trace, 16) << '\n';
     for (const auto& [check, report] : outcome.violations) {
       seeds_of[check].push_back(plan.seed);
-      if (options.find.empty() ? known.contains(check) : check != options.find) continue;
+      if (known.contains(check) && check != options.find) continue;
       std::cout << "seed " << plan.seed << " violates " << check << ' ' << report.substr(0, report.find('\n'))
                 << '\n';
       if (options.log)
@@ -127,7 +129,7 @@ int main(int argc, char** argv) try {
   add("seed", po::value(&options.seed), "the first seed (1)");
   add("count", po::value(&options.count), "run at most this many seeds (1, or no limit with --seconds)");
   add("seconds", po::value(&options.seconds), "begin no seed after this much processor time");
-  add("find", po::value(&options.find), "stop only at this check, even if it is known to fail");
+  add("find", po::value(&options.find), "stop also at this check, which is known to fail");
   add("go-on", po::bool_switch(&options.goes_on), "go on after a seed that has failed");
   add("brief", po::bool_switch(&options.brief), "print only one line for a failure");
   add("log", po::bool_switch(&options.log), "print the members' logs, and a failure with all its faults");

@@ -26,6 +26,24 @@ T one_of(Rng& rng, std::initializer_list<T> choices) {
   return choices.begin()[rng.below(choices.size())];
 }
 
+// Most is promised for planned changes, and much while only the store fails. So half of the seeds have nothing worse.
+std::vector<Fault::Kind> draw_kinds(Rng& rng) {
+  using enum Fault::Kind;
+  using Range = std::pair<Fault::Kind, Fault::Kind>;
+  constexpr Range planned{join, drain}, of_store{slow_store, renewal}, failures{kill, renewal};
+  const auto draw = [&rng](Range range) {
+    const auto first = static_cast<std::uint64_t>(range.first),
+               last = static_cast<std::uint64_t>(range.second);
+    return static_cast<Fault::Kind>(first + rng.below(last - first + 1));
+  };
+  const Range further = one_of(rng, {planned, planned, of_store, failures, failures, failures});
+  std::vector kinds{draw(planned)};
+  if (further == failures && rng.chance(1, 3))
+    kinds.push_back(pause);  // the most common failure of real hosts
+  for (auto left = 1 + rng.below(3); left > 0; --left) kinds.push_back(draw(further));
+  return kinds;
+}
+
 // `members` counts those that join.
 Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
   using enum Fault::Kind;
@@ -87,15 +105,7 @@ Plan draw_plan(std::uint64_t seed) {
       plan.work.set(static_cast<std::size_t>(kind));
   }
 
-  // A third of the seeds have only planned changes, because most is promised for those. The others mix
-  // failures into them. A pause is the most common failure of real hosts.
-  constexpr std::size_t planned = static_cast<std::size_t>(Fault::Kind::drain) + 1;
-  const bool has_failures = rng.chance(2, 3);
-  std::vector<Fault::Kind> kinds{static_cast<Fault::Kind>(rng.below(planned))};
-  if (has_failures && rng.chance(1, 3)) kinds.push_back(Fault::Kind::pause);
-  for (auto left = 1 + rng.below(3); left > 0; --left)
-    kinds.push_back(static_cast<Fault::Kind>(has_failures ? planned + rng.below(Fault::kinds - planned)
-                                                          : rng.below(planned)));
+  const std::vector<Fault::Kind> kinds = draw_kinds(rng);
   std::size_t members = plan.members;
   for (auto left = rng.below(13); left > 0; --left) {
     const Fault::Kind kind = kinds[rng.below(kinds.size())];

@@ -44,14 +44,19 @@ class Director {
     clients_.make_load();
     for (Thread* fault : faults) Scheduler::get().join(*fault);
 
+    bool has_healed = within(healing_time, &Director::unhealed);
+    if (!has_healed) {  // that may be a known failure, which must not suspend the other checks
+      for (auto& [fault, span] : history_.faults)
+        if (!fault.is_planned() && !fault.is_of_store()) span.end = now();  // its effect has lasted until now
+      cluster_.end_lasting_faults();
+      has_healed = within(healing_time, &Director::unhealed);
+    }
     bool has_settled = false;
-    if (within(healing_time, &Director::unhealed)) {
+    if (has_healed) {
       clients_.await_work();
       has_settled = within(delivery_time, &Director::undelivered);
       clients_.finish_streams();
       if (has_settled) within(idle_time, &Director::leak);
-    } else {
-      history_.never_healed = true;
     }
     cluster_.stop();
     check_history(

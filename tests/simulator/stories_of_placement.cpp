@@ -33,23 +33,6 @@ bool is_drained(const History& history, const std::string& member, Time since) {
 
 }  // namespace
 
-// A handover takes milliseconds, so work that begins at random times seldom meets one.
-void Clients::meet_planned_changes() {
-  const auto begin_at = [this](Time at, int count, Task story) {
-    for (int i = 0; i < count; ++i)
-      start([=, this, key = "moved" + std::to_string(tasks_.size())] {
-        sleep(at - now());
-        (this->*story)(key);
-      });
-  };
-  for (const Fault& fault : plan_.faults) {
-    if (!fault.is_planned()) break;  // a failure suspends the checks of these stories
-    if (plan_.has(Work::stay) || plan_.has(Work::learn))
-      begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
-    if (RINGSIDE_DAPR && plan_.has(Work::actors)) begin_at(fault.at - 200ms, 6, &Clients::call_actor);
-  }
-}
-
 // Several clients begin the key at once, and the app refuses some of them.
 void Clients::stay(const std::string& key) {
   for (auto others = rng_.below(3); others > 0; --others)

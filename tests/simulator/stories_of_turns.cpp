@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "daemon/worker/state/stored_response.hpp"
+#include "tests/simulator/app.hpp"
 #include "tests/simulator/checks.hpp"
 #include "tests/simulator/clients.hpp"
 
@@ -232,6 +233,14 @@ void Clients::fill_memory(const std::string& key) {
   get(key);
 }
 
+// One client starts a long job, and another one polls for its result.
+void Clients::watch_job(const std::string& key) {
+  const Operation& job = history_.add({Operation::Kind::post, key, {between(rng_, 1s, 6s)}});
+  Thread& starter = spawn([&] { route(job); });
+  while (!Scheduler::get().join(starter, now() + between(rng_, 0s, 2s))) read_state(key);
+  read_state(key);
+}
+
 // A writer and a reader keep the key in short turns for half a second.
 void Clients::keep_busy(const std::string& key) {
   for (const auto kind : {Operation::Kind::post, Operation::Kind::get})
@@ -244,7 +253,6 @@ void Clients::keep_busy(const std::string& key) {
 
 // New keys get their first value at short intervals, so that a change of the ring finds some rows being read.
 void Clients::begin_keys(const std::string& prefix) {
-  sleep(lead_time - 3 * plan_.store_latency - 6 * plan_.network.latency);
   for (int i = 0; i < 20; ++i, sleep((plan_.store_latency + 2 * plan_.network.latency) / 6))
     start([this, key = prefix + "-" + std::to_string(i)] {
       const HttpMessage read{"GET", "/v1/state/" + key};
@@ -259,11 +267,13 @@ void Clients::begin_keys(const std::string& prefix) {
     });
 }
 
-// A reader waits at a stream to which nobody appends.
+// A reader waits at a stream to which nobody appends, or stops reading. Neither may delay the exit of a member.
 void Clients::await_append(const std::string& key) {
   const std::string stream = "/v1/stream/" + key;
-  if (call({key}, {"PUT", stream, {{"content-type", "text/plain"}}}).response.is_success())
-    call({.key = key, .client_left = true}, {"GET", stream + "?offset=-1&live=sse"}, 30s);
+  const bool stalls = rng_.chance(1, 2);
+  const std::string lines(stalls ? 4000 : 0, '\n');  // as events they exceed a small window
+  if (call({key}, {"PUT", stream, {{"content-type", "text/plain"}}, lines}).response.is_success())
+    fetch({cluster_.entry().ip, api_port}, {"GET", stream + "?offset=-1&live=sse"}, 30s, stalls ? 30s : 0s);
 }
 
 }  // namespace ringside::simulator

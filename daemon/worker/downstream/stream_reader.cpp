@@ -243,7 +243,7 @@ void StreamReaders::drain() {
     if (!reader.until_ && reader.page_) reader.begin_response();
     if (!reader.until_ || reader.read_.mode != StreamReader::Mode::events) continue;
     // A client that is behind would delay the exit. It resumes elsewhere, after its last complete event.
-    reader.page_ ? reader.abort() : reader.finish();
+    reader.page_ || reader.client_.reply_backlog() > 0 ? reader.abort() : reader.finish();
   }
 }
 
