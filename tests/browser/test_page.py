@@ -447,7 +447,3 @@ class Changes(ClusterTest):
                 client.join()
         for name in ("page-light.png", "page-dark.png"):
             self.assertLess((folder / name).stat().st_size, PICTURE_BYTES, name)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -7,9 +7,8 @@ import signal
 import socket
 import shutil
 import subprocess
-import unittest
 
-from support import BINARY, ECHO, ClusterTest, fetch, free_port, route, run, wait_until
+from support import ECHO, ClusterTest, fetch, free_port, route, run, wait_until
 
 CUT = b"POST /v1/route/user:1/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nonly"
 TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
@@ -134,8 +133,3 @@ class AccessLog(ClusterTest):
         self.assertEqual(len(made), 3)
         for each in made:
             self.assertRegex(each, r"^00-[0-9a-f]{32}-[0-9a-f]{16}-00$")
-
-
-if __name__ == "__main__":
-    assert BINARY.exists()
-    unittest.main()

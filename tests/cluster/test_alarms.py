@@ -9,7 +9,6 @@ import os
 import sqlite3
 import threading
 import time
-import unittest
 
 import pytest
 
@@ -150,7 +149,3 @@ class Burst(ClusterTest):
         wait_until(lambda: not left.get("/v1/alarms?limit=1").json()["alarms"], WAIT_SECONDS + MANY / 500, "no alarm is left", [left.daemon])
         self.assertEqual(sql(self.folder, "SELECT value, count(*) FROM ringside_state GROUP BY value"), f"1|{MANY}")
         self.assertLessEqual(max(app.most for app in apps), 64)
-
-
-if __name__ == "__main__":
-    unittest.main()

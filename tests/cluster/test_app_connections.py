@@ -15,7 +15,6 @@ import socket
 import struct
 import threading
 import time
-import unittest
 
 import pytest
 
@@ -434,7 +433,3 @@ class ConnectErrors(ClusterTest):
         self.assertLess(cpu_seconds(host.daemon.pid) - before, 0.3)
         self.assertEqual((answer.status, answer["Ringside-Executed"]), (503, "no"))
         self.assertIn("symbolic links", answer.json()["detail"])
-
-
-if __name__ == "__main__":
-    unittest.main()

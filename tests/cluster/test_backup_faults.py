@@ -11,7 +11,6 @@ import subprocess
 import sys
 import threading
 import time
-import unittest
 
 import pytest
 
@@ -173,7 +172,3 @@ class File(Faults, Files, StoreTest):
 
 class Server(Faults, Databases, StoreTest):
     pass
-
-
-if __name__ == "__main__":
-    unittest.main()

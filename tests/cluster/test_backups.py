@@ -6,7 +6,6 @@ import shutil
 import signal
 import subprocess
 import time
-import unittest
 
 import pytest
 
@@ -448,7 +447,3 @@ class Server(WholeStores, SingleKeys, Databases, OwnMembers):
         self.restart(self.a)
         self.assertEqual(stream(self.a, "k", "POST", b"new;last", **producer(0)).status, 200)
         self.assertEqual([self.content("k", offset) for offset in (kept, lost)], [b"new;last", GONE])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -341,7 +341,3 @@ class Explain(unittest.TestCase):
         self.assertRegex(said, r"learns    nothing  from \{header:Location.* is not there\nlearns    talk:6 ")
         said = self.explain("/tasks", "--response", 'HTTP/1.1 404 Not Found\n\n{"talk": 5}')[1]
         self.assertIn("learns    nothing  from talk:{json:/talk}: the status is an error\n", said)
-
-
-if __name__ == "__main__":
-    unittest.main()

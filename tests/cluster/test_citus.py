@@ -5,7 +5,6 @@ import contextlib
 import signal
 import subprocess
 import time
-import unittest
 
 import pytest
 
@@ -399,7 +398,3 @@ class Growth(OnCitus):
         self.start(self.database.store())
         self.assertCountEqual([each["key"] for each in self.entry.get("/v1/alarms").json()["alarms"]], OTHERS)
         self.assertEqual({self.post(key, "first")["Ringside-Repeat"] for key in OTHERS}, {"replayed"})
-
-
-if __name__ == "__main__":
-    unittest.main()

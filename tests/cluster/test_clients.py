@@ -184,7 +184,3 @@ class Clients(SharedClusterTest):
         # node opens twice as many connections as it has active requests.
         opened = metric(self.a, "ringside_client_connections_accepted_total") - before
         self.assertLess(opened, 200, "connections were not kept")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -294,7 +294,3 @@ class Hosts(ClusterTest):
         code, output, _ = run("run", "--app-id", "shop", "--listen-dapr", f"127.0.0.1:{port}", "--state", "--workers", "1", "--",
                               sys.executable, "-c", script, timeout=30, env=environment)
         self.assertEqual((code, output.strip().splitlines()[-1]), (0, f"{port} {port} shop True"))
-
-
-if __name__ == "__main__":
-    unittest.main()

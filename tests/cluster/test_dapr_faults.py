@@ -8,7 +8,6 @@ import socket
 import socketserver
 import subprocess
 import threading
-import unittest
 
 import pytest
 
@@ -542,7 +541,3 @@ class StaleInstances(Sidecar):
         self.call(moved)
         app.config = self.app.config
         self.wait(lambda: self.app.got("DELETE"), "the former host deactivates the actor")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -170,7 +170,3 @@ class Import(ClusterTest):
         source = f"dapr-{server.url}"
         self.assert_problems(self.take_over(source), {"shop||Cart||1||b": "base64"})
         self.assert_problems(self.take_over(source.replace("ringside:", "reader:")), {"source 1": "row-level security", "shop": "no actor"})
-
-
-if __name__ == "__main__":
-    unittest.main()

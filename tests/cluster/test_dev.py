@@ -233,7 +233,3 @@ class Dev(unittest.TestCase):
             read(0.1)
         self.assertEqual(os.waitpid(pid, os.WNOHANG)[0], pid, f"seed {seed}: {shown[-3000:]!r}")
         self.assertEqual([p for p in pids if alive(p)], [], f"seed {seed}")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -164,7 +164,3 @@ class StreamedAnswers(ClusterTest):
         answers = self.ask_in_all_ways(self.entry)
         self.entry.daemon.kill(signal.SIGTERM)
         self.check_cut(answers)
-
-
-if __name__ == "__main__":
-    unittest.main()

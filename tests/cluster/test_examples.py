@@ -324,7 +324,3 @@ class Visitor:
     def wait_for(self, *messages):
         wait_until(lambda: len(self.messages) >= len(messages), WAIT_SECONDS, f"{messages} have come, not only {self.messages}")
         self.test.assertEqual(self.messages, list(messages))
-
-
-if __name__ == "__main__":
-    unittest.main()

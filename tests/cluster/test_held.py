@@ -5,7 +5,6 @@ import asyncio
 import os
 import signal
 import threading
-import unittest
 
 import pytest
 
@@ -142,7 +141,3 @@ class Held(ClusterTest):
         b.daemon.kill(signal.SIGTERM)
         wait_until(lambda: len(a.held_by.held) == 10, WAIT_SECONDS, "all of them wait at a", [a.daemon])
         self.assertEqual(waiting.ended, [])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -5,7 +5,6 @@ A load cannot be taken back, so each test has a cluster of its own.
 import asyncio
 import collections
 import time
-import unittest
 
 from placed import WAIT_SECONDS, add_host, for_each, reply
 from support import ClusterTest
@@ -150,7 +149,3 @@ class HostsWithRoom(ClusterTest):
         self.assertEqual(apps(a, "/sessions", 2, {}), ["a"] * 2)
         self.assertEqual(apps(b, "/files", 2, {}), ["b"] * 2)
         self.assertEqual(apps(c, "/sessions", 8, {"Accept": "text/event-stream"}), ["c"] * 8)
-
-
-if __name__ == "__main__":
-    unittest.main()

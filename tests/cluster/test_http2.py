@@ -78,7 +78,3 @@ class Http2(SharedClusterTest):
                                   capture_output=True, text=True, timeout=60, check=False)
             self.assertRegex(done.stdout, r"2000 succeeded, 0 failed, 0 errored", done.stdout + done.stderr)
             self.assertRegex(done.stdout, re.compile(r"status codes: 2000 2xx"))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,7 +1,6 @@
 """Every listed request through real daemons: in one write, in single bytes (those over 4 KiB cut at 64 places), and behind a
 valid request on the same connection; at the owner itself, and over two hops; on both listeners."""
 import itertools
-import unittest
 
 import pytest
 
@@ -145,7 +144,3 @@ class Requests(HttpCaseTest):
                     (client.send_cut if cut else client.send)(preface)
                     self.assertEqual(client.exactly(9)[3], 4, "the first frame is SETTINGS")
         self.check_nothing_taken()
-
-
-if __name__ == "__main__":
-    unittest.main()

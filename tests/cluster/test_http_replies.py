@@ -4,7 +4,6 @@ import pathlib
 import socket
 import struct
 import threading
-import unittest
 
 import pytest
 
@@ -277,7 +276,3 @@ class Timing(HttpCaseTest):
                 self.assertEqual(client.reply()[0], 400)
                 self.assertEqual(client.rest(), b"")
                 self.assertEqual(self.app.taken(), [])
-
-
-if __name__ == "__main__":
-    unittest.main()

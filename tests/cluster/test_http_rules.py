@@ -2,7 +2,6 @@
 the owner itself and over two hops. A number means: refused with this status, and nothing reached the app. Otherwise the row has
 what the app must receive: the start of its head, fields with their values (None: absent), and the body as on the wire."""
 import re
-import unittest
 
 import pytest
 
@@ -238,7 +237,3 @@ class Rules(HttpCaseTest):
                 self.app.reset(own)
                 client.send(keyed(get()))
                 self.assertEqual(client.reply()[1][b"date"], [b"Sun, 06 Nov 1994 08:49:37 GMT"])
-
-
-if __name__ == "__main__":
-    unittest.main()

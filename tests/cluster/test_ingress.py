@@ -100,7 +100,3 @@ class KeysOfClients(ClusterTest):
         self.cluster.start()
         self.assertEqual(fetch(port, "/echo/else", headers={"Ringside-Key": "k"}).status, 200)
         self.assertEqual(fetch(port, "/echo/else").status, 400)
-
-
-if __name__ == "__main__":
-    unittest.main()

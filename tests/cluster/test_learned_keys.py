@@ -9,7 +9,6 @@ import http.client
 import json
 import os
 import time
-import unittest
 import uuid
 
 import pytest
@@ -365,7 +364,3 @@ class Many(ClusterTest):
         self.assertEqual((unkept.status, unkept["Ringside-Error"]), (502, "app_error"))
         self.assertEqual([ask(host, f"/files/{key}", location(keys[0])).status for key in (keys[0], keys[-1], "unknown")], [200] * 3)
         self.assertEqual(placed([host]), MOST_KEYS)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -173,7 +173,3 @@ class Names(unittest.TestCase):
         done = subprocess.run(["nsenter", f"--target={self.holder.pid}", "--net", "bash", "-c", f": </dev/tcp/{ADDRESS}/7601"],
                               capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

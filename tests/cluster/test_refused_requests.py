@@ -142,7 +142,3 @@ class StoredResponses(TwoHosts):
     @unittest.skipUnless(programs(), "PostgreSQL is not installed")
     def test_the_limit_lasts_after_an_eviction_and_a_move_with_postgresql(self):
         self.check_limit_lasts(self.enterContext(new_server(fsync=False)).store())
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -9,7 +9,6 @@ import os
 import random
 import sys
 import threading
-import unittest
 
 import pytest
 
@@ -113,7 +112,3 @@ class Repeats(ClusterTest):
         self.assertEqual(different, [])
         self.assertEqual(counts, [len(range(key, REQUESTS, KEYS)) for key in range(len(counts))])
         self.assertGreater(kills, 1)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,7 +4,6 @@ import http.server
 import socket
 import subprocess
 import threading
-import unittest
 
 import pytest
 
@@ -64,7 +63,3 @@ class Bodies(ClusterTest):
         port = free_port()
         self.start("--listen-dapr", f"127.0.0.1:{port}", "--app-id", "shop", "--state-store", f"file:{self.folder}/state.db")
         self.assertEqual(self.break_body(port, "/v1.0/invoke/shop/method/upload"), (400, "maybe"))
-
-
-if __name__ == "__main__":
-    unittest.main()

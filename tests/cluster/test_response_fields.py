@@ -1,7 +1,6 @@
 """Each Ringside-* field of an app's response has its effect, or causes an error or a warning that names it."""
 import json
 import threading
-import unittest
 
 import pytest
 
@@ -224,7 +223,3 @@ class FailingAlarms(TwoHosts):
         host = self.start_alone(lambda *_: ({"Location": "https://shop.example/alarm"}, b"", 301))
         state(host, "auction", "PUT", b"open", Ringside_Alarm="1ms")
         self.assert_logs(host.daemon, 'key=auction path=/alarm cause="status 301, a redirect to https://shop.example/alarm" remedy=')
-
-
-if __name__ == "__main__":
-    unittest.main()

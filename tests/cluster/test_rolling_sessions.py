@@ -8,7 +8,6 @@ import random
 import signal
 import threading
 import time
-import unittest
 
 from support import ClusterTest, fetch, free_port, wait_until
 from test_sessions import App, Browser
@@ -112,7 +111,3 @@ class RollingRestart(ClusterTest):
             users.join()
         self.assertEqual(self.lost, [])
         self.assertGreater(self.ended, COUNT)
-
-
-if __name__ == "__main__":
-    unittest.main()

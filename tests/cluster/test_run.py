@@ -482,7 +482,3 @@ class Run(unittest.TestCase):
             code, out, err = run(*words, env=self.environment())
             self.assertEqual((code, out), (2, ""), err)
             self.assertIn(text, err)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,7 +4,6 @@ import http.server
 import json
 import pathlib
 import threading
-import unittest
 
 import pytest
 
@@ -168,7 +167,3 @@ class Scatter(ClusterTest):
             refused = self.ask(host, **{"path": "/", **fields})
             self.assertEqual((refused.status, refused.json()["code"]), (400, "bad_request"))
             self.assertIn(named, refused.json()["detail"])
-
-
-if __name__ == "__main__":
-    unittest.main()

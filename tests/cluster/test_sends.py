@@ -2,7 +2,6 @@
 import datetime
 import threading
 import time
-import unittest
 
 import pytest
 
@@ -414,7 +413,3 @@ class Faults(OwnMembers):
         hold.release()
         self.wait(lambda: not call(self.a, "GET", "/v1/messages?limit=1").json()["messages"], "all messages are delivered")
         self.assertEqual(self.value(receiver), b"." * (len(senders) - 1))
-
-
-if __name__ == "__main__":
-    unittest.main()

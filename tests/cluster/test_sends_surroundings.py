@@ -2,7 +2,6 @@
 import json
 import subprocess
 import sys
-import unittest
 
 import pytest
 
@@ -110,7 +109,3 @@ class Surroundings(OwnMembers):
                                            timeout=WAIT_SECONDS, check=True).stdout)
         self.assertEqual((result["status"], result["bytes"]), ("0", 5))
         self.wait_value("k", b"called")
-
-
-if __name__ == "__main__":
-    unittest.main()

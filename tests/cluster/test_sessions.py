@@ -8,7 +8,6 @@ import signal
 import socket
 import socketserver
 import threading
-import unittest
 
 import pytest
 
@@ -327,7 +326,3 @@ class Sessions(ClusterTest):
         sessions = self.begin()
         self.check(sessions, self.hosts[:1])
         self.assertEqual(sum(metric(host, "ringside_sessions") for host in self.hosts), len(sessions))
-
-
-if __name__ == "__main__":
-    unittest.main()

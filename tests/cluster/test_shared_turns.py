@@ -5,7 +5,6 @@ import http.client
 import itertools
 import queue
 import threading
-import unittest
 
 import pytest
 
@@ -341,7 +340,3 @@ class Deadlocks(TwoHosts):
 
     def test_readers_that_read_the_key_of_each_other_behind_waiting_writers_are_told(self):
         self.check_one_call_gives_way("GET", queues_writers=True)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -561,7 +561,3 @@ class Memory(SlowClients):
             self.wait(lambda: len(self.heads) == 128 * count, "the app has the requests")
         self.wait(lambda: metric(self.entry, "ringside_client_connections_refused_total") > 0, "a connection is closed")
         self.assertEqual(self.status("/any/x"), 200)
-
-
-if __name__ == "__main__":
-    unittest.main()

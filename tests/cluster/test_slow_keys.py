@@ -313,7 +313,3 @@ class Memory(ClusterTest):
         self.assertEqual(list(statuses), [b"200"])
         self.assertEqual(len(host.get("/v1/stats").json()["slow_keys"]), 20)
         self.assertLess(growth, MOST_GROWTH)
-
-
-if __name__ == "__main__":
-    unittest.main()

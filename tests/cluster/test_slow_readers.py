@@ -90,7 +90,3 @@ class SlowReaders(SharedClusterTest):
         print(f"[{MANY} that stand still: a {grown[0] / MIB:+.1f} MiB, b {grown[1] / MIB:+.1f} MiB; p50 of others "
               f"{1e3 * statistics.median(beside):.2f} ms] ", end="", flush=True)
         self.assertLess(max(grown), MANY * STREAM_MAX + 4 * MIB)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -530,7 +530,3 @@ class StoreAway(ClusterTest):
 
     def test_a_server_that_does_not_answer_refuses_changes_and_leaves_reads_from_memory(self):
         self.play(self.server.pause, self.server.resume)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -132,7 +132,3 @@ class Comparison(unittest.TestCase):
         self.assertEqual(self.faults([one, self.request("", 2, 3, 503, "no")], 2), ["added"])
         self.assertEqual(self.faults([one, self.request("1", 0, 1)], 2), ["twice"])
         self.assertEqual(self.faults([self.request("2", 0, 1), self.request("1", 2, 3)], 2), ["back"])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,7 +1,6 @@
 """Keyed state in gRPC's terms: the status decides, trailers count, and an alarm is a call."""
 import json
 import subprocess
-import unittest
 
 import pytest
 
@@ -94,7 +93,3 @@ class Grpc(ClusterTest):
         result = self.call(head={"ringside-alarm": "1h"})
         self.assertEqual(result["status"], "2")
         self.assertIn("app.alarm_path (/alarm) is no method of gRPC", result["head"]["grpc-message"])
-
-
-if __name__ == "__main__":
-    unittest.main()

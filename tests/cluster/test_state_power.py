@@ -7,7 +7,6 @@ import random
 import shutil
 import struct
 import sys
-import unittest
 
 from support import ROOT, ClusterTest, wait_until
 
@@ -103,7 +102,3 @@ class PowerCut(ClusterTest):
                     self.assertGreaterEqual(int(answer.body), least, key)
             host.kill()
             shutil.rmtree(copy.parent)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -7,7 +7,6 @@ RINGSIDE_STATE_KEYS keys (500), at least RINGSIDE_STATE_REQUESTS requests (one r
 import collections
 import os
 import sys
-import unittest
 
 from stores import store_of
 from support import ROOT, ClusterTest, wait_until
@@ -46,7 +45,3 @@ class StateRolling(ClusterTest):
         """Keeps the load for another second."""
         until = load.sent + RATE
         wait_until(lambda: load.sent >= until, 60, "a second's requests are sent")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -212,7 +212,3 @@ class Server(Rows):
             self.assertEqual(state(self.host, key).body, b"before")
             self.stores(key, b"after")
             self.assertEqual(state(self.host, key).body, b"after")
-
-
-if __name__ == "__main__":
-    unittest.main()

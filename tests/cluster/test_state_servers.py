@@ -74,7 +74,3 @@ class StandIn(SeveralServers):
         self.assert_succeed(self.end_load(), share=1)
         self.set_weather(DOWN, "first", "coordinator")  # so that the keys that have moved have only one way
         self.assert_counts()
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -7,7 +7,6 @@ import json
 import re
 import signal
 import threading
-import unittest
 
 import pytest
 
@@ -309,7 +308,3 @@ class StayWithState(ClusterTest):
         sql(self.folder, f"UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE key = '{key}'")
         self.wait_for_alarm()
         self.assertEqual(self.alarms, [("b", key)])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,6 +1,4 @@
 """`ringside state check` says before the first start whether a store is fit, and why not."""
-import unittest
-
 import pytest
 
 from keyed import WAIT_SECONDS
@@ -94,7 +92,3 @@ class Server(Checks, ServerTest):
         pool = self.enterContext(PgBouncer(self.server))
         self.assertEqual(self.check("--write", self.server.store(pool.port))["error"], "")
         self.assertIn("ringside_state", self.tables())
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,7 +1,6 @@
 """Members whose clocks are wrong. Lifetimes, alarms and stored responses follow the clock of the database."""
 import json
 import time
-import unittest
 
 import pytest
 
@@ -64,7 +63,3 @@ class Clocks(ServerTest):
             self.wait_logged(host, "warn", "clock_differs")
             self.assertAlmostEqual(metric(host, "ringside_state_clock_offset_seconds"), -OFFSETS[host.name], delta=2)
         self.assertEqual((logged(right, "clock_differs"), metric(right, "ringside_state_clock_offset_seconds")), ([], 0))
-
-
-if __name__ == "__main__":
-    unittest.main()

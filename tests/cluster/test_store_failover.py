@@ -3,7 +3,6 @@ import concurrent.futures
 import pathlib
 import re
 import time
-import unittest
 
 import pytest
 
@@ -153,7 +152,3 @@ class Promotion(Losses, StoreTest):
         self.assertEqual(self.standby.sql("SELECT key FROM ringside_state WHERE value = '3'"), "k")
         self.assertEqual(unaccepted_connections(self.primary.port), 0)
         self.assertEqual(logged(self.host, "state_lost"), [])
-
-
-if __name__ == "__main__":
-    unittest.main()

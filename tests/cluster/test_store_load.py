@@ -10,7 +10,6 @@ import itertools
 import os
 import sys
 import time
-import unittest
 
 import pytest
 
@@ -108,7 +107,3 @@ class Load(ServerTest):
                 each = self.rows_read_for_each_alarm(members, seconds)
                 self.assertGreaterEqual(each, 1, "the statistics are incomplete")
                 self.assertLessEqual(each, 1.5)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -121,7 +121,3 @@ class WaitingWrites(ServerTest):
                 require("")
 
         self.check_bounded(missing_standby(), "wait_event = 'SyncRep'")
-
-
-if __name__ == "__main__":
-    unittest.main()

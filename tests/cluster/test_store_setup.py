@@ -1,7 +1,6 @@
 """A store that is set up wrongly, or that an operator changes while members run. The member says what is wrong and how to mend it."""
 import os
 import time
-import unittest
 
 import pytest
 
@@ -150,7 +149,3 @@ class FullServer(StoreTest):
         self.cluster.wait_ready(late, WAIT_SECONDS)
         self.cluster.wait_agreed()
         self.assertEqual([count(late, key) for key in keys], [2] * len(keys))
-
-
-if __name__ == "__main__":
-    unittest.main()

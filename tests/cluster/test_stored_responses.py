@@ -397,7 +397,3 @@ class Erasure(TwoHosts):
         self.assertNotEqual(ask("POST", "state", save), 204)
         wait_until(lambda: "DELETE" in calls, WAIT_SECONDS, "the actor is deactivated", [host.daemon])
         self.assertEqual(state(host, "dapr/user/1").status, 404)
-
-
-if __name__ == "__main__":
-    unittest.main()

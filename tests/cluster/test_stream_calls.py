@@ -1,6 +1,5 @@
 """Streams of keys, beyond the protocol's conformance suite: turns, Ringside-Stream, access, limits, lists and commands."""
 import subprocess
-import unittest
 
 import pytest
 
@@ -321,7 +320,3 @@ class Settings(StreamSteps, OwnMembers):
         self.create(key, b"x" * 1024, name="next")
         self.close(key)
         self.assertEqual((reader.wait_end(), reader.data), ("ended", b"x" * 1023 + b"z"))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,7 +4,6 @@ import http.client
 import signal
 import socket
 import threading
-import unittest
 
 import pytest
 
@@ -214,7 +213,3 @@ class Faults(StreamSteps, OwnMembers):
 
         a, b = self.start("ab")
         self.assertTrue(any(map(outlives_an_unread_stream, (1, 3, 7))))  # on a busy machine a short lifetime may end between two renewals
-
-
-if __name__ == "__main__":
-    unittest.main()

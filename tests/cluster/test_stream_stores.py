@@ -201,7 +201,3 @@ class Citus(Server):
         self.crash()
         self.wait(lambda: self.keys_with_rows() == [[], []], "the expired streams are deleted")
         self.assertEqual(prepared(), before)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -82,7 +82,3 @@ class Streams(SharedClusterTest):
     def say(self, what, started):
         took = time.monotonic() - started
         print(f"[{SIZE / MIB:.0f} MiB {what}: {SIZE / MIB / took:.0f} MiB/s] ", end="", flush=True)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,7 +4,6 @@ import concurrent.futures
 import json
 import signal
 import sys
-import unittest
 
 import pytest
 
@@ -217,7 +216,3 @@ class Change(ClusterTest):
                 return False
 
         wait_until(answered, 15, "somebody else owns the key", [entry.daemon])
-
-
-if __name__ == "__main__":
-    unittest.main()

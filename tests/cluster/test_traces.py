@@ -8,7 +8,6 @@ import socket
 import ssl
 import sys
 import threading
-import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -429,7 +428,3 @@ class FailingReceivers(Tracing, FileTest):
         self.wait(lambda: self.held, "the receiver hangs")
         state(a, "k")
         self.stop(a)
-
-
-if __name__ == "__main__":
-    unittest.main()

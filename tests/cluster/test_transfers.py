@@ -10,7 +10,6 @@ import random
 import shutil
 import subprocess
 import sys
-import unittest
 
 import pytest
 
@@ -97,7 +96,3 @@ class Transfers(ClusterTest):
         self.assertEqual(total("SELECT dealloc FROM pg_stat_statements_info"), 0, "the servers have dropped some counts")
         citus.sql("UPDATE ringside_state SET changed = 0")
         self.assertGreater(total(prepared), before, "the counts show the two phases of this statement, which spans the workers")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -5,7 +5,6 @@ import queue
 import select
 import socket
 import threading
-import unittest
 
 import pytest
 
@@ -262,7 +261,3 @@ class Isolation(TwoHosts):
                 self.send_raw(entry, stalled, "Content-Length: 100\r\n\r\nx")
             wait_until(lambda: metric(entry, "ringside_request_streams") == count, WAIT_SECONDS / 2, "the uploads wait", [entry.daemon])
         self.assertEqual([host.get(route(healthy), timeout=WAIT_SECONDS).body for host in (entry, owner)], [b"done"] * 2)
-
-
-if __name__ == "__main__":
-    unittest.main()

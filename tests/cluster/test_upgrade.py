@@ -4,7 +4,6 @@ import hashlib
 import select
 import signal
 import time
-import unittest
 
 from http_cases import WAIT_SECONDS, Client, Recorder
 from support import ClusterTest, free_port, metric, wait_until
@@ -158,7 +157,3 @@ class PassingThrough(ClusterTest):
             client.rest()
             client.socket.close()
         self.assertEqual(a.daemon.wait(WAIT_SECONDS), 0)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -107,7 +107,3 @@ class WebPages(ClusterTest):
             done = subprocess.run([*command, f"http://127.0.0.1:{host.api_port}{route('user:42', '/echo')}"],
                                   capture_output=True, text=True, timeout=30, check=True)
             self.assertEqual(done.stdout, status, headers)
-
-
-if __name__ == "__main__":
-    unittest.main()

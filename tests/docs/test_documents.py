@@ -268,7 +268,3 @@ class Reader(unittest.TestCase):
     def test_commands_go_on_over_lines_and_scenes_have_their_output(self):
         self.assertEqual([c for _, c in commands("a \\\n  b\n# no\nc <<'E'\nd\nE\n")], ["a \\\n  b", "c <<'E'\nd\nE"])
         self.assertEqual(list(scenes("$ a \\\n b\nout\n\n$ c\n")), [(0, "a \\\n b", ["out", ""]), (4, "c", [])])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -3,7 +3,6 @@ import json
 import os
 import re
 import subprocess
-import unittest
 
 import peers
 from mixed import KEYS, MixedTest
@@ -68,7 +67,3 @@ class RingpopAdmin(MixedTest):
         wait_until(lambda: not self.cluster.statuses(dead), 5, "the dead one is forgotten", living)
         self.assertEqual(set(self.statuses()), set(self.cluster.living()))
         self.assertIn("No known partitions left", self.admin("heal", self.seed))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -45,7 +45,3 @@ def add_test(server):
 
 for row in suite.SERVERS:
     add_test(row)
-
-
-if __name__ == "__main__":
-    unittest.main()

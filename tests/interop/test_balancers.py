@@ -5,7 +5,6 @@ import re
 import shutil
 import signal
 import threading
-import unittest
 
 from mixed import ClusterTest, free_port, wait_until
 from processes import Process, accepts
@@ -118,7 +117,3 @@ class Balancers(ClusterTest):
 
     def test_nginx_serves_rooms_and_loses_nothing_in_a_rolling_restart(self):
         self.check("nginx.conf")
-
-
-if __name__ == "__main__":
-    unittest.main()

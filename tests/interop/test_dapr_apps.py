@@ -11,7 +11,6 @@ import pathlib
 import shutil
 import subprocess
 import time
-import unittest
 
 import pytest
 
@@ -132,7 +131,3 @@ class DaprApps(ClusterTest):
 
     def test_java(self):
         self.check("java")
-
-
-if __name__ == "__main__":
-    unittest.main()

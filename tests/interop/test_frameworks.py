@@ -39,7 +39,3 @@ class Frameworks(unittest.TestCase):
     @pytest.mark.release_only
     def test_tus_uploads_go_on_while_hosts_come_and_go(self):
         self.check("tus")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -3,7 +3,6 @@ of their key over one hop and two.
 """
 import json
 import subprocess
-import unittest
 
 import pytest
 
@@ -131,7 +130,3 @@ class Grpc(ClusterTest):
         wait_until(lambda: not self.hosts[1].app_listens(), 5, "the app is gone")
         [down] = self.ask(entry, {"method": "Say", "metadata": key, "messages": ["x"]})
         self.assertEqual(down["code"], UNAVAILABLE, down)
-
-
-if __name__ == "__main__":
-    unittest.main()

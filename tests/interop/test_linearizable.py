@@ -86,8 +86,3 @@ class Linearizable(FaultyCluster):
             self.assertEqual(histories.wrong(self.checker, history), [], history)
         for history in ([write, read("", 5, 6)], [endless, read("new", 5, 6), read("", 7, 8)], [write, failed], [write, swap("", 5, 6)]):
             self.assertEqual(histories.wrong(self.checker, history), ["k"], history)
-
-
-if __name__ == "__main__":
-    import unittest
-    unittest.main()

@@ -2,8 +2,6 @@
 
 The limits are those of the documentation: agreement within 10 s of the start, a dead member faulty everywhere within 7 s.
 """
-import unittest
-
 from mixed import MixedTest
 from support import wait_until
 
@@ -65,7 +63,3 @@ class MixedClusters(MixedTest):
         for host in [named, labelled]:
             wait_until(lambda: self.logged(host, "ringpop_node_peer", node), 10,
                        f"{host.name} reports the ringpop-node", self.cluster.processes())
-
-
-if __name__ == "__main__":
-    unittest.main()

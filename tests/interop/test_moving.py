@@ -1,8 +1,6 @@
 """Migration of a cluster of real Ringpop nodes, one host at a time, with the files of config/ and as
 config/guide/ringpop.md says: a ringside takes over the address of the node before it, and no key changes its owner at any step.
 """
-import unittest
-
 from mixed import KEYS, MixedTest
 from support import ECHO, ROOT, fetch, free_port, route, wait_until
 from processes import accepts
@@ -66,7 +64,3 @@ class Moving(MixedTest):
             self.take_over(peer, self.add_host(name, "ringpop-go.yaml", "--listen-tchannel", door,
                                                app_address="127.0.0.1:9"))
             self.assertEqual(self.cluster.owners()[peer.address], owners, "a key has moved")
-
-
-if __name__ == "__main__":
-    unittest.main()

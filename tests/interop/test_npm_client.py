@@ -1,6 +1,5 @@
 """npm's TChannel client and a ringside: frames, arguments and checksums of an independent library."""
 import json
-import unittest
 
 from mixed import MixedTest
 
@@ -67,7 +66,3 @@ class NpmClient(MixedTest):
         question = {"to": self.host.peer, "endpoint": "/admin/lookup", "body": LOOKUP}
         answers = self.cluster.client.ask_all([question] * 500)
         self.assertEqual({a.get("body") for a in answers}, {f'{{"dest":"{self.host.peer}"}}'})
-
-
-if __name__ == "__main__":
-    unittest.main()

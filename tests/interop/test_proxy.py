@@ -3,7 +3,6 @@
 ringpop-go does not support this; ringside answers with an error that says so.
 """
 import hashlib
-import unittest
 
 from mixed import KEYS, MixedTest
 from support import ECHO, fetch, free_port, route, wait_until
@@ -70,7 +69,3 @@ class NoProxy(MixedTest):
         problem = answer.json()
         self.assertEqual((answer.status, problem["code"], problem["executed"]), (502, "peer_has_no_http", "no"))
         self.assertTrue(problem["remedy"])
-
-
-if __name__ == "__main__":
-    unittest.main()

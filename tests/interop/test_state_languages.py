@@ -2,7 +2,6 @@
 count goes on after the app is killed."""
 import shutil
 import subprocess
-import unittest
 
 import mixed  # noqa: F401 (finds the modules of the cluster tests)
 from support import ROOT, ClusterTest, route
@@ -61,7 +60,3 @@ class Languages(ClusterTest):
         settings = self.folder / "lighttpd.conf"
         settings.write_text(CGI.format(folder=APPS), encoding="ascii")
         self.check(f"lighttpd -D -f {settings}")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,8 +1,6 @@
 """TChannel apps of npm's `tchannel`, behind ringsides and in a ringpop-node: a call reaches the owner of its `sk` from any
 member.
 """
-import unittest
-
 import pytest
 
 import peers
@@ -59,7 +57,3 @@ class Relay(MixedTest):
                      for number in range(30) for door in self.doors for key in self.keys.values()]
         expected = [f"{app} {question['head']}" for question, app in zip(questions, list(self.keys) * 60)]
         self.assertEqual([answer.get("head") for answer in self.cluster.client.ask_all(questions)], expected)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -98,7 +98,3 @@ class TracedApp(unittest.TestCase):
         # Only the choice of the route, before the first step, has no span.
         self.assertEqual(forward.duration, at_entry.end - forward.start)
         self.assertEqual(turn.duration + app.duration + commit.duration + response.duration, at_owner.end - turn.start)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -7,7 +7,6 @@ import queue
 import signal
 import subprocess
 import threading
-import unittest
 
 import pytest
 
@@ -179,7 +178,3 @@ class WebSockets(ClusterTest):
         self.opened(a, self.key_of["b"], "a")
         stays.do(text="still here")
         self.assertEqual(stays.next(), {"is": "text", "text": "still here"})
-
-
-if __name__ == "__main__":
-    unittest.main()

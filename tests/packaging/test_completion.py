@@ -5,7 +5,6 @@ import re
 import select
 import subprocess
 import time
-import unittest
 
 import pytest
 
@@ -143,7 +142,3 @@ class Zsh:
         words = set(re.findall(r"[\w-]+", re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", " ", text)))
         # A single match is inserted into the line, behind the typed words.
         return words - (set(typed.split()) - {typed.split()[-1]})
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -138,7 +138,3 @@ class Dockerfiles(unittest.TestCase):
 
     def test_the_demo_app_is_python(self):
         compile((FOLDER / "app.py").read_text(encoding="utf-8"), "app.py", "exec")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -323,7 +323,3 @@ class Guide(EngineTest):
             set -ex
         """
         engine.must("bash", "-c", stand_in + "\n".join(commands), cwd=engine.folder / "context", timeout=180)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -103,7 +103,3 @@ class Linked(unittest.TestCase):
         self.assertLessEqual({name.partition(".so")[0] for name in wanted}, {name.partition(".so")[0] for name in table})
         bootstrap = (ROOT / "scripts" / "bootstrap").read_text(encoding="utf-8")
         self.assertEqual([package for package in table.values() if package not in bootstrap], [])
-
-
-if __name__ == "__main__":
-    unittest.main()
