@@ -248,7 +248,7 @@ def omissions(options, groups, parts):
         yield f"left out, `scripts/test --changed` runs it: {ONLY_CI}"
     if not options.nightly:
         yield f"groups left out: {', '.join(name for name in GROUPS if name not in groups) or 'none'}"
-        exception = f" except for part {parts[0]} of {selection.NIGHTLY_PARTS} of pytest" if parts else ""
+        exception = f" except for part {parts[0]} of {selection.NIGHTLY_PARTS} of pytest in the chosen groups" if parts else ""
         yield f"left out{exception}: {ONLY_NIGHTLY}"
         yield "`scripts/test --nightly` runs everything"
 
@@ -269,6 +269,10 @@ def parse_options():
     add("--fuzz-seconds", type=int, default=15, help="for each fuzz target, two at a time (default %(default)s)")
     add("--without-dapr", action="store_true", help="build without the adapter for Dapr, and leave out its tests")
     options = parser.parse_args()
+    if (options.base or options.hash) and not options.changed:
+        parser.error("--base and --hash need --changed")
+    if options.base and not selection.git("merge-base", options.base, "HEAD"):
+        parser.error(f"--base: this clone has no history in common with {options.base}; check the name, or fetch it")
     options.all |= options.nightly
     options.sanitized = options.all or options.changed
     return options
