@@ -59,7 +59,7 @@ Result<PlanRequest, std::string> read_plan_request(const View& view, std::string
     if ((key != "add" && key != "remove") || !list.is_array())
       return "'" + key + "' is neither the list add nor the list remove";
     if (list.size() > limits::plan_changes)
-      return key + " has " + std::to_string(list.size()) + " entries, at most " +
+      return key + " has " + std::to_string(list.size()) + " items, at most " +
              std::to_string(limits::plan_changes) + " are taken";
     for (std::size_t i = 0; i < list.size(); ++i) {
       const std::string where = key + "[" + std::to_string(i) + "]";

@@ -143,8 +143,8 @@ struct View : Process {
   std::string ring_version;  // "{boot_id}-{version of the ring}": the header Ringside-Version
   // Since when this node has owned each of its ranges; never null.
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
-  // Key state cached before this time (on the clock of `tenure`) is stale, because another node may have
-  // changed it. The time advances when a server joins the ring or this node refutes a report of its death.
+  // A row that was cached with a lower tenure is stale, because another node may have changed it. This rises above
+  // all earlier tenures when a server joins, when this node refutes its death, and when a tenure would repeat.
   // It is 0 while this node cannot reach most members, which may have taken over its keys.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included

@@ -101,7 +101,7 @@ class ViewMaker {
   ring::SnapshotPtr ring_;
   bool ring_stale_ = true;
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();  // copied to View::tenure
-  // Key state cached before this time (Unix ms) may have been changed by another member (View::alone_since).
+  // View::alone_since, while this node reaches most members.
   std::int64_t alone_since_ = 1;
   std::int64_t latest_since_ = 1;  // the highest of alone_since_ and of all times of tenures so far
   std::int64_t incarnation_ = 0;   // this node's incarnation in last_

@@ -115,10 +115,10 @@ std::optional<ParsedConfig> parse_app_config(std::string_view json) {
   ParsedConfig result;
   const auto own = list_in(config, "entitiesConfig", result.ignored);
   for (const Json& item : own)
-    if (!item.is_object()) ignore(result.ignored, "an entry of entitiesConfig", item, "an object");
+    if (!item.is_object()) ignore(result.ignored, "an item of entitiesConfig", item, "an object");
   for (const Json& entity : list_in(config, "entities", result.ignored)) {
     if (!entity.is_string() || entity.get_ref<const std::string&>().empty()) {
-      ignore(result.ignored, "an entry of entities", entity, "the name of a type");
+      ignore(result.ignored, "an item of entities", entity, "the name of a type");
       continue;
     }
     ActorType type{.name = entity.get<std::string>()};

@@ -74,7 +74,7 @@ Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
       bytes += name.size() + value.size();
       if (bytes > limits::head_bytes / 2 || rpc.headers.size() == limits::fields / 2)
         return not_readable("the metadata have at most " + std::to_string(limits::fields / 2) +
-                            " entries and " + std::to_string(limits::head_bytes / 2) + " bytes");
+                            " items and " + std::to_string(limits::head_bytes / 2) + " bytes");
       if (!http::all_of(name, http::token_byte) || !(value.empty() || http::all_of(value, http::value_byte)))
         return not_readable("the metadata " + quote(name) +
                             " have a character that no header of HTTP can have");

@@ -68,39 +68,40 @@ constexpr Table table = [] {
 
 bool decode_huffman(std::string_view code, std::string& out) {
   out.clear();
-  std::uint64_t bits = 0;  // the lowest `held` bits are unread
-  unsigned held = 0;
+  std::uint64_t bits = 0;  // only the lowest `unread` bits count
+  unsigned unread = 0;
   std::size_t at = 0;
   for (;;) {
-    while (held <= 56 && at < code.size()) {
+    while (unread <= 56 && at < code.size()) {
       bits = bits << 8 | static_cast<unsigned char>(code[at++]);
-      held += 8;
+      unread += 8;
     }
-    if (held == 0) return true;
+    if (unread == 0) return true;
     const auto ahead = [&](unsigned count) {  // peeks at `count` bits, padded with 1-bits past the end
-      if (held >= count) return static_cast<std::uint32_t>(bits >> (held - count) & ((1ULL << count) - 1));
-      const std::uint64_t rest = bits & ((1ULL << held) - 1);
-      return static_cast<std::uint32_t>(rest << (count - held) | ((1ULL << (count - held)) - 1));
+      if (unread >= count)
+        return static_cast<std::uint32_t>(bits >> (unread - count) & ((1ULL << count) - 1));
+      const std::uint64_t rest = bits & ((1ULL << unread) - 1);
+      return static_cast<std::uint32_t>(rest << (count - unread) | ((1ULL << (count - unread)) - 1));
     };
     const auto quick = table.shorts[ahead(8)];
-    if (quick.length != 0 && quick.length <= held) {
+    if (quick.length != 0 && quick.length <= unread) {
       out.push_back(static_cast<char>(quick.symbol));
-      held -= quick.length;
+      unread -= quick.length;
       continue;
     }
     bool found = false;
-    for (unsigned length = 9; !found && length <= longest && length <= held; ++length) {
+    for (unsigned length = 9; !found && length <= longest && length <= unread; ++length) {
       const Row& row = table.rows[length];
       const std::uint32_t offset = ahead(length) - row.first_code;  // an underflow also exceeds row.count
       if (offset >= row.count) continue;
       const std::size_t symbol = table.order[row.first_symbol + offset];
       if (symbol == eos) return false;
       out.push_back(static_cast<char>(symbol));
-      held -= length;
+      unread -= length;
       found = true;
     }
     // The remaining bits match no code. They are valid only as final padding: at most seven bits, all 1.
-    if (!found) return held < 8 && ahead(held) == (1U << held) - 1;
+    if (!found) return unread < 8 && ahead(unread) == (1U << unread) - 1;
   }
 }
 

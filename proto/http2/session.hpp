@@ -240,7 +240,7 @@ class Session {
 
   // What has arrived and is not processed yet.
   std::size_t preface_left_;  // server: bytes of the client's preface still expected
-  std::string held_;          // start of an incomplete frame
+  std::string partial_;       // start of an incomplete frame
   std::string joined_;        // a frame that arrived in pieces, while it is processed
   // The current DATA frame; its bytes are passed on as they arrive.
   FrameHeader data_;

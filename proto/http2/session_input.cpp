@@ -44,17 +44,18 @@ bool Session::receive(std::string_view bytes, std::chrono::seconds now) {
   return !failed_;
 }
 
-// Processes a complete frame, or only the header if it is a DATA frame. Incomplete input is stored in held_.
+// Processes a complete frame, or only the header if it is a DATA frame. Incomplete input is stored in partial_.
 // Returns the number of bytes consumed.
 std::size_t Session::take_frame(std::string_view bytes) {
-  const std::size_t before = held_.size();
-  const auto hold_until = [&](std::size_t wanted) {  // fills held_ up to `wanted` bytes; true once full
-    if (held_.size() < wanted) held_.append(bytes.substr(held_.size() - before, wanted - held_.size()));
-    return held_.size() >= wanted;
+  const std::size_t before = partial_.size();
+  const auto fill_until = [&](std::size_t wanted) {  // fills partial_ up to `wanted` bytes; true once full
+    if (partial_.size() < wanted)
+      partial_.append(bytes.substr(partial_.size() - before, wanted - partial_.size()));
+    return partial_.size() >= wanted;
   };
   const bool split = before > 0 || bytes.size() < frame_header_bytes;
-  if (split && !hold_until(frame_header_bytes)) return held_.size() - before;
-  const FrameHeader header = read_frame_header(split ? held_.data() : bytes.data());
+  if (split && !fill_until(frame_header_bytes)) return partial_.size() - before;
+  const FrameHeader header = read_frame_header(split ? partial_.data() : bytes.data());
   if (!settings_known_ && (header.type != FrameType::settings || header.has(flag::ack))) {
     fail(Code::protocol_error);  // RFC 9113 3.4
   } else if (header.length > settings_.frame_bytes) {
@@ -64,8 +65,8 @@ std::size_t Session::take_frame(std::string_view bytes) {
   }
   if (failed_) return bytes.size();
   if (header.type == FrameType::data) {
-    const std::size_t used = split ? held_.size() - before : frame_header_bytes;
-    held_.clear();
+    const std::size_t used = split ? partial_.size() - before : frame_header_bytes;
+    partial_.clear();
     begin_data(header);
     return used;
   }
@@ -74,9 +75,9 @@ std::size_t Session::take_frame(std::string_view bytes) {
     on_frame(header, bytes.substr(frame_header_bytes, header.length));
     return whole;
   }
-  if (!hold_until(whole)) return held_.size() - before;
-  joined_.swap(held_);
-  held_.clear();
+  if (!fill_until(whole)) return partial_.size() - before;
+  joined_.swap(partial_);
+  partial_.clear();
   on_frame(header, std::string_view(joined_).substr(frame_header_bytes));
   return whole - before;
 }

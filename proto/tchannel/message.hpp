@@ -141,7 +141,7 @@ class Assembler {
   struct Limits {
     std::size_t message_bytes = 8 * 1024 * 1024;  // total size of one call's arguments
     std::size_t half_built = 256;
-    std::size_t held_bytes = 16 * 1024 * 1024;  // total size of the arguments of all incomplete calls
+    std::size_t buffered_bytes = 16 * 1024 * 1024;  // total size of the arguments of all incomplete calls
   };
   struct Pending {};  // the frame was accepted; the message is not complete
   // Reports an invalid frame. A bad checksum or an exceeded limit affects only the call `id`, whose later
@@ -192,7 +192,8 @@ class Assembler {
   Limits limits_;
   Side<CallRequest> requests_;
   Side<CallResponse> responses_;
-  std::size_t held_ = 0;  // total size of the arguments of all incomplete calls, in requests_ and responses_
+  std::size_t buffered_ =
+      0;  // total size of the arguments of all incomplete calls, in requests_ and responses_
 };
 
 }  // namespace ringside::tchannel

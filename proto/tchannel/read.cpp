@@ -210,7 +210,7 @@ Parsed<bool> parse_more(std::span<const std::uint8_t> payload) {
 
 // ---- Assembler ("Calls over several frames")
 //
-// Most calls are one frame and need no state; only a call with more frames gets an entry in `half_built`.
+// Most calls are one frame and need no state; only a call with more frames is kept in `half_built`.
 // When a call is dropped (wrong checksum, too large, cancelled), its later frames are still in flight. The
 // call's id goes into `ignored`, so that those frames are skipped.
 
@@ -237,11 +237,11 @@ Assembler::Result Assembler::begin(Side<Call>& side, const FrameView& frame) {
   Half<Call> half;
   read_head(in, half.call);
   read_args(in, half, true, !more, limits_.message_bytes);
-  if (more && half.bytes > limits_.held_bytes - held_) in.fail(WireErrc::too_large);
+  if (more && half.bytes > limits_.buffered_bytes - buffered_) in.fail(WireErrc::too_large);
   if (more && half_built() >= limits_.half_built) in.fail(WireErrc::too_many);
   if (!in.ok()) return broken(side, frame.id, in.error(), more);
   if (!more) return std::pair(frame.id, std::move(half.call));
-  held_ += half.bytes;
+  buffered_ += half.bytes;
   side.half_built.emplace(frame.id, std::move(half));
   return Pending{};
 }
@@ -257,10 +257,10 @@ Assembler::Result Assembler::continue_call(Side<Call>& side, const FrameView& fr
   const auto found = side.half_built.find(frame.id);
   if (found == side.half_built.end()) return broken(side, frame.id, {WireErrc::unexpected, 0}, more);
   Half<Call>& half = found->second;
-  held_ -= half.bytes;
-  read_args(in, half, false, !more, std::min(limits_.message_bytes, limits_.held_bytes - held_));
+  buffered_ -= half.bytes;
+  read_args(in, half, false, !more, std::min(limits_.message_bytes, limits_.buffered_bytes - buffered_));
   if (in.ok() && more) {
-    held_ += half.bytes;
+    buffered_ += half.bytes;
     return Pending{};
   }
   const auto done = side.half_built.extract(found);
@@ -282,7 +282,7 @@ void Assembler::forget(std::uint32_t id, bool is_request) {
   const auto drop = [&](auto& side) {
     const auto half = side.half_built.extract(id);
     if (half.empty()) return;
-    held_ -= half.mapped().bytes;
+    buffered_ -= half.mapped().bytes;
     ignore(side.ignored, id);
   };
   return is_request ? drop(requests_) : drop(responses_);

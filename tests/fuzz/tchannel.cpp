@@ -70,7 +70,7 @@ void check_rewritten(const Message& message, std::string& bytes, Write write_it,
 
 Assembler::Limits tchannel_limits_of(const Input& input) {
   Assembler::Limits limits;
-  if (input.flag(1)) limits = {.message_bytes = 60, .half_built = 2, .held_bytes = 100};
+  if (input.flag(1)) limits = {.message_bytes = 60, .half_built = 2, .buffered_bytes = 100};
   return limits;
 }
 

@@ -7,7 +7,7 @@ import time
 import http1
 import http2
 import replies
-from checks import Turn, check_arrival, check_fields, check_holder, check_run, seconds_left
+from checks import Arrival, check_arrival, check_fields, check_holder, check_run, seconds_left
 from choices import PLAIN
 from clients import KEYS, talk
 from context import FORWARD_TIMEOUT
@@ -119,7 +119,7 @@ class App:
 
     async def follow(self, script, channel, method, asked):
         context, key, rng = self.context, asked.get("ringside-key"), random.Random(script.nonce)
-        turn = script.turn = Turn(key, self.member, script)
+        turn = script.turn = Arrival(key, self.member, script)
         if script.app != "early-answer":
             if "expect" in asked and script.stage > 0:
                 await channel.send_interim(100)

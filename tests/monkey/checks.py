@@ -172,7 +172,7 @@ def unexpected(context, since, script, answer, what):
 
 
 @dataclasses.dataclass(eq=False)
-class Turn:
+class Arrival:
     """One arrival of a request at an app."""
     key: str | None
     member: object

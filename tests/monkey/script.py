@@ -42,7 +42,7 @@ DEFAULTS = {
     "runs": 0,
     "refused": False,
     "confirmed_at": None,  # when its client got the app's success, which was no replay
-    "turn": None,  # the checks.Turn of its latest arrival at an app
+    "turn": None,  # the checks.Arrival of its latest arrival at an app
     "call_succeeded": False,
 }
 

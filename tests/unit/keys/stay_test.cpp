@@ -299,7 +299,7 @@ TEST_CASE("a request for a learned key prolongs its stay, and begins none") {
 //   x  a grant cannot be sent     p  the app refuses a grant's request     y  b answers the question with yes
 //   l  b announces the key     h  a response of c gives a hint     c  c claims the key in a round
 //   q  a question is sent, or a round begins     n  b answers the question with no     e  the round ends
-TEST_CASE("an entry of the directory ends only by an answer to a question that is newer than the entry") {
+TEST_CASE("a registration ends only by an answer to a question that is newer than the registration") {
   const auto [events, holder, is_grant] = GENERATE(table<std::string, std::string, bool>({
       {"g", "b", true},       {"gsa", "b", false},     {"gsu", "b", true},      {"gqsrn", "", false},
       {"gqssrn", "b", false}, {"gqssrnrn", "", false}, {"gqssrna", "b", false}, {"gqssarn", "b", false},

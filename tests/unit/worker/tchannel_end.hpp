@@ -106,7 +106,7 @@ class TchannelEnd {
 
  private:
   Peer& peer_;
-  tchannel::Assembler assembler_{{.message_bytes = 64 * 1024 * 1024, .held_bytes = 64 * 1024 * 1024}};
+  tchannel::Assembler assembler_{{.message_bytes = 64 * 1024 * 1024, .buffered_bytes = 64 * 1024 * 1024}};
   std::map<std::uint32_t, Answer> answers_;
 };
 

@@ -193,7 +193,7 @@ TEST_CASE("farmhash checksums are accepted unverified and answered with none") {
 }
 
 TEST_CASE("a call over the size limit is refused, its later frames are ignored, other calls continue") {
-  Assembler assembler({.message_bytes = 100, .half_built = 8, .held_bytes = 1000});
+  Assembler assembler({.message_bytes = 100, .half_built = 8, .buffered_bytes = 1000});
   REQUIRE(is_pending(assembler.take(view_of(request_frame(1, true, chunk(std::string(60, 'x')))))));
   const auto b = broken(assembler.take(view_of(continuation(1, true, chunk(std::string(41, 'x'))))));
   CHECK(b.error.code == WireErrc::too_large);
@@ -206,7 +206,7 @@ TEST_CASE("a call over the size limit is refused, its later frames are ignored, 
 }
 
 TEST_CASE("a call of exactly the size limit is accepted") {
-  Assembler assembler({.message_bytes = 100, .half_built = 8, .held_bytes = 100});
+  Assembler assembler({.message_bytes = 100, .half_built = 8, .buffered_bytes = 100});
   REQUIRE(
       is_pending(assembler.take(view_of(request_frame(1, true, chunk("") + chunk(std::string(60, 'x')))))));
   CHECK(is_request(assembler.take(view_of(continuation(1, false, chunk(std::string(40, 'x')) + chunk(""))))));
@@ -215,7 +215,7 @@ TEST_CASE("a call of exactly the size limit is accepted") {
 }
 
 TEST_CASE("the size of all half-built calls together is limited") {
-  Assembler assembler({.message_bytes = 100, .half_built = 8, .held_bytes = 150});
+  Assembler assembler({.message_bytes = 100, .half_built = 8, .buffered_bytes = 150});
   REQUIRE(is_pending(assembler.take(view_of(request_frame(1, true, chunk(std::string(90, 'x')))))));
   REQUIRE(is_pending(assembler.take(view_of(request_frame(2, true, chunk(std::string(60, 'x')))))));
   CHECK(broken(assembler.take(view_of(request_frame(3, true, chunk("x"))))).error.code ==
@@ -228,7 +228,7 @@ TEST_CASE("the size of all half-built calls together is limited") {
 }
 
 TEST_CASE("the number of half-built calls is limited, requests and answers together") {
-  Assembler assembler({.message_bytes = 100, .half_built = 2, .held_bytes = 1000});
+  Assembler assembler({.message_bytes = 100, .half_built = 2, .buffered_bytes = 1000});
   REQUIRE(is_pending(assembler.take(view_of(request_frame(1, true, chunk("a"))))));
   REQUIRE(is_pending(assembler.take(view_of(request_frame(2, true, chunk("a"))))));
   const auto b = broken(assembler.take(view_of(request_frame(3, true, chunk("a")))));
@@ -255,7 +255,7 @@ TEST_CASE("later frames of a forgotten call are ignored until a new call uses it
 }
 
 TEST_CASE("the number of remembered ids of dropped calls is limited") {
-  Assembler assembler({.message_bytes = 100, .half_built = 2, .held_bytes = 1000});
+  Assembler assembler({.message_bytes = 100, .half_built = 2, .buffered_bytes = 1000});
   for (std::uint32_t id = 1; id <= 100; ++id) {
     REQUIRE(is_pending(assembler.take(view_of(request_frame(id, true, chunk("a"))))));
     assembler.forget(id, true);
