@@ -54,11 +54,12 @@ cases(test_proto unit ${patient} $<TARGET_FILE:test_proto>)
 cases(test_fuzz unit ${patient} $<TARGET_FILE:test_fuzz>)
 
 # The seeds are fixed, so that a change is not judged by luck. A slow machine gets through fewer of them.
+# These checks have the lowest priority, and may get a tenth of a core. A run that hangs ends by its limit of processor time.
 set(daemons $<TARGET_FILE:ringside_simulator>)
-check(whole_daemons simulator 1800 ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
+check(whole_daemons simulator 5400 ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
-  check(whole_daemons_same_twice simulator 1800 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
+  check(whole_daemons_same_twice simulator 5400 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
   cases(test_core gossip ${patient} $<TARGET_FILE:test_core>)
   cases(test_core_slow slow ${patient} $<TARGET_FILE:test_core> "[.]")  # the hidden cases
   cases(test_allocations allocations $<TARGET_FILE:test_allocations>)  # short, and its workers have real clocks
@@ -89,7 +90,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   check(overload benchmarks 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
   check(demo demo 600 ${CMAKE_SOURCE_DIR}/scripts/demo)
 else()
-  check(whole_daemons_same_as_release simulator 1800 ${patient} tests/simulator/same_traces.sh ${daemons}
+  check(whole_daemons_same_as_release simulator 5400 ${patient} tests/simulator/same_traces.sh ${daemons}
         ${CMAKE_BINARY_DIR}/../release/ringside_simulator)
   cases(test_core unit ${patient} $<TARGET_FILE:test_core>)
 endif()
