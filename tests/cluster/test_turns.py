@@ -259,5 +259,7 @@ class Isolation(TwoHosts):
         for count in (4, 8):
             for _ in range(4):
                 self.send_raw(entry, stalled, "Content-Length: 100\r\n\r\nx")
-            wait_until(lambda: metric(entry, "ringside_request_streams") == count, WAIT_SECONDS / 2, "the uploads wait", [entry.daemon])
+            # Each member has an upload in flight for its first 100 ms there, and the owner gets it later.
+            wait_until(lambda: all(metric(host, "ringside_request_streams") == count for host in (entry, owner)), WAIT_SECONDS / 2,
+                       "the uploads wait", [entry.daemon])
         self.assertEqual([host.get(route(healthy), timeout=WAIT_SECONDS).body for host in (entry, owner)], [b"done"] * 2)
