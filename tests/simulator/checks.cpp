@@ -107,16 +107,15 @@ class Judge {
         continue;
       }
       const std::size_t position = value == 0 ? 0 : positions_[value];
-      const Call* newest = nullptr;
-      std::size_t least = position;
+      // The first value that was missed shows the cause. A later one may have met a known failure by chance.
+      Time outdated_since = operation.began;
       for (const auto& [earlier, its_position] : results)
-        if (earlier->span.end < operation.began && its_position > least)
-          std::tie(newest, least) = std::tie(earlier, its_position);
+        if (its_position > position) outdated_since = std::min(outdated_since, earlier->span.end);
       results.emplace_back(call, position);
-      if (newest == nullptr) continue;
+      if (outdated_since == operation.began) continue;
       // A write cannot get here: a later value has seen it, and so was returned after it had begun.
-      const Run& missed = *key.commits.at(least - 1);
-      report_outdated(history_, *call, {missed.span.begin, newest->span.end}, missed.host, name_of(missed));
+      const Run& missed = *key.commits.at(position);
+      report_outdated(history_, *call, {missed.span.begin, outdated_since}, missed.host, name_of(missed));
     }
   }
 
@@ -265,10 +264,18 @@ class Judge {
       return run->span.overlaps(call.span) && run->span.end - run->span.begin > handover_wait / 2 &&
              history_.has_move({std::min(run->span.begin, call.span.begin), call.span.end});
     };
+    // The new owner has cached the row before a turn at the former one has replaced it.
+    const auto has_missed_handover = [&](const Run* run) {
+      const auto& commits = keys_[call.key].commits;
+      const auto missed = std::ranges::find(commits, run->saw, &Run::saw);
+      return run->span.overlaps(call.span) && missed != commits.end() && (*missed)->host != run->host &&
+             history_.has_troubled_move((*missed)->span);
+    };
     // A repeat that meets a second conflict gets 502 with these words.
-    const bool is_conflict =
-        call.response.body.find("the key's state had changed") != std::string::npos &&
-        (std::ranges::any_of(keys_[call.key].runs, is_long_in_move) || history_.has_troubled_move(call.span));
+    const bool is_conflict = call.response.body.find("the key's state had changed") != std::string::npos &&
+                             (std::ranges::any_of(keys_[call.key].runs, is_long_in_move) ||
+                              std::ranges::any_of(keys_[call.key].runs, has_missed_handover) ||
+                              history_.has_troubled_move(call.span));
     report(is_conflict ? "conflict_in_move" : "request_failed", call,
            ": " + call.response.outcome() + " " + call.response.body);
   }

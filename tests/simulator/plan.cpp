@@ -38,10 +38,20 @@ std::vector<Fault::Kind> draw_kinds(Rng& rng) {
   };
   const Range further = one_of(rng, {planned, planned, of_store, failures, failures, failures});
   std::vector kinds{draw(planned)};
-  if (further == failures && rng.chance(1, 3))
-    kinds.push_back(pause);  // the most common failure of real hosts
+  for (const Fault::Kind silent : {pause, power_loss})  // real hosts mostly fail without a word
+    if (further == failures && rng.chance(1, 3)) kinds.push_back(silent);
   for (auto left = 1 + rng.below(3); left > 0; --left) kinds.push_back(draw(further));
   return kinds;
+}
+
+// One host leaves again and again. So keys return to members that still have them in their caches.
+std::vector<Fault> draw_flapping(Rng& rng) {
+  using enum Fault::Kind;
+  const Fault::Kind kind = one_of(rng, {drain, drain, restart, kill, app_crash});
+  std::vector<Fault> faults;
+  for (Time at = Plan::load_begins + 2s; at < Plan::load_ends - 5s; at += between(rng, 8s, 16s))
+    faults.push_back({kind, Members().set(0), at, between(rng, 1s, 6s)});
+  return faults;
 }
 
 // `members` counts those that join.
@@ -89,7 +99,7 @@ Plan draw_plan(std::uint64_t seed) {
             .tasks_a_second = one_of(rng, {10, 25, 50}),
             .network = {one_of<Duration>(rng, {100us, 1ms, 10ms}), one_of<std::size_t>(rng, {4096, 1 << 20})},
             .store_latency = one_of<Duration>(rng, {50us, 1ms, 10ms}),
-            .clock_error = one_of<Duration>(rng, {0s, 200ms, 10min}),
+            .clock_error = one_of<Duration>(rng, {0s, 200ms, 10min, 10min}),
             .work = rng.next()};
 
   if (rng.chance(1, 3))
@@ -105,6 +115,10 @@ Plan draw_plan(std::uint64_t seed) {
       plan.work.set(static_cast<std::size_t>(kind));
   }
 
+  if (rng.chance(1, 6)) {
+    plan.faults = draw_flapping(rng);
+    return plan;
+  }
   const std::vector<Fault::Kind> kinds = draw_kinds(rng);
   std::size_t members = plan.members;
   for (auto left = rng.below(13); left > 0; --left) {

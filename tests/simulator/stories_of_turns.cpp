@@ -241,9 +241,9 @@ void Clients::watch_job(const std::string& key) {
   read_state(key);
 }
 
-// A writer and a reader keep the key in short turns for half a second.
+// Two writers and a reader keep the key in short turns for half a second.
 void Clients::keep_busy(const std::string& key) {
-  for (const auto kind : {Operation::Kind::post, Operation::Kind::get})
+  for (const auto kind : {Operation::Kind::post, Operation::Kind::post, Operation::Kind::get})
     start([=, this, end = now() + 500ms] {
       const auto writes = kind == Operation::Kind::get ? Script::Writes::nothing : Script::Writes::by_header;
       while (now() < end)
