@@ -11,7 +11,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {debian: 12, command: '.ci/run --base "$BASE"'}
+          - {debian: 12, command: '.ci/run --base "$(git merge-base "$BASE" HEAD || echo HEAD)"'}  # a first or forced push has no base
           - {debian: 13, command: scripts/bootstrap all && scripts/test --slow}  # with all packages, since CI refuses skips
     container:
       image: debian:${{ matrix.debian }}
