@@ -268,7 +268,8 @@ class Judge {
     const auto has_missed_handover = [&](const Run* run) {
       const auto& commits = keys_[call.key].commits;
       const auto missed = std::ranges::find(commits, run->saw, &Run::saw);
-      return run->span.overlaps(call.span) && missed != commits.end() && (*missed)->host != run->host &&
+      const bool is_of_call = call.operation == 0 ? run->id == call.caller : run->operation == call.operation;
+      return is_of_call && missed != commits.end() && (*missed)->host != run->host &&
              history_.has_troubled_move((*missed)->span);
     };
     // A repeat that meets a second conflict gets 502 with these words.
