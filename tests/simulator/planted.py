@@ -49,7 +49,7 @@ def planted_files():
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("numbers", nargs="*", type=int, help="only these faults; 0 is the run without a fault (all)")
-    parser.add_argument("--count", type=int, default=300, help="seeds for each fault (300)")
+    parser.add_argument("--count", type=int, default=600, help="most seeds for each fault (600)")
     options = parser.parse_args()
     if any(not 0 <= number <= len(TITLES) for number in options.numbers):
         parser.error(f"the faults have the numbers 1 to {len(TITLES)}")
