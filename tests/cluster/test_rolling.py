@@ -10,14 +10,15 @@ import sys
 
 import pytest
 
-from support import ROOT, ClusterTest, run, wait_until
+from support import ROOT, ClusterTest, run, sanitized, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from ledger import balance  # noqa: E402
 from open_load import OpenLoad  # noqa: E402
 
 pytestmark = pytest.mark.data_plane
-RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 500))
+# Under a sanitizer the full rate needs more than a core. Beside other tests the balancer then falls seconds behind.
+RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 150 if sanitized() else 500))
 ROUNDS = int(os.environ.get("RINGSIDE_ROLLING_ROUNDS", 1))
 
 
