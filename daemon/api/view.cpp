@@ -117,10 +117,16 @@ bool still_serves(const View& view, const MemberView& member) noexcept {
 
 bool is_serving_holder(const View& view, std::string_view name) noexcept {
   const MemberView* const member = name.empty() ? nullptr : find_member(view, name);
-  return member != nullptr && still_serves(view, *member);
+  return member != nullptr && (still_serves(view, *member) || (view.has_turns && may_use_keys(*member)));
+}
+
+bool may_use_keys(const MemberView& member) noexcept {
+  const bool lives = reachable(member.status) || (member.status == ringpop::Status::leave && !member.silent);
+  return lives && !member.self && !is_ringpop(member.kind) && member.app != MemberApp::none;
 }
 
 bool can_hold_keys(const View& view) noexcept {
+  if (view.drain.ends_stays) return false;
   if (view.store_differs || view.app.state == AppState::none) return false;
   return !view.app.required || view.app.state == AppState::up || view.app.state == AppState::restarting;
 }

@@ -17,6 +17,7 @@
 #include "daemon/base/peer_kind.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/config/config.hpp"
+#include "daemon/keys/layout.hpp"
 #include "daemon/ring/snapshot.hpp"
 #include "daemon/ring/tenure.hpp"
 #include "daemon/routes/callbacks.hpp"
@@ -48,6 +49,7 @@ struct DrainView {
   WallTime since{}, deadline{};
   std::int64_t cut = 0;      // requests still in flight at the deadline
   bool app_is_free = false;  // the node departs, and no request is at its app any more
+  bool ends_stays = false;   // half of the time is over, so keys that stay begin no further turn
   friend bool operator==(const DrainView&, const DrainView&) = default;
 };
 // True once the drain is complete or overdue. The app then gets no requests for its sessions or held keys.
@@ -122,8 +124,9 @@ struct RingHistory;  // ring_history.hpp
 // Facts about this process. All but `address` are constant for its lifetime.
 struct Process {
   bool serves_metrics = true;
-  std::string name;     // this node's name
-  std::string address;  // this node's advertised peer address
+  bool has_turns = false;  // state.store or app.key_concurrency is set
+  std::string name;        // this node's name
+  std::string address;     // this node's advertised peer address
   std::string cluster;
   std::string boot_id;   // 8 hex digits, new at each start; prefixes Ringside-Version
   std::string identity;  // "name" or "address": what the ring hashes
@@ -150,11 +153,9 @@ struct View : Process {
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // round trips and flapping, by member address
   std::vector<SessionMark> session_marks;                 // sorted by mark; empty if no route has sessions
-  // A key may still be held by its owner in any of these rings (keys/stay.hpp), oldest first. The list starts
-  // with the last ring for which all members reported their held keys (null if there is none yet). It is
-  // empty unless a route has `stay` or state.store is set.
-  std::vector<ring::SnapshotPtr> holder_rings;
-  int local_health = 0;  // how slow this node itself seems (swim/local_health.hpp); 0 is healthy
+  keys::AwaitedReports awaited;  // tells which of this node's keys wait for their former owners
+  bool lacks_report = false;     // as keys::Takeover::has_overdue()
+  int local_health = 0;          // how slow this node itself seems (swim/local_health.hpp); 0 is healthy
   std::uint32_t membership_checksum = 0;
   // Rises with every visible change of the view. It also rises across restarts, unless the clock is set back.
   std::uint64_t index = 1;
@@ -204,9 +205,13 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] const MemberView* only_member_on(const View&, const std::string& host);
 // Whether the member still serves its sessions and held keys. A leaving member does so until it has drained.
 [[nodiscard]] bool still_serves(const View&, const MemberView&) noexcept;
-[[nodiscard]] bool can_hold_keys(const View&) noexcept;  // false if this node's app or store is unusable
+// False if this node's app or store is unusable, or if its drain has ended the stays.
+[[nodiscard]] bool can_hold_keys(const View&) noexcept;
+// Whether another member may have turns or hold keys. One that has left the ring may, until its app is idle.
+[[nodiscard]] bool may_use_keys(const MemberView&) noexcept;
 
-// Whether `name` is a member that still_serves(). It may be empty.
+// Whether requests for the keys that the member `name` has held go there. The name may be empty. With turns they do
+// for as long as it lives, because only its refusal shows that a key's last turn has ended.
 [[nodiscard]] bool is_serving_holder(const View&, std::string_view name) noexcept;
 
 // A member in the ring that runs Ringpop, or null.

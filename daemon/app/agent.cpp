@@ -261,20 +261,14 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
       answer(encoded, complete);
     });
   }
-  void gather_held_keys(std::shared_ptr<const api::View> view, std::string owner, std::string after,
-                        std::function<void(keys::HeldAnswer)> answer) override {
-    const auto is_wanted = [view = std::move(view), owner = std::move(owner)](std::string_view key) {
+  void after_view(std::function<void()> done) override { after_all_workers(0, std::move(done)); }
+  std::string_view owner_of(const api::View& view, std::string_view key) const override {
 #if RINGSIDE_DAPR
-      if (dapr::is_actor(key) && dapr::place_of_actor(*view, key).member.address == owner) return true;
+    const auto host = dapr::is_actor(key) ? dapr::place_of_actor(view, key).member.address : "";
+    if (!host.empty()) return host;
 #endif
-      const auto id = view->ring->owner(key);
-      return id && view->ring->server(*id).address == owner;
-    };
-    after_all_workers(0, [this, is_wanted, after = std::move(after), answer = std::move(answer)] {
-      auto report = shared_->key_service.report(is_wanted, after);
-      if (!can_hold_keys_) report.keys.clear();  // stays that a worker began with an outdated view
-      answer(std::move(report));
-    });
+    const auto id = view.ring->owner(key);
+    return id ? std::string_view(view.ring->server(*id).address) : "";
   }
   void inquire(api::KeyInquiry inquiry,
                std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
@@ -289,10 +283,6 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
         [answer = std::move(answer)](const store::Answer<std::vector<keys::Row>>& rows) {
           answer(rows ? control::Alarm(rows->front().alarm) : control::Alarm(rows.error().text));
         });
-  }
-  void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) override {
-    shared_->key_service.set_handover(std::move(keys),
-                                      wait ? keys::Handover::awaited : keys::Handover::overdue);
   }
   keys::KeyService& key_service() override { return shared_->key_service; }
   void give_up_keys(const std::vector<std::string>& keys) override {

@@ -73,7 +73,7 @@ inline constexpr auto pulse_time = 500ms;  // interval of liveness checks on a c
 inline constexpr auto detour_time = 2s;
 inline constexpr auto greeting_time = 2s;     // longest wait for a member's first bytes on a new link
 inline constexpr auto owned_lately = 10s;     // a key's former owner may serve it this long after a move
-inline constexpr std::size_t past_rings = 8;  // earlier rings that are kept to apply owned_lately
+inline constexpr std::size_t past_rings = 8;  // earlier rings that are kept for owned_lately and handovers
 // A ring::Tenure records when each piece of a hash range was gained. About this many splits force a merge.
 inline constexpr std::size_t tenures = 16 * 1024;
 inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one stream, each way
@@ -334,13 +334,8 @@ inline constexpr auto connection_host_time = 5s;     // an HTTP/2 client's new s
 inline constexpr std::size_t spill_members = 8;      // most members that may refuse a request with `spill`
 inline constexpr std::uint64_t spill_percent = 125;  // a member's bound, relative to the mean
 inline constexpr auto holders_ask_time = 3s;  // time for other members to report the keys that they hold
-// After a ring change, a new owner waits this long for former owners to finish with a key's state.
-inline constexpr auto keys_in_use_time = 250ms;
-// If a former owner uses a key beyond keys_in_use_time, the new owner rereads its state for up to this long.
-inline constexpr auto keys_doubted_time = 60s;
-inline constexpr auto keys_doubted_pause = 100ms;  // poll interval during keys_doubted_time
-inline constexpr auto keys_in_use_pause = 5ms;     // poll interval during keys_in_use_time
-inline constexpr auto holders_ask_pause = 50ms;    // delay until a member is asked again for its held keys
+inline constexpr auto handover_hold = 1s;     // a question of a handover waits this long for a better answer
+inline constexpr auto holders_ask_pause = 50ms;  // delay until a member is asked again for its held keys
 // Slots in the table of active sessions. It takes 1 MiB, and exists only with session routes.
 inline constexpr std::size_t session_slots = std::size_t{1} << 17;
 

@@ -5,6 +5,7 @@
 
 #include "daemon/base/text.hpp"
 #include "daemon/config/swim_config.hpp"
+#include "daemon/key_service/key_service.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/obs/notice_log.hpp"
 #include "daemon/routes/rule.hpp"
@@ -104,6 +105,7 @@ void ControlPlane::assemble() {
 
 void ControlPlane::start() {
   assemble();
+  workers_.key_service().on_release([this] { post([this] { holders_.on_release(); }); });
   if (!has_place())
     obs::log(obs::Level::info, "no_app",
              {{"meaning", "this node is a member but owns no keys"},
@@ -269,8 +271,11 @@ void ControlPlane::publish() {
     store.differs = std::move(other);
     on_app();
   }
-  view = view_maker.make(*node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app,
-                                 store.differs, store.trouble, observer ? observer->view() : nullptr});
+  const auto next =
+      view_maker.make(*node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app,
+                              store.differs, store.trouble, observer ? observer->view() : nullptr});
+  holders_.complete(*next);
+  view = next;
   if (statsd) statsd->on_ring(view->ring);
   ringpop_tools_.on_view(now().wall, *view);
   webhooks->on_view(view);

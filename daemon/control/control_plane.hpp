@@ -52,11 +52,10 @@ class Workers {
   // app has served no other keys. Called once, on the control thread.
   using ServedKeys = std::function<void(const std::vector<std::string>& keys, bool complete)>;
   virtual void gather_served_keys(ServedKeys) = 0;
-  // Collects the keys that this node holds (keys/stay.hpp) or uses, but that the given view assigns to the
-  // member `owner`. Waits until all workers have that view. Calls back once, on the control thread.
-  // `after`: as for KeyService::report().
-  virtual void gather_held_keys(std::shared_ptr<const api::View>, std::string owner, std::string after,
-                                std::function<void(keys::HeldAnswer)>) = 0;
+  // Calls `done` later on the control thread, when all workers have the last view.
+  virtual void after_view(std::function<void()> done) = 0;
+  // The address of the key's owner in the view, or of an actor's host. Empty: there is none.
+  [[nodiscard]] virtual std::string_view owner_of(const api::View&, std::string_view key) const = 0;
   // Sums the counters of GET /v1/stats over all workers. Calls back on any thread.
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
   // Like gather_stats(), for one key and with its open requests.
@@ -65,9 +64,6 @@ class Workers {
   virtual void read_alarm(const std::string& key, std::function<void(Alarm)>) = 0;
   [[nodiscard]] virtual keys::KeyService& key_service() = 0;       // has the holders of keys, and the loads
   virtual void give_up_keys(const std::vector<std::string>&) = 0;  // releases keys lost to another holder
-  // Replaces the set of this node's keys whose state other members still use. If `wait` is true, requests for
-  // these keys wait. Otherwise each request rereads the state from the store.
-  virtual void set_in_use_elsewhere(std::vector<std::string> keys, bool wait) = 0;
   // Returns the adapter's observer, or null. It calls `changed` with the app's actor types, for gossip.
   virtual std::unique_ptr<AppObserver> observe_app(boost::asio::io_context&, const AppWatch&,
                                                    std::function<void(std::string)> /*changed*/) {

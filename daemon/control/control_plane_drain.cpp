@@ -114,6 +114,7 @@ Drain::Seen ControlPlane::drain_seen() const {
     if (!config.state.store.empty()) seen.turns += worker->app_open.value() - worker->app_streams.value();
   }
   seen.sessions = all_metrics.sessions_and_keys(Clock::now());
+  seen.has_keys_to_release = holders_.has_keys_to_release();
   seen.app_ended = app->app().state != api::AppState::up;
   seen.last = !view || view->ring->servers().empty();
   seen.goodbye_said = goodbye_said;

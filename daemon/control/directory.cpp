@@ -24,8 +24,8 @@ void Directory::send() {
   const ring::Snapshot& ring = *plane_.view->ring;
   const Instant now = Clock::now();
   // Until a round of /held-keys has shown that all have this ring, a member may still ask the former owner.
-  const bool is_agreed =
-      std::ranges::all_of(plane_.view->holder_rings, [&](const auto& each) { return each.get() == &ring; });
+  const bool is_agreed = std::ranges::all_of(plane_.view->awaited.former,
+                                             [&](const auto& each) { return each.ring.get() == &ring; });
   if (!is_agreed && !waiting_.empty() && now < waiting_.front().until)
     return send_.after(limits::holders_ask_pause);
   std::map<std::string, std::vector<Announcement>> calls;
@@ -90,7 +90,7 @@ void Directory::receive(const net::IncomingCall& call) const {
     else if (const keys::Holder held = service.holder(key, keys::StayUse::visit, now); held.here)
       answer += held.is_provisional ? 'p' : 'y';
     else
-      answer += 'n';
+      answer += service.is_in_use(key) ? 'p' : 'n';
   }
   if (is_open_here) plane_.workers_.give_up_keys({});  // ends the streams of keys that have a holder now
   call.responder.answer(0, std::move(answer));

@@ -50,12 +50,17 @@ Drain::Step Drain::announce(Instant now) {
 }
 
 void Drain::set_deadline(Now now, Millis timeout) {
+  halfway_ = now.steady + timeout / 2;
   deadline_ = now.steady + timeout;
   view_.deadline = now.wall + timeout;
   gone_until_ = never;
 }
 
 Drain::Step Drain::poll(Instant now, const Seen& seen) {
+  const bool has_left_ring = view_.state == DrainState::announcing || view_.state == DrainState::finishing;
+  if (options_.has_turns && has_left_ring && now >= halfway_ && !seen.last &&
+      !std::exchange(view_.ends_stays, true))
+    return Step::show;
   switch (view_.state) {
     case DrainState::none: return Step::none;
     case DrainState::preparing:
@@ -74,8 +79,8 @@ Drain::Step Drain::poll(Instant now, const Seen& seen) {
 
 Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool stays = leaving() && options_.app_first && !seen.app_ended;
-  const bool has_sessions = seen.sessions > 0 && !view_.overdue;
-  if (seen.at_app == 0 && !has_sessions && !stays) return go(DrainState::drained, Step::show);
+  const bool has_keys = (seen.sessions > 0 || seen.has_keys_to_release) && !view_.overdue;
+  if (seen.at_app == 0 && !has_keys && !stays) return go(DrainState::drained, Step::show);
   // The ring's last member may never become idle, so it departs without being drained. Departing closes the
   // listeners through which the app saves state, so running requests first get Options::last_turns to finish.
   if (leaving() && seen.last && !stays) {

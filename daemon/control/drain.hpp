@@ -31,18 +31,20 @@ class Drain {
     bool app_first = false;   // a leaving node stays until its app has ended
     Millis prepare{0};        // longest wait for the app to prepare to lose its keys; 0: it is not told
     Millis last_turns{5000};  // longest wait of the ring's last member for requests that may save state
+    bool has_turns = false;   // keys that stay leave in the second half of the time, so that no turn is cut
   };
   // The present state of everything that the next step depends on.
   struct Seen {
-    bool app_ready = false;      // the app has answered Step::tell_app, or no answer is expected
-    bool announced = false;      // the other members know that this node leaves, or there are none
-    std::int64_t at_app = 0;     // requests in flight at the app
-    std::int64_t sessions = 0;   // active sessions; their next requests come to this node
-    std::int64_t turns = 0;      // requests at the app, other than streams; always 0 without state.store
-    bool app_ended = false;      // the app is not up
-    bool last = false;           // no other member owns keys
-    bool goodbye_said = false;   // Step::say_goodbye has been carried out
-    bool workers_empty = false;  // no connection is left; used only while departing
+    bool app_ready = false;     // the app has answered Step::tell_app, or no answer is expected
+    bool announced = false;     // the other members know that this node leaves, or there are none
+    std::int64_t at_app = 0;    // requests in flight at the app
+    std::int64_t sessions = 0;  // active sessions; their next requests come to this node
+    std::int64_t turns = 0;     // requests at the app, other than streams; always 0 without state.store
+    bool has_keys_to_release = false;  // their new owners wait for them
+    bool app_ended = false;            // the app is not up
+    bool last = false;                 // no other member owns keys
+    bool goodbye_said = false;         // Step::say_goodbye has been carried out
+    bool workers_empty = false;        // no connection is left; used only while departing
   };
   enum class Step : std::uint8_t {
     none,
@@ -90,7 +92,7 @@ class Drain {
   bool app_asked_ = false;                     // Step::tell_app was returned, or is not needed
   Instant prepare_until_{};                    // latest end of the state `preparing`
   Instant notice_until_{}, announce_until_{};  // earliest and latest end of the announcement
-  Instant deadline_{};
+  Instant halfway_{}, deadline_{};
   Instant turns_until_ = never;  // when the ring's last member stops waiting for the app's requests
   Instant gone_until_ = never;   // when the wait for aborted requests ends
 };

@@ -9,33 +9,25 @@
 #include "daemon/control/peer_calls.hpp"
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/obs/log.hpp"
-#include "daemon/ring/ranges.hpp"
 
 namespace ringside::control {
 namespace {
 
-using ringpop::Status;
-
-// Whether another member might still be serving keys. A leaving member does so until its app is idle.
-bool may_hold_keys(const api::MemberView& member) {
-  return !member.self && !member.silent && !is_ringpop(member.kind) && member.status != Status::faulty &&
-         member.status != Status::tombstone && member.app != api::MemberApp::none;
+keys::Layout layout_of(const api::View& view) {
+  keys::Layout layout{view.ring};
+  for (const ring::Server& server : view.ring->servers()) {
+    const api::MemberView* const member = api::member_at(view, server.address);
+    layout.actor_types.push_back(member != nullptr ? member->actor_types : "");
+  }
+  return layout;
 }
 
-// Returns the addresses of the members that owned this node's new keys. nullopt: any member may have them.
-std::optional<std::set<std::string>> former_owners(const api::View& view, const std::string& self) {
-  // If the apps have different actor types, an actor may run at a non-owner, so all members must be asked.
-  std::set<std::string_view> types;
-  for (const api::MemberView& member : view.members)
-    if (member.self || may_hold_keys(member) || view.ring->find_name(member.name))
-      types.insert(member.actor_types);
-  if (types.size() > 1) return std::nullopt;
-  std::set<std::string> all;
-  for (const auto& ring : view.holder_rings) {
-    if (ring == nullptr) return std::nullopt;
-    all.merge(ring::former_owners(*ring, *view.ring, self));
-  }
-  return all;
+// The longest time that the settings give to a turn.
+Duration longest_turn(const config::Config& config, const routes::Rules& routes) {
+  Duration longest = std::max<Duration>(config.forward.timeout, limits::holders_ask_time);
+  for (const routes::Rule& rule : routes)
+    longest = std::max<Duration>(longest, rule.timeout.value_or(Millis()));
+  return longest;
 }
 
 // Sorts the claims to keys so that the member with the oldest incarnation wins. Two members hold one key if
@@ -55,123 +47,104 @@ void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
 
 }  // namespace
 
-void HolderQuery::on_view() {
-  const api::View& view = *plane_.view;
-  const auto& rings = view.holder_rings;
-  const bool known = rings.empty() || (rings.size() == 1 && rings.front() == view.ring);
-  const std::int64_t incarnation = plane_.node->incarnation();
-  const bool is_asked = round_ && round_->ring == view.ring && round_->incarnation == incarnation;
-  if (is_asked && release_absent()) return advance();
-  if (known || view.phase == api::Phase::joining || is_asked) return;
-  again_.cancel();
+// --- as the new owner
+
+void HolderQuery::complete(api::View& view) {
+  keys::Takeover::Cluster cluster{
+      .layout = layout_of(view), .self = view.address, .has_joined = view.has_joined};
+  digest_ = cluster.layout.digest();
+  const bool has_stays = cluster.has_stays = view.routes && routes::have_keys_that_stay(*view.routes);
+  is_active_ = is_active_ || has_stays || (view.has_turns && view.routes);
+  if (!is_active_) return;
+  cluster.patience = view.has_turns ? longest_turn(plane_.config, *view.routes) : limits::holders_ask_time;
+  for (const api::MemberView& member : view.members)
+    if (api::may_use_keys(member))
+      cluster.peers[member.address] = {member.name, member.status == ringpop::Status::leave};
+
   const Instant now = Clock::now();
-  const bool stay = routes::have_keys_that_stay(*view.routes);
-  auto former = stay ? std::nullopt : former_owners(view, plane_.self);
-  if (former && round_)
-    for (const auto& member : round_->members)
-      if (!member.is_done()) former->insert(member.address);
-  round_ = std::make_shared<Round>(
-      Round{.ring = view.ring,
-            .incarnation = incarnation,
-            .began = now,
-            .until = now + (stay ? limits::holders_ask_time : limits::keys_in_use_time),
-            .pause = stay ? limits::holders_ask_pause : limits::keys_in_use_pause,
-            .in_use_until = now + limits::keys_in_use_time});
-  for (const auto& member : view.members) {
-    if (!may_hold_keys(member) || (former && !former->contains(member.address))) continue;
-    round_->members.push_back({.name = member.name, .address = member.address});
-    // A member that was killed while it drained is pinged seldom, and its address may be silent.
-    if (member.status == Status::leave) plane_.peer_lost(member.address);
-  }
-  ask();
+  takeover_.on_cluster(now, std::move(cluster));
+  // This node may have refuted its death. Others may then hold its keys, even if the ring here has not changed.
+  const bool has_refuted =
+      std::exchange(incarnation_, plane_.node->incarnation()) != plane_.node->incarnation();
+  if (has_stays && has_refuted && plane_.view && plane_.view->ring == view.ring) takeover_.ask_again(now);
+  carry_out(view);
+  view.awaited = takeover_.awaited();
+  view.lacks_report = takeover_.has_overdue();
 }
 
-// Stops waiting for the members that have gone since the round began. Returns whether there were any.
-bool HolderQuery::release_absent() {
-  bool released = false;
-  for (Member& member : round_->members) {
-    const api::MemberView* now = api::member_at(*plane_.view, member.address);
-    if (member.is_done() || (now != nullptr && may_hold_keys(*now))) continue;
-    member.answered = released = true;
-    member.asked = false;
-    member.in_use.clear();
-  }
-  return released;
+void HolderQuery::step(const std::function<void(Instant)>& event) {
+  if (*plane_.stopped_) return;
+  event(Clock::now());
+  const api::ViewPtr view = plane_.view;
+  carry_out(*view);
+  if (view->awaited != takeover_.awaited() || view->lacks_report != takeover_.has_overdue())
+    plane_.publish_soon();
 }
 
-void HolderQuery::ask_again() {
-  plane_.view_maker.ask_holders_again();
-  plane_.publish_soon();
+void HolderQuery::carry_out(const api::View& view) {
+  for (auto& action : takeover_.take_actions())
+    std::visit([&](auto& each) { carry_out(view, each); }, action);
+  deadline_.at(takeover_.next_deadline());
 }
 
-// Queries each member that has not answered yet or still uses keys. A member gets one query at a time.
-void HolderQuery::ask() {
-  const auto round = round_;
-  if (!round || *plane_.stopped_) return;
-  auto question = json_call(net::ringside_service, keys::held_keys_endpoint,
-                            keys::to_text(keys::HeldQuestion{round->ring->digest(), plane_.self}));
-  question.headers.emplace_back(keys::member_header, plane_.view->name);
-  for (Member& member : round->members) {
-    if (member.is_done() || member.asked) continue;
-    member.asked = true;
-    // A member that has answered is only asked for its keys in use. It need not search its stays again.
-    question.arg2 = member.answered ? ">\xff" : member.after.empty() ? "{}" : ">" + member.after;
-    plane_.peers->call(member.address, question,
-                       round->applied ? Clock::now() + limits::keys_in_use_time : round->until,
-                       [this, round, &member](const net::CallResult& result) {
-                         if (std::exchange(member.asked, false) && round == round_) on_answer(member, result);
-                       });
-  }
-  advance();
+void HolderQuery::carry_out(const api::View& view, keys::Takeover::AskForReport& ask) {
+  auto request = json_call(net::ringside_service, keys::held_keys_endpoint, keys::to_text(ask.question));
+  request.headers.emplace_back(keys::member_header, view.name);
+  if (!ask.after.empty()) request.arg2 = ">" + ask.after;
+  // A member that was killed while it drained is pinged seldom, and its address may be silent.
+  if (!view.ring->find_address(ask.call.to)) plane_.peer_lost(ask.call.to);
+  plane_.peers->call(ask.call.to, std::move(request), Clock::now() + limits::holders_ask_time,
+                     [this, call = ask.call](const net::CallResult& result) {
+                       auto answer =
+                           result && result->code == 0 ? keys::read_held_answer(result->arg3) : std::nullopt;
+                       step([&](Instant now) { takeover_.on_report(now, call, std::move(answer)); });
+                     });
 }
 
-void HolderQuery::on_answer(Member& member, const net::CallResult& result) {
-  member.in_use.clear();
-  if (result) {
-    auto answer = result->code == 0 ? keys::read_held_answer(result->arg3) : std::nullopt;
-    const bool same = !answer || answer->ring == round_->ring->digest();
-    if (answer && same) member.in_use = std::move(answer->in_use);
-    if (answer && same && !member.answered && !round_->applied && !answer->keys.empty()) {
-      const bool has_more = keys::is_full_page(answer->keys);
-      member.after = answer->keys.back();
-      round_->held.push_back({member.name, std::move(answer->keys)});
-      if (has_more) return ask();
-    }
-    member.answered = member.answered || same;
-  }
-  advance();
+void HolderQuery::carry_out(const api::View& view, keys::Takeover::AskForReleases& ask) {
+  auto request = json_call(net::ringside_service, keys::released_keys_endpoint,
+                           keys::to_text(keys::HeldAnswer{0, std::move(ask.received)}));
+  request.arg2 = view.address;
+  plane_.peers->call(ask.call.to, std::move(request), Clock::now() + limits::holders_ask_time,
+                     [this, call = ask.call](const net::CallResult& result) {
+                       auto answer = result && result->code == 0 ? keys::read_release_answer(result->arg3)
+                                                                 : std::nullopt;
+                       if (!result) plane_.peer_lost(call.to);
+                       step([&](Instant now) { takeover_.on_releases(now, call, std::move(answer)); });
+                     });
 }
 
-// Applies the round's result once all members have responded or the time is up. A member with a different
-// ring is asked again after a pause, because either that member or this node is about to learn of a change.
-void HolderQuery::advance() {
-  if (round_->applied) return await_keys_in_use();
-  const auto& members = round_->members;
-  const bool over = Clock::now() >= round_->until || std::ranges::all_of(members, &Member::answered);
-  if (!over) {
-    if (std::ranges::none_of(members, &Member::asked)) pause_.after(round_->pause);
-    return;
-  }
-  round_->applied = true;
-  for (const Member& member : members) {
-    if (member.answered || !routes::have_keys_that_stay(*plane_.view->routes)) continue;
-    round_->held.push_back({.member = member.name, .keys = {}, .has_answered = false});
-    again_.after(limits::holders_ask_time);
-  }
-  rank_claims(round_->held, *plane_.view);
-  for (auto& loser : plane_.workers_.key_service().take_claims(round_->held, round_->began))
-    tell_loser(std::move(loser));
-  const auto ring = round_->ring;
-  await_keys_in_use();
-  plane_.view_maker.set_holders_known(ring);
-  plane_.publish_soon();
+void HolderQuery::carry_out(const api::View&, keys::Takeover::Await& await) const {
+  plane_.workers_.key_service().await_release(await.key, await.user);
 }
 
-// Tells `loser` to release keys that another member also holds. If the call fails, a new round is scheduled.
-void HolderQuery::tell_loser(keys::HeldBy loser) {
+// If the key has moved on, a fence would fail a turn at its present owner.
+void HolderQuery::carry_out(const api::View& view, keys::Release& release) const {
+  if (plane_.workers_.owner_of(view, release.key) != view.address) release.needs_fence = false;
+  plane_.workers_.key_service().take_over(release);
+}
+
+void HolderQuery::carry_out(const api::View& view, keys::Takeover::Claims& claims) {
+  rank_claims(claims.all, view);
+  for (auto& loser : plane_.workers_.key_service().take_claims(claims.all, claims.asked))
+    tell_loser(view, std::move(loser));
+}
+
+void HolderQuery::carry_out(const api::View&, keys::Takeover::Overdue& member) {
+  obs::log(
+      obs::Level::warn, "handover_overdue",
+      {{"member", member.name},
+       {"cause", "it lives, but has not said which keys it still uses"},
+       {"meaning", "this node serves them, and reads each value from the store until that member answers"},
+       {"remedy", "check the network between the two, and compare their rings with `ringside partitions`"}});
+}
+
+// Tells `loser` to give up keys that another member also holds. If the call fails, a new round is scheduled.
+void HolderQuery::tell_loser(const api::View& view, keys::HeldBy loser) {
   if (loser.member.empty()) return plane_.workers_.give_up_keys(loser.keys);
-  const auto member = std::ranges::find(round_->members, loser.member, &Member::name);
-  const std::string keys = keys::to_text(keys::HeldAnswer{round_->ring->digest(), std::move(loser.keys)});
+  const api::MemberView* const member = api::find_member(view, loser.member);
+  if (member == nullptr) return;
+  const std::string keys = keys::to_text(keys::HeldAnswer{view.ring->digest(), std::move(loser.keys)});
   plane_.peers->call(member->address, json_call(net::ringside_service, keys::lost_keys_endpoint, keys),
                      Clock::now() + limits::holders_ask_time,
                      [this, name = loser.member](const net::CallResult& result) {
@@ -182,6 +155,8 @@ void HolderQuery::tell_loser(keys::HeldBy loser) {
                      });
 }
 
+// --- as the former owner
+
 void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   const auto lost = keys::read_held_answer(call.request.arg3);
   if (!lost) return reject(call.responder, "ringside.bad-request", "no keys");
@@ -190,42 +165,76 @@ void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   call.responder.answer(0, {});
 }
 
-// Tells the workers which keys a former owner still uses. Requests for them wait until Round::in_use_until.
-// After that they proceed, but reread the state each time, because the former owner may still change it.
-void HolderQuery::await_keys_in_use() {
-  const Instant now = Clock::now();
-  const bool wait = now < round_->in_use_until;
-  std::vector<std::string> keys;
-  if (now < round_->in_use_until + limits::keys_doubted_time)
-    for (const Member& member : round_->members)
-      keys.insert(keys.end(), member.in_use.begin(), member.in_use.end());
-  const bool over = keys.empty();
-  plane_.workers_.set_in_use_elsewhere(std::move(keys), wait);
-  if (over) {
-    round_ = nullptr;
-    plane_.publish_soon();  // on_view() then starts another round if one is needed
-  } else if (std::ranges::none_of(round_->members, &Member::asked)) {
-    pause_.after(wait ? limits::keys_in_use_pause : limits::keys_doubted_pause);
-  }
+void HolderQuery::receive(const net::IncomingCall& call) {
+  const bool wants_report = call.request.arg1 == keys::held_keys_endpoint;
+  Question question{call, wants_report ? keys::read_held_question(call.request.arg3) : std::nullopt};
+  const auto received = wants_report ? std::nullopt : keys::read_held_answer(call.request.arg3);
+  if (!question.report && !received) return reject(call.responder, "ringside.bad-request", "no question");
+  const std::string asker = wants_report ? question.report->owner : call.request.arg2;
+  if (received) releases_.on_received(asker, received->keys);
+
+  if (const auto former = questions_.extract(asker)) try_answer(asker, former.mapped(), true);
+  if (try_answer(asker, question, questions_.size() >= limits::peer_connections)) return;
+  questions_.emplace(asker, std::move(question));
+  if (!hold_.pending()) hold_.after(limits::handover_hold);
 }
 
-void HolderQuery::receive(const net::IncomingCall& call) const {
-  const auto question = keys::read_held_question(call.request.arg3);
-  if (!question) return reject(call.responder, "ringside.bad-request", "no question");
-  const ring::SnapshotPtr ring = plane_.view->ring;
-  if (ring->digest() != question->ring)
-    return call.responder.answer(0, keys::to_text(keys::HeldAnswer{ring->digest(), {}, {}}));
-  // Prefers the address that this node's ring has for the caller's name, as the caller may have moved since.
-  std::string owner = question->owner;
-  for (const auto& [header, name] : call.request.headers)
-    if (const auto id = ring->find_name(name); id && header == keys::member_header)
-      owner = ring->server(*id).address;
-  const std::string& page = call.request.arg2;
-  plane_.workers_.gather_held_keys(plane_.view, std::move(owner), page.starts_with('>') ? page.substr(1) : "",
-                                   [ring, responder = call.responder](keys::HeldAnswer answer) {
-                                     answer.ring = ring->digest();
-                                     responder.answer(0, keys::to_text(answer));
-                                   });
+void HolderQuery::on_view() {
+  releases_.forget_owners([this](const std::string& address) {
+    const api::MemberView* const member = api::member_at(*plane_.view, address);
+    return member == nullptr || member->status == ringpop::Status::tombstone;
+  });
+  answer_questions(false);
+}
+
+void HolderQuery::on_release() {
+  for (const keys::Release& release : plane_.workers_.key_service().take_releases())
+    releases_.on_released(release);
+  answer_questions(false);
+}
+
+void HolderQuery::answer_questions(bool is_due) {
+  std::erase_if(questions_, [&](const auto& each) { return try_answer(each.first, each.second, is_due); });
+}
+
+// Returns false if the question goes on waiting.
+bool HolderQuery::try_answer(const std::string& asker, const Question& question, bool is_due) {
+  const net::CallResponder& responder = question.call.responder;
+  if (!question.report) {
+    const keys::ReleaseAnswer answer = releases_.answer_to(asker);
+    if (answer.releases.empty() && answer.has_more && !is_due) return false;
+    responder.answer(0, keys::to_text(answer));
+  } else if (question.report->ring == digest_) {
+    report(question);
+  } else {
+    if (!is_due) return false;
+    responder.answer(0, keys::to_text(keys::HeldAnswer{digest_, {}}));
+  }
+  return true;
+}
+
+// No worker begins a turn of the asker's keys once it has the present view.
+void HolderQuery::report(const Question& question) {
+  plane_.workers_.after_view(plane_.unless_stopped([this, question, view = plane_.view] {
+    const auto& [call, asked] = question;
+    if (plane_.view->ring != view->ring || asked->ring != digest_) return receive(call);
+    // Prefers the address that this node's ring has for the caller's name, as the caller may have moved since.
+    const auto id = view->ring->find_name(tchannel::find(call.request.headers, keys::member_header));
+    const std::string& owner = id ? view->ring->server(*id).address : asked->owner;
+    const std::string& page = call.request.arg2;
+
+    on_release();  // an earlier release must not pass for that of a turn which has begun since
+    const auto is_wanted = [&](std::string_view key) {
+      return plane_.workers_.owner_of(*view, key) == owner;
+    };
+    keys::HeldAnswer answer =
+        plane_.workers_.key_service().report(is_wanted, page.starts_with('>') ? page.substr(1) : "");
+    if (!api::can_hold_keys(*view)) answer.keys.clear();  // stays that a worker began with an outdated view
+    answer.ring = asked->ring;
+    answer.others = takeover_.others_for(owner, asked->since);
+    releases_.on_reported(asked->owner, answer.in_use);
+    call.responder.answer(0, keys::to_text(answer));
+  }));
 }
 
 }  // namespace ringside::control

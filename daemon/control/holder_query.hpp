@@ -1,21 +1,16 @@
-// After each ring change, asks all members which of this node's keys they hold (keys/handover.hpp). Requests
-// for a newly acquired key wait until all have responded with the same ring: a member that has not seen the
-// change may still accept requests for the key (decisions/0067). Also serves the other members' queries. With
-// routes that have `stay`, it repeats the query after this node has refuted its death, and while a member has
-// not responded. Active only with routes that have `stay`, or with state.store. Control thread.
+// The shell around both sides of a handover: keys::Takeover asks other members for their reports and releases, and
+// keys::Releases answers them (decisions/0067, 0104). Control thread.
 //
-// A member that still uses the state of some keys is polled for a short time, while requests for these keys
-// wait here. Otherwise both nodes would change the state, and the store would reject one of the changes.
+// A question waits here for up to limits::handover_hold: for the asker's layout, or for a release.
 #pragma once
 
-#include <memory>
+#include <map>
 #include <string>
-#include <vector>
 
 #include "daemon/api/view.hpp"
-#include "daemon/keys/handover.hpp"
+#include "daemon/keys/releases.hpp"
+#include "daemon/keys/takeover.hpp"
 #include "daemon/net/incoming_call.hpp"
-#include "daemon/net/tchannel_link.hpp"
 #include "daemon/net/timers.hpp"
 
 namespace ringside::control {
@@ -24,44 +19,50 @@ class ControlPlane;
 
 class HolderQuery {
  public:
-  HolderQuery(ControlPlane& plane, net::Timers& timers)
-      : plane_(plane), pause_(timers, [this] { ask(); }), again_(timers, [this] { ask_again(); }) {}
+  HolderQuery(ControlPlane& plane, net::Timers& timers) : plane_(plane), timers_(timers) {}
 
-  // Called when the view has changed.
-  void on_view();
-  void receive(const net::IncomingCall&) const;
+  // Completes a new view with what it has to await. Call before the workers get it.
+  void complete(api::View&);
+  void on_view();                          // call after they have got it
+  void on_release();                       // as KeyService::on_release()
+  void receive(const net::IncomingCall&);  // a question for a report or for releases
   void receive_loss(const net::IncomingCall&) const;
 
+  [[nodiscard]] bool has_keys_to_release() const { return releases_.has_keys_in_use(); }
+
  private:
-  struct Member {
-    std::string name, address;
-    bool asked = false;     // a query is in flight
-    bool answered = false;  // the member has responded, and has the same ring as this node
-    std::vector<std::string> in_use{};
-    std::string after{};  // the last of the held keys that it has reported in this round
-    [[nodiscard]] bool is_done() const { return answered && in_use.empty(); }
+  struct Question {
+    net::IncomingCall call;
+    std::optional<keys::HeldQuestion> report;  // nullopt: it asks for releases
   };
-  struct Round {
-    ring::SnapshotPtr ring;
-    std::int64_t incarnation;  // this node's incarnation when the round began
-    Instant began, until;
-    Duration pause;  // delay before a member whose ring differs is asked again
-    Instant in_use_until;
-    bool applied = false;  // set_holders() was called; the round now only waits for keys still in use
-    std::vector<Member> members{};
-    std::vector<keys::HeldBy> held{};
-  };
-  void ask();
-  void ask_again();
-  [[nodiscard]] bool release_absent();
-  void on_answer(Member&, const net::CallResult&);
-  void advance();
-  void tell_loser(keys::HeldBy);
-  void await_keys_in_use();
+
+  // --- as the new owner
+  void step(const std::function<void(Instant now)>& event);
+  void carry_out(const api::View&);
+  void carry_out(const api::View&, keys::Takeover::AskForReport&);
+  void carry_out(const api::View&, keys::Takeover::AskForReleases&);
+  void carry_out(const api::View&, keys::Takeover::Await&) const;
+  void carry_out(const api::View&, keys::Release&) const;
+  void carry_out(const api::View&, keys::Takeover::Claims&);
+  static void carry_out(const api::View&, keys::Takeover::Overdue&);
+  void tell_loser(const api::View&, keys::HeldBy);
+
+  // --- as the former owner
+  void answer_questions(bool is_due);
+  bool try_answer(const std::string& asker, const Question&, bool is_due);
+  void report(const Question&);
 
   ControlPlane& plane_;
-  std::shared_ptr<Round> round_;  // the round in progress
-  net::Timer pause_, again_;
+  net::Timers& timers_;
+  bool is_active_ = false;        // keys have turns or stay; otherwise this node only answers
+  std::uint32_t digest_ = 0;      // of the present layout
+  std::int64_t incarnation_ = 0;  // this node's, in the last view
+  keys::Takeover takeover_;
+  keys::Releases releases_;
+  std::map<std::string, Question> questions_;  // by the asker's address
+  net::Timer deadline_{timers_, [this] { step([this](Instant now) { takeover_.on_time(now); }); }};
+  net::Timer again_{timers_, [this] { step([this](Instant now) { takeover_.ask_again(now); }); }};
+  net::Timer hold_{timers_, [this] { answer_questions(true); }};
 };
 
 }  // namespace ringside::control

@@ -133,6 +133,7 @@ ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics,
   base.boot_id = hex(random_bits, 8);
   base.identity = config.ring.identity == config::Identity::name ? "name" : "address";
   base.points = config.ring.points;
+  base.has_turns = !config.state.store.empty() || config.app.key_concurrency > 0;
   base.dev = config.dev;
   base.callbacks = config::callbacks_of(config);
   base.serves_metrics = config.observability.metrics;
@@ -148,14 +149,9 @@ void ViewMaker::set_settings(const config::Config& in_force) {
       config::show_masked(in_force), config::digest(in_force), config::features(in_force)});
   if (base.routes && *base.routes == in_force.routes) return;
   base.routes = std::make_shared<const routes::Rules>(in_force.routes);
-  const bool stay = routes::have_keys_that_stay(in_force.routes) || !in_force.state.store.empty();
-  if (!stay) holder_rings_.clear();
-  if (!stay || !holder_rings_.empty()) return;
-  holder_rings_.emplace_back();
-  if (ring_) holder_rings_.push_back(ring_);
 }
 
-api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circumstances) {
+std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const Circumstances& circumstances) {
   const auto rows = node.members();
   auto view = std::make_shared<api::View>(base);
   view->address = node.self();
@@ -182,13 +178,9 @@ api::ViewPtr ViewMaker::make(const swim::Node& node, const Circumstances& circum
   view->ring_version = base.boot_id + "-" + std::to_string(ring_->version());
   view->tenure = tenure_;
   // A higher incarnation means that this node has refuted a report that it is suspect or dead.
-  if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) {
-    alone_since_ = ++latest_since_;
-    // Other members may have taken this node's keys meanwhile, even if the ring here has not changed.
-    if (base.routes && routes::have_keys_that_stay(*base.routes)) ask_holders_again();
-  }
+  if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) alone_since_ = ++latest_since_;
+  if (last_ && last_->lacks_report) alone_since_ = ++latest_since_;
   view->alone_since = is_in_touch(view->members) ? alone_since_ : 0;
-  view->holder_rings = holder_rings_;
   set_phase(node, circumstances, known, *view);
   warn_of_ringpop_node(*view);
   warn_of_shares(*view);
@@ -236,10 +228,6 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
   const std::uint64_t version = ring_ ? ring_->version() + 1 : 1;
   ring_ = ring_ ? ring::change(*ring_, std::move(servers), version)
                 : ring::build(std::move(servers), static_cast<std::uint32_t>(base.points), version);
-  if (!holder_rings_.empty()) {
-    if (holder_rings_.size() > limits::past_rings) holder_rings_.erase(holder_rings_.begin() + 1);
-    holder_rings_.push_back(ring_);
-  }
   // Incarnations are timestamps. The newest one, `seen`, replaces `time` if this node's clock is behind.
   std::int64_t seen = 0;
   for (const auto& row : rows) seen = std::max(seen, row.incarnation);

@@ -60,14 +60,6 @@ class ViewMaker {
     marks_.clear();
   }
   void on_ring_input_changed() { ring_stale_ = true; }
-  // HolderQuery calls this once it knows who holds the keys of `ring`. Ignored if the ring has changed since.
-  void set_holders_known(const ring::SnapshotPtr& ring) {
-    if (ring == ring_) holder_rings_ = {ring};
-  }
-  // Makes HolderQuery ask all members again for their held keys. Requests do not wait for the answers.
-  void ask_holders_again() {
-    if (holder_rings_.size() == 1) holder_rings_.push_back(ring_);
-  }
 
   struct Circumstances {
     const api::DrainView& drain;
@@ -80,7 +72,7 @@ class ViewMaker {
     std::string store_trouble{};  // why the store currently fails; empty: it works
     std::shared_ptr<const api::AdapterView> adapter{};
   };
-  api::ViewPtr make(const swim::Node&, const Circumstances&);
+  std::shared_ptr<api::View> make(const swim::Node&, const Circumstances&);
 
  private:
   void build_ring(const swim::Node&, const std::vector<swim::MemberRow>&);
@@ -93,7 +85,6 @@ class ViewMaker {
 
   const config::Config& config_;
   obs::ControlMetrics& metrics_;
-  std::vector<ring::SnapshotPtr> holder_rings_;  // a key's owner in any of these rings may still hold it
   std::vector<std::string> mark_secrets_;
   // The cache of session_marks(). Maps a member's name plus its app_life to one mark for each secret.
   std::map<std::string, std::vector<std::string>> marks_;

@@ -85,7 +85,7 @@ void Actors::deactivated(Record& record) {
   if (!keeps_timers || record.cleanup == Cleanup::none) return erase(record);
   deactivate(record);
   record.cleanup = Cleanup::none;
-  record.outdated = record.stale = record.erased = false;
+  record.outdated = record.stale = record.erased = record.has_left = false;
   record.deactivation = 0;
   record.cancel();
 }
@@ -134,6 +134,7 @@ void Actors::ended(const Due& due, End end, Now now) {
   if (record == nullptr) return;
   if (due.timer) return timer_ended(*record, due, end, now);
   if (record->deactivation == due.number) record->deactivation = 0;
+  if (record->has_left) abandon(record->key());  // the deactivation has failed
   if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
   // Schedules another deactivation. It is urgent only for an outdated actor, whose calls have to wait for it.
   const Millis pause =
@@ -351,6 +352,18 @@ void Actors::new_process() {
 
 void Actors::forget(keys::Key& key) {
   if (key.attachment) erase(static_cast<Record&>(*key.attachment));
+}
+
+void Actors::abandon(keys::Key& key) {
+  auto& record = static_cast<Record&>(*key.attachment);
+  if (record.active && record.calls == 0) record.stale = true;
+  table_.release_if_unused(key);
+}
+
+void Actors::Record::hand_over(Instant due) {
+  if (!uses_key()) return;
+  has_left = outdated = true;
+  if (deactivation == 0 && (!queued() || due < at())) set(due);
 }
 
 void Actors::release(keys::Key& key, Instant now) {

@@ -112,6 +112,8 @@ class Actors {
   void forget(keys::Key&);
   void release(keys::Key&,
                Instant now);  // deactivates the key's actor, because another member serves it from now on
+  void abandon(
+      keys::Key&);  // refuses the saves of an idle instance, so that its next host need not wait for the app
 
   using Counts = std::map<std::string, std::size_t, std::less<>>;
   [[nodiscard]] const Counts& count() const { return counts_; }  // active actors by "dapr/TYPE/" prefix
@@ -135,6 +137,10 @@ class Actors {
     Record(Actors& all, keys::Key& key, keys::TimerQueue& timer_queue)
         : keys::Timer(timer_queue, keys::Lane::memory, key), actors(all), queue(timer_queue) {}
     std::optional<keys::Due> fire(Now) override;
+    [[nodiscard]] bool uses_key() const override {
+      return active && !stale;
+    }  // it may save when it is deactivated
+    void hand_over(Instant due) override;
 
     Actors& actors;
     keys::TimerQueue& queue;
@@ -146,6 +152,7 @@ class Actors {
     bool outdated = false;  // the actor must be deactivated before its next call
     bool stale = false;     // the app's cached state is outdated, so the app's saves are refused
     bool erased = false;    // see has_erased_instance()
+    bool has_left = false;  // the next host waits for the deactivation
     Cleanup cleanup = Cleanup::none;
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error

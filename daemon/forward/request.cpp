@@ -273,7 +273,8 @@ void Request::response_settled() {
 
 std::optional<Outcome> Request::leaves_hung_app(const Facts& facts, bool read, bool sent) const {
   if (!is<Attempting>() || !at_app()) return std::nullopt;
-  if (routing_.preferred() || routing_.is_ours(facts.cluster)) return std::nullopt;
+  if (routing_.preferred() || routing_.is_ours(facts.cluster) || facts.cluster.awaits_handover)
+    return std::nullopt;
   if (!sent) return Outcome::not_executed;
   if (!read || !routing_.may_repeat(facts.replayable)) return std::nullopt;
   return Outcome::app_hangs;

@@ -167,7 +167,8 @@ std::string_view Routing::serving_address(const Cluster& cluster) const {
 }
 
 bool Routing::is_ours(const Cluster& cluster) const {
-  return subject_.pinned || is_as_before(cluster) || serving_address(cluster) == self_address_;
+  return subject_.pinned || is_as_before(cluster) ||
+         (serving_address(cluster) == self_address_ && !cluster.awaits_handover);
 }
 
 // Whether the key now has another owner, an owner at another address, or no owner.

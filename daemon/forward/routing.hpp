@@ -86,6 +86,7 @@ struct Cluster {
   bool is_holder = false;        // `owner` is the key's holder, not its owner in the ring
   bool awaits_handover = false;  // `owner` is this node, but another member may still use the key
   bool stands_in = false;        // the ring is empty, so this node's app serves the key
+  bool is_guest = false;         // `owner` is this node only because it has yet to release the key
 
   Instant owner_until{};  // before the join or with an empty ring, requests wait until this time
   // The current address of the member that a sticky request is bound to. While set, the request waits for
@@ -207,6 +208,8 @@ class Routing {
   [[nodiscard]] bool substitutes() const { return substitutes_; }
   // The last attempt was for the key's holder, which is not its owner in the ring.
   [[nodiscard]] bool to_holder() const { return to_holder_; }
+  // Whether this node owns the key, and the request waits for the reports of its former owners.
+  [[nodiscard]] bool awaits_handover() const { return state_ == State::no_owner && at_own_app(); }
   // The hash of the key; 0 without a key.
   [[nodiscard]] std::uint32_t key_hash() const { return hash_; }
   [[nodiscard]] bool executed_maybe() const { return executed_maybe_; }

@@ -53,6 +53,7 @@ void KeyService::unlock(std::size_t index, Wakeups& wakeups) {
   wakeups.readers |= readers;
   wakeups.writers |= writers;
   publish(shard.counts, table.counts());
+  if (table.has_releases() && with_releases_.fetch_or(ShardSet{1} << index) == 0) on_release_();
   bool is_sooner = false;
   for (const Lane lane : lanes) {
     const Instant due = table.next_due(lane);
@@ -225,16 +226,24 @@ HeldAnswer KeyService::report(const std::function<bool(std::string_view)>& is_wa
         if (stay.holder(now).here && is_wanted(key)) held.push_back(key);
       },
       after);
-  scan(Table::List::in_use, [&](Table&, const Key& key) {
-    if (key.is_in_use() && is_wanted(key.name)) in_use.push_back(key.name);
-  });
+  for (const auto list : {Table::List::in_use, Table::List::resident})
+    scan(list, [&](Table& table, Key& key) {
+      if (!(key.is_in_use() || key.has_unstored()) || key.name <= after || !is_wanted(key.name)) return;
+      in_use.push_back(key.name);
+      table.hand_over(key, now);
+    });
   std::ranges::sort(held);
   std::ranges::sort(in_use);
   HeldAnswer answer;
-  answer.in_use.assign(std::move_iterator(in_use.begin()),
-                       std::move_iterator(std::ranges::unique(in_use).begin()));
-  for (std::size_t bytes = 0; !held.empty() && bytes < limits::held_page_bytes; held.pop_front())
-    bytes += page_bytes(answer.keys.emplace_back(std::move(held.front())));
+  for (std::size_t bytes = 0; bytes < limits::held_page_bytes && !(held.empty() && in_use.empty());) {
+    const std::string key = held.empty()     ? in_use.front()
+                            : in_use.empty() ? held.front()
+                                             : std::min(held.front(), in_use.front());
+    for (const auto& [from, to] : {std::pair(&held, &answer.keys), {&in_use, &answer.in_use}}) {
+      if (!from->empty() && from->front() == key) bytes += page_bytes(to->emplace_back(key));
+      while (!from->empty() && from->front() == key) from->pop_front();  // a scan may visit a key twice
+    }
+  }
   return answer;
 }
 
@@ -260,11 +269,32 @@ std::vector<HeldBy> KeyService::take_claims(const std::vector<HeldBy>& claims, I
   return losers;
 }
 
-void KeyService::set_handover(std::vector<std::string> keys, Handover handover) {
-  std::vector<std::vector<std::string>> parts(shards_.size());
-  for (std::string& key : keys) parts[shard_of(ring::fingerprint32(key))].push_back(std::move(key));
-  in_shards(all_shards,
-            [&](Table& table, std::size_t shard) { table.set_handover(parts[shard], handover, now()); });
+std::vector<Release> KeyService::take_releases() {
+  std::vector<Release> all;
+  in_shards(with_releases_.exchange(0), [&all](Table& table, std::size_t) {
+    std::ranges::move(table.take_releases(), std::back_inserter(all));
+  });
+  return all;
+}
+
+void KeyService::await_release(std::string_view key, const std::string& user) {
+  with_key(key, [&](Table& table) {
+    if (table.user_of(key).empty()) ++awaited_;
+    table.await_release(key, user);
+  });
+}
+
+void KeyService::take_over(const Release& release) {
+  with_key(release.key, [&](Table& table) { table.take_over(release, now()); });
+  --awaited_;
+}
+
+std::string KeyService::user_of(std::string_view key) {
+  return with_key(key, [key](const Table& table) { return table.user_of(key); });
+}
+
+bool KeyService::is_in_use(std::string_view key) {
+  return with_key(key, [key](const Table& table) { return table.is_in_use(key); });
 }
 
 // --- timers

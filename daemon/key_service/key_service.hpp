@@ -129,14 +129,22 @@ class KeyService {
 
   // --- handover, on the control thread (keys/handover.hpp)
 
-  // The keys that this node holds or uses, among those that `is_wanted` accepts. The held keys are the page
-  // that follows the key `after`.
+  // The keys that this node holds or uses, among those that `is_wanted` accepts: the page that follows
+  // the key `after`. Each key in use later gets a Release.
   [[nodiscard]] HeldAnswer report(const std::function<bool(std::string_view key)>& is_wanted,
                                   const std::string& after = {});
   // Replaces the other members' claims (reports of the keys they hold) for keys that this node owns. Returns
   // the claims that lose to another claim; an empty `member` there means this node. `asked`: when the round began.
   [[nodiscard]] std::vector<HeldBy> take_claims(const std::vector<HeldBy>&, Instant asked);
-  void set_handover(std::vector<std::string> keys, Handover);  // as Table::set_handover()
+  // Sets the callback that runs, on any thread, when take_releases() has some. Call before the workers start.
+  void on_release(std::function<void()> callback) { on_release_ = std::move(callback); }
+  [[nodiscard]] std::vector<Release> take_releases();
+  // These call the key's Table. The last two are for any thread.
+  void await_release(std::string_view key, const std::string& user);
+  void take_over(const Release&);
+  [[nodiscard]] std::string user_of(std::string_view key);
+  [[nodiscard]] bool is_in_use(std::string_view key);
+  [[nodiscard]] bool awaits_releases() const { return awaited_ != 0; }  // false: no key has a user_of()
 
   // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
 
@@ -192,6 +200,9 @@ class KeyService {
   std::vector<std::function<void(std::vector<Event>)>> workers_;
   std::deque<SharedLedger> ledgers_;  // by worker
   std::atomic<bool> has_stays_ = false;
+  std::atomic<std::size_t> awaited_ = 0;  // keys that await their release
+  std::atomic<ShardSet> with_releases_ = 0;
+  std::function<void()> on_release_ = [] {};
   std::atomic<Instant> awake_ = never;  // time of the last note_awake(); never: no store thread has started
   std::atomic<Duration> clock_lead_ =
       Duration::min();  // the store's clock minus the steady one; min: unknown

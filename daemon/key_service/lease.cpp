@@ -41,6 +41,8 @@ void Leases::take(std::vector<Event> events) {
     lease.access_ = {};
     if (const auto* const settled = std::get_if<Settled>(&event))
       lease.listener_.on_settled(*settled);
+    else if (std::holds_alternative<Moved>(event))
+      lease.listener_.on_moved();
     else
       lease.listener_.on_store_unavailable();
   }

@@ -51,6 +51,7 @@ class Lease {
     virtual void on_granted(Seen&&) = 0;          // the request may run now
     virtual void on_store_unavailable() = 0;      // the request cannot run; the access has ended
     virtual void on_settled(const Settled&) = 0;  // the commit's result; the access has ended
+    virtual void on_moved() {}                    // as Begun::moved; only a guest gets it
     // The ring has changed while the lease waits. `has_new_tenure`: this node has gained or lost the key.
     virtual void on_ring_change(bool /*has_new_tenure*/) {}
 

@@ -37,6 +37,9 @@ struct Access {
   RepeatId repeat{};        // derived from the Idempotency-Key, to find a stored response; needs a store
   std::uint64_t turn = 0;   // set by begin(): ticket of the access (this or a caller) with the turn; 0: none
   bool is_message = false;  // `repeat` is the id of a message, and its stored response is the receipt
+  // The key has left this node. The access runs only beside a turn that is still running here, or as a call of
+  // that turn. Otherwise it ends with the key's release.
+  bool is_guest = false;
 };
 
 // Whether the access with this ticket is one of Access::callers.
@@ -95,9 +98,10 @@ struct Change {
 
 enum class Begun : std::uint8_t {
   runs,               // the request can run now
-  waits,              // an event follows: Runs or Refused
+  waits,              // an event follows: Runs, Refused or Moved
   queue_full,         // too many requests wait for their turn; the access has ended
   store_unavailable,  // the store is unavailable; the access has ended, and the app has not run
+  moved,              // the key of a guest is released; the access has ended
 };
 
 enum class Committed : std::uint8_t {
@@ -126,13 +130,16 @@ struct Runs {
 struct Refused {  // the waiting access has ended, because the store is unavailable
   AccessId id;
 };
+struct Moved {  // like Begun::moved
+  AccessId id;
+};
 struct Settled {  // reports the result of a commit that waited for the store; the access has ended
   AccessId id;
   CommitResult result;
   Version version{};    // the version that the access created or saw
   std::string cause{};  // with `dropped` or `late`: why the row failed; empty: the whole store failed
 };
-using Event = std::variant<Runs, Refused, Settled>;
+using Event = std::variant<Runs, Refused, Moved, Settled>;
 
 [[nodiscard]] inline AccessId id_of(const Event& event) {
   return std::visit([](const auto& each) { return each.id; }, event);

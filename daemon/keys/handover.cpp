@@ -1,8 +1,12 @@
-// A HeldQuestion is written as `RING OWNER`. A HeldAnswer is `RING `, then each held key as `LENGTH:KEY`.
-// If there are keys in use, `;` and those keys follow in the same format. Numbers are decimal.
+// A HeldQuestion is written as `RING SINCE OWNER`. A HeldAnswer is `RING `, then its three lists with `;` between
+// them, and without empty ones at the end. Each item is `LENGTH:TEXT`. Numbers are decimal. A ReleaseAnswer has the
+// same form: 1 if it has more, the keys that need no fence, and those that do.
 #include "daemon/keys/handover.hpp"
 
+#include <algorithm>
+#include <array>
 #include <charconv>
+#include <utility>
 
 #include "daemon/base/limits.hpp"
 
@@ -22,47 +26,63 @@ std::optional<std::uint32_t> take_number(std::string_view& text, char sign) {
 }  // namespace
 
 std::string to_text(const HeldQuestion& question) {
-  return std::to_string(question.ring) + " " + question.owner;
+  return std::to_string(question.ring) + " " + std::to_string(question.since) + " " + question.owner;
 }
 
 std::string to_text(const HeldAnswer& answer) {
-  std::string text = std::to_string(answer.ring) + " ";
-  const auto add = [&text](const std::string& key) {
-    text.append(std::to_string(key.size())).append(":").append(key);
-  };
-  for (const auto& key : answer.keys) add(key);
-  if (!answer.in_use.empty()) text += ';';
-  for (const auto& key : answer.in_use) add(key);
+  std::string text = std::to_string(answer.ring) + " ", separators;
+  for (const auto* list : {&answer.keys, &answer.in_use, &answer.others}) {
+    if (!list->empty()) text += std::exchange(separators, {});
+    for (const std::string& item : *list) text.append(std::to_string(item.size())).append(":").append(item);
+    separators += ';';
+  }
   return text;
 }
 
-bool is_full_page(const std::vector<std::string>& keys) {
+std::string to_text(const ReleaseAnswer& answer) {
+  HeldAnswer lists{answer.has_more, {}};
+  for (const Release& each : answer.releases)
+    (each.needs_fence ? lists.in_use : lists.keys).push_back(each.key);
+  return to_text(lists);
+}
+
+std::string next_page(const HeldAnswer& answer) {
   std::size_t bytes = 0;
-  for (const std::string& key : keys) bytes += page_bytes(key);
-  return bytes >= limits::held_page_bytes;
+  std::string last;
+  for (const auto* list : {&answer.keys, &answer.in_use}) {
+    for (const std::string& key : *list) bytes += page_bytes(key);
+    if (!list->empty()) last = std::max(last, list->back());
+  }
+  return bytes >= limits::held_page_bytes ? last : "";
 }
 
 std::optional<HeldQuestion> read_held_question(std::string_view text) {
-  const auto ring = take_number(text, ' ');
-  if (!ring || text.empty()) return std::nullopt;
-  return HeldQuestion{*ring, std::string(text)};
+  const auto ring = take_number(text, ' '), since = take_number(text, ' ');
+  if (!ring || !since || text.empty()) return std::nullopt;
+  return HeldQuestion{*ring, *since, std::string(text)};
 }
 
 std::optional<HeldAnswer> read_held_answer(std::string_view text) {
   const auto ring = take_number(text, ' ');
   if (!ring) return std::nullopt;
-  HeldAnswer answer{*ring, {}, {}};
-  auto* keys = &answer.keys;
-  while (!text.empty()) {
-    if (keys == &answer.keys && text.front() == ';') {
-      keys = &answer.in_use;
-      text.remove_prefix(1);
-    }
+  HeldAnswer answer{*ring, {}};
+  const std::array lists{&answer.keys, &answer.in_use, &answer.others};
+  for (std::size_t list = 0; !text.empty();) {
+    for (; list + 1 < lists.size() && text.starts_with(';'); ++list) text.remove_prefix(1);
     const auto size = take_number(text, ':');
     if (!size || *size > text.size()) return std::nullopt;
-    keys->emplace_back(text.substr(0, *size));
+    lists[list]->emplace_back(text.substr(0, *size));
     text.remove_prefix(*size);
   }
+  return answer;
+}
+
+std::optional<ReleaseAnswer> read_release_answer(std::string_view text) {
+  auto lists = read_held_answer(text);
+  if (!lists) return std::nullopt;
+  ReleaseAnswer answer{.has_more = lists->ring != 0};
+  for (std::string& key : lists->keys) answer.releases.push_back({std::move(key), false});
+  for (std::string& key : lists->in_use) answer.releases.push_back({std::move(key), true});
   return answer;
 }
 

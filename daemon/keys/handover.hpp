@@ -1,4 +1,4 @@
-// The messages of a handover (decisions/0067, 0069), without I/O. After a ring change, an owner asks members
+// The messages of a handover (decisions/0067, 0104), without I/O. After a ring change, an owner asks members
 // which of its keys they hold or still use, by TChannel calls to service `ringside` (proto/README.md).
 #pragma once
 
@@ -10,11 +10,14 @@
 
 namespace ringside::keys {
 
-// The call's arg2 is `{}`, or `>` and the last key of the previous page. A page is full if is_full_page().
+// The call's arg2 is `{}`, or `>` and the last key of the previous page.
 inline constexpr std::string_view held_keys_endpoint = "/held-keys";
 // A transport header of /held-keys with the asking member's name.
 inline constexpr std::string_view member_header = "member";
-// The owner tells a member to release keys that another member also holds. The message is a HeldAnswer.
+// The owner, whose address is arg2, asks for the releases of keys in use. The call has the keys of the previous
+// answer, as those of a HeldAnswer.
+inline constexpr std::string_view released_keys_endpoint = "/released-keys";
+// The owner tells a member to give up keys that another member also holds. The message is a HeldAnswer.
 inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
 // The next two calls have the keys of a HeldAnswer, and their answer has one character for each key.
 // A holder, named in member_header, tells the owner of new keys. The characters are Announced.
@@ -29,29 +32,48 @@ enum class Announced : char {
   unknown = '?',  // the owner has not answered in time
 };
 
-// `ring` in both messages is the digest of the sender's ring. An answer is valid only if the digests match.
+// `ring` in both messages is the sender's Layout::digest(). An answer is valid only if the digests match.
 struct HeldQuestion {
   std::uint32_t ring = 0;
-  std::string owner;  // address of the member that asks
+  std::uint32_t since = 0;  // the digest of the last layout for which the owner has had all reports
+  std::string owner;        // address of the member that asks
   friend bool operator==(const HeldQuestion&, const HeldQuestion&) = default;
 };
 struct HeldAnswer {
   std::uint32_t ring = 0;
   std::vector<std::string> keys;  // the keys that the member holds; a key may contain any bytes
-  // Keys that a request still uses at the member, or whose last change is not stored. Only keys with state.
+  // Keys that a request still uses at the member, or whose last change is not stored.
   std::vector<std::string> in_use{};
+  std::vector<std::string> others{};  // the addresses of further members that the owner has to ask
   friend bool operator==(const HeldAnswer&, const HeldAnswer&) = default;
 };
+
+// A member does not use the key any more.
+struct Release {
+  std::string key;
+  // A write of that member may still reach the store. The new owner raises the row's version, so that it fails.
+  bool needs_fence = false;
+  friend bool operator==(const Release&, const Release&) = default;
+};
+struct ReleaseAnswer {
+  std::vector<Release> releases{};
+  bool has_more = false;  // further releases will follow
+  friend bool operator==(const ReleaseAnswer&, const ReleaseAnswer&) = default;
+};
+
 [[nodiscard]] std::string to_text(const HeldQuestion&);
 [[nodiscard]] std::string to_text(const HeldAnswer&);
+[[nodiscard]] std::string to_text(const ReleaseAnswer&);
 [[nodiscard]] std::optional<HeldQuestion> read_held_question(std::string_view);
 [[nodiscard]] std::optional<HeldAnswer> read_held_answer(std::string_view);
+[[nodiscard]] std::optional<ReleaseAnswer> read_release_answer(std::string_view);
 
 // The bytes that a key adds to a page, at most. A page ends with the key that fills limits::held_page_bytes.
 [[nodiscard]] inline std::size_t page_bytes(const std::string& key) {
   return key.size() + 5;
 }
-[[nodiscard]] bool is_full_page(const std::vector<std::string>& keys);
+// Returns the last key of a full page, after which the next one begins; empty: the report is complete.
+[[nodiscard]] std::string next_page(const HeldAnswer&);
 
 // The keys that one member reports as held. The report is the member's claim to these keys.
 struct HeldBy {

@@ -236,12 +236,18 @@ void Key::add_heir(AccessId id, AccessId heir) {
 
 // --- other members
 
+// What waits for another member's release must not count, or two members could wait for each other.
 bool Key::is_in_use() const {
+  const bool may_begin = handover != Handover::awaited;
+  if (may_begin && attachment && attachment->uses_key()) return true;
   if (!traffic) return false;
+  const TurnQueue& queue = traffic->queue;
   // Even a GET may change the value in its turn. Long polls are ignored, as they would block the new owner.
   const auto may_change = [](const TurnQueue::Running& run) { return !run.reads_only || run.takes_turn; };
-  return has_unstored() || std::ranges::any_of(traffic->queue.running, may_change) ||
-         (!traffic->queue.waiting.empty() && handover == Handover::done);
+  // A failing write is retried for ever. Once its requests have got their errors, the new owner fences it off.
+  const bool is_storing = has_unstored() && (!traffic->writes.in_doubt() || !queue.committing.empty());
+  return is_storing || std::ranges::any_of(queue.running, may_change) ||
+         (may_begin && (!queue.waiting.empty() || queue.has_own_message));
 }
 
 void Key::doubt() {
@@ -250,13 +256,20 @@ void Key::doubt() {
 }
 
 // Invalidates the cached row, because the former owner may have changed the key since the row was read.
-void Key::end_handover_wait(Now now, KeyContext& context) {
+void Key::take_over(bool needs_fence, Now now, KeyContext& context) {
+  handover = needs_fence && context.settings.stored ? Handover::fencing : Handover::done;
   tenure = 0;
-  if (!traffic) return;
   traffic->cache.doubt_current();
+  if (handover == Handover::fencing) want_read(context);
   if (context.settings.stored)
     for (auto& next : traffic->queue.waiting) want_read(next, context);
   give_turns(now, context);
+}
+
+// Call with a row that has just come from the store. All requests see the new version, so their responses wait for it.
+void Key::fence(Now now, KeyContext& context) {
+  if (handover == Handover::fencing && !has_unstored() && apply_to_streams({}, now.wall))
+    apply({}, {}, now, context);
 }
 
 // --- reads of the row
@@ -288,6 +301,7 @@ void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
   if (!has_unstored() && !is_older) {
     take(found, traffic->cache.tenure(), now.wall, context);
     take_responses(loaded.responses, now.wall);
+    fence(now, context);
   }
   // If the store's row has a version unknown to this node, the unstored change conflicts with it. Waiting
   // requests must not see that change, so they wait until written() has the write's result.
@@ -443,6 +457,7 @@ void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& 
 // Records that the store has `version`, and releases the responses that waited for it or an earlier version.
 void Key::confirm(Version version, WallTime now, KeyContext& context) {
   note_stored(version, now);
+  if (handover == Handover::fencing) handover = Handover::done;
   for (StreamsPtr* each : {&row.streams, &traffic->writes.stored_streams})
     if (*each) *each = Streams::trimmed(*each, traffic->writes.stored_streams);
   traffic->writes.forget_tries();

@@ -56,13 +56,17 @@ struct KeyContext {
 // An adapter's data for a key. Only the adapter reads it.
 struct Attachment {
   virtual ~Attachment() = default;
+  // Whether the app may change the key even between turns. Call Table::release_if_unused() when that ends.
+  [[nodiscard]] virtual bool uses_key() const = 0;
+  // The key has left this node. The use must end, with the priority of a timer that is due `at` this time.
+  virtual void hand_over(Instant at) = 0;
 };
 
-// Whether the key's former owner still uses the key (handover.hpp).
+// Whether the key's former owner still uses the key (takeover.hpp).
 enum class Handover : std::uint8_t {
   done,
   awaited,  // the former owner still uses the key, so requests wait
-  overdue,  // the wait has timed out: requests run, but each reads the row again
+  fencing,  // a write of the former owner may still arrive, so the row's version is being raised
 };
 
 // Asks the store for the ids of all stored responses of a key (ResponseIds::start_listing()).
@@ -110,7 +114,6 @@ struct Key {
   [[nodiscard]] bool is_in_use() const;
 
   void doubt();  // marks the cached row and reads in flight as stale: another member may change the key
-  void end_handover_wait(Now, KeyContext&);
 
   // All functions below require `traffic` to be set. Those that Table also has are described in table.hpp.
 
@@ -120,6 +123,7 @@ struct Key {
   void end(AccessId, Now, KeyContext&);
   void add_heir(AccessId, AccessId heir);
   void give_turns(Now, KeyContext&);
+  void take_over(bool needs_fence, Now, KeyContext&);
 
   // --- reads. Call give_turns() after the last looked_up() or lookup_failed() of a batch.
   void start_read();
@@ -151,6 +155,7 @@ struct Key {
   void want_read(TurnQueue::Waiting&, KeyContext&);
   void want_lookup(TurnQueue::Waiting&, KeyContext&);
   void want_write(KeyContext&);
+  void fence(Now, KeyContext&);
   [[nodiscard]] ServerQueue& reads_queue(KeyContext&);
   void confirm(Version, WallTime now, KeyContext&);
   void drop_changes(const Row& found, CommitResult, const std::string& cause, WallTime now, KeyContext&);

@@ -10,15 +10,16 @@ Member member_of(const ring::Snapshot& ring, std::optional<MemberId> id) {
   return id ? Member{ring.server(*id).name, ring.server(*id).address} : Member();
 }
 
-// Places the key in the given ring, without regard to holders, handover or whether this node has joined.
-Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t hash, const Knowledge& known) {
+// Places the key in a former layout or else the present one, without regard to holders, handover or whether this node has joined.
+Place place_in(const Layout* former, std::string_view key, std::uint32_t hash, const Knowledge& known) {
+  const ring::Snapshot& ring = former != nullptr ? *former->ring : known.ring;
   const Member owner = member_of(ring, ring.owner_of(hash));
   if (owner.address.empty()) return {known.may_stand_in ? Place::Rule::stand_in : Place::Rule::no_owner};
-  if (!known.can_host || known.can_host(owner.address)) return {Place::Rule::owner, owner};
+  if (!known.can_host || known.can_host(owner.address, former)) return {Place::Rule::owner, owner};
   std::vector<MemberId> all(ring.servers().size());
   all.resize(ring.owners(key, all));
   for (const MemberId id : all)
-    if (const Member member = member_of(ring, id); known.can_host(member.address))
+    if (const Member member = member_of(ring, id); known.can_host(member.address, former))
       return {Place::Rule::host, member};
   return {Place::Rule::no_host};
 }
@@ -26,7 +27,7 @@ Place place_in(const ring::Snapshot& ring, std::string_view key, std::uint32_t h
 }  // namespace
 
 Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
-  Place found = place_in(known.ring, key, hash, known);
+  Place found = place_in(nullptr, key, hash, known);
   // No key is placed before the join. `no_host` is still returned, so that the adapter waits for a host.
   if (!known.has_joined) return {found.rule == Place::Rule::no_host ? found.rule : Place::Rule::no_owner};
   if (!known.holder.address.empty())
@@ -34,13 +35,13 @@ Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
   if (const auto id = known.offered.empty() ? std::nullopt : known.ring.find_address(known.offered))
     return {Place::Rule::offered, member_of(known.ring, id)};
 
-  // Requests wait for a handover unless each of handover_rings also places the key at this node.
-  const auto was_ours = [&](const ring::SnapshotPtr& ring) {
-    return ring.get() == &known.ring ||
-           (ring && place_in(*ring, key, hash, known).member.address == known.self);
+  const auto is_settled = [&](const Layout& former) {
+    if (!former.ring) return false;
+    const std::string_view user = place_in(&former, key, hash, known).member.address;
+    return user == known.self || known.awaited->reported.contains(user);
   };
-  if (found.member.address == known.self)
-    found.awaits_handover = !std::ranges::all_of(known.handover_rings, was_ours);
+  if (known.awaited != nullptr && !known.awaited->former.empty() && found.member.address == known.self)
+    found.awaits_handover = !std::ranges::all_of(known.awaited->former, is_settled);
   return found;
 }
 

@@ -4,10 +4,9 @@
 
 #include <cstdint>
 #include <functional>
-#include <span>
 #include <string_view>
 
-#include "daemon/ring/snapshot.hpp"
+#include "daemon/keys/layout.hpp"
 
 namespace ringside::keys {
 
@@ -23,13 +22,12 @@ struct Knowledge {
 
   // The key's holder (stay.hpp), if one is known and still serves its keys.
   Member holder{};
-  // The rings since the last completed handover (handover.hpp), beginning with that handover's ring. The
-  // first is null if no handover has completed yet. The list is empty if the key needs no handover.
-  std::span<const ring::SnapshotPtr> handover_rings{};
+  const AwaitedReports* awaited = nullptr;  // null: the key needs no handover
   // Whether this node's app may serve the key if the ring is empty, as when all members are leaving.
   bool may_stand_in = false;
   // Whether the app of the member at `address` can serve the key; other members are skipped. Null: all can.
-  std::function<bool(std::string_view address)> can_host{};
+  // `former` is the layout that is meant; null: the present one.
+  std::function<bool(std::string_view address, const Layout* former)> can_host{};
   // False: this node has never joined. It places no key, because its ring may lack the real owners.
   bool has_joined = true;
   std::string_view
@@ -52,7 +50,7 @@ struct Place {
   Member
       member{};  // the member that serves the key; set for the rules `holder`, `offered`, `owner` and `host`
   // This node is the owner or the host, but another member may still hold or use the key. Requests wait until
-  // the other members have reported their keys (handover.hpp).
+  // the other members have reported their keys (takeover.hpp).
   bool awaits_handover = false;
 };
 

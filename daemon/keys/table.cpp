@@ -48,6 +48,7 @@ const Traffic& Table::traffic_of(std::string_view name) const {
 
 // Call after changing a key in use. Moves an idle key to `cached_`. Eviction may then destroy even `key`.
 void Table::rest(Key& key) {
+  if (!leaving_.empty()) release_if_unused(key);
   const ValuePtr& value = key.row.value;
   const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
                            (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
@@ -90,6 +91,10 @@ void Table::tidy(Key& key) {
 // --- requests
 
 Begun Table::begin(std::string_view name, Access access, Now now, Seen& seen) {
+  if (access.is_guest) {
+    if (const auto begun = hold_guest(name, access)) return *begun;
+    access.tenure = 0;
+  }
   // The row of a key that another member holds is read for each request.
   if (!stays_.empty() && !stays_.holder(name, StayUse::visit, now.steady).member.empty()) access.tenure = 0;
   Key& key = open(name);
@@ -110,6 +115,7 @@ void Table::end(std::string_view name, AccessId id, Now now) {
   for (auto [at, end] = watches_.equal_range(name); at != end; ++at)
     if (at->second.second == id) return void(watches_.erase(at));
   Key* const key = find(name);
+  if (const auto leaves = leaving_.find(key); leaves != leaving_.end()) std::erase(leaves->second, id);
   if (key == nullptr || !key->traffic) return;
   key->end(id, now, context_);
   rest(*key);
@@ -155,7 +161,7 @@ bool Table::has_outdated_caller(std::string_view key, std::string_view callers) 
 }
 
 bool Table::has_waiting(std::string_view key) const {
-  return !traffic_of(key).queue.waiting.empty();
+  return !traffic_of(key).queue.waiting.empty() || leaving_.contains(find(key));
 }
 
 std::vector<std::uint64_t> Table::turn_tickets(std::string_view key) const {
@@ -335,6 +341,7 @@ void Table::written(std::span<const Written> results, Now now, ServerId server, 
         key->row.outbox || (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);
     if (result++->stored && (may_be_due || key->timer))
       use_timer(*key, [now](OutboxTimer& timer) { timer.stored(now); });
+    if (key->by_residence.is_linked()) tidy(*key);  // its fence may be stored now
     rest(*key);
   }
 }
@@ -345,6 +352,8 @@ void Table::write_failed(Now now, ServerId server, std::size_t writer) {
   // After the store timeout all waiting changes are reported as late, even those that were not in the batch.
   if (context_.store.is_late(context_.store.servers[server].writes_fail_since, now.steady))
     for (Key* key : commits.waiting()) key->settle_all(CommitResult::late, {}, context_);
+  if (!leaving_.empty())
+    for (const Key* key : commits.waiting()) release_if_unused(*key);
 }
 
 // --- other members
@@ -357,22 +366,6 @@ void Table::use_stay(std::string_view name, Instant now, const std::function<voi
   });
 }
 
-void Table::set_handover(std::span<const std::string> names, Handover handover, Now now) {
-  RINGSIDE_ASSERT(handover != Handover::done);
-  const auto former = std::exchange(handing_over_, {});
-  for (Key* key : former) key->handover = Handover::done;
-  for (const std::string& name : names) {
-    Key& key = record(name);
-    if (std::exchange(key.handover, handover) == Handover::done) handing_over_.push_back(&key);
-    tidy(key);
-  }
-  for (Key* key : former) {
-    if (key->handover != Handover::awaited) key->end_handover_wait(now, context_);
-    end_watches(key->name);
-    tidy(*key);
-  }
-}
-
 // --- timers
 
 std::optional<Due> Table::fire(Lane lane, Now now) {
@@ -380,6 +373,12 @@ std::optional<Due> Table::fire(Lane lane, Now now) {
   auto* const timer = static_cast<Timer*>(timers_.of(lane).pop_due(now.steady));
   if (timer == nullptr) return std::nullopt;
   Key& key = timer->key();
+  // The delivery would only wait, and keep its slot from other keys.
+  if (lane == Lane::stored && key.handover == Handover::awaited) {
+    awaited_.at(&key).has_due = true;
+    use_timer(key, [](OutboxTimer&) {});
+    return std::nullopt;
+  }
   auto due = timer->fire(now);
   tidy(key);
   return due;
@@ -408,14 +407,21 @@ void Table::add_alarm(const Alarm& alarm, Now now) {
   use_timer(record(alarm.key), [&](OutboxTimer& timer) { timer.listed(alarm.due, now); });
 }
 
-MessagePtr Table::claim(std::string_view key, Now now) {
+MessagePtr Table::claim(std::string_view name, Now now) {
+  Key& key = open(name);
   MessagePtr message;
-  use_timer(record(key), [&](OutboxTimer& timer) { message = timer.claim(now); });
+  use_timer(key, [&](OutboxTimer& timer) { message = timer.claim(now); });
+  if (message && message->receiver == name) key.traffic->queue.has_own_message = true;
+  rest(key);
   return message;
 }
 
 void Table::end_due(const Due& due, DueEnd end, Now now) {
-  use_timer(record(due.key), [&](OutboxTimer& timer) { timer.ended(due.message, end, now); });
+  Key& key = record(due.key);
+  use_timer(key, [&](OutboxTimer& timer) { timer.ended(due.message, end, now); });
+  if (!due.message || due.message->receiver != due.key) return;
+  key.traffic->queue.has_own_message = false;
+  rest(key);
 }
 
 // --- adapters
@@ -430,6 +436,7 @@ void Table::attach(std::string_view name,
 
 void Table::detach(Key& key) {
   key.attachment.reset();
+  release_if_unused(key);
   tidy(key);
 }
 

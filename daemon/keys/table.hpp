@@ -47,7 +47,7 @@ class Table {
   [[nodiscard]] bool was_shown(std::string_view key, AccessId) const;  // as recorded by note_shown()
   // Whether a change of the value by a call with these callers would get Committed::caller_is_stale.
   [[nodiscard]] bool has_outdated_caller(std::string_view key, std::string_view callers) const;
-  [[nodiscard]] bool has_waiting(std::string_view key) const;  // whether requests wait for the key
+  [[nodiscard]] bool has_waiting(std::string_view key) const;  // requests or a new owner wait for the key
   // The tickets of the requests that must all end before a waiting request gets the key's turn. Empty if the
   // end of any of several would do (Settings::concurrency).
   [[nodiscard]] std::vector<std::uint64_t> turn_tickets(std::string_view key) const;
@@ -91,9 +91,21 @@ class Table {
   // Calls Stays::use(). If another member holds the key then, the cached row becomes stale.
   void use_stay(std::string_view key, Instant now, const std::function<void(Stay&)>& use);
   [[nodiscard]] Stays& stays() { return stays_; }
-  // Sets the keys that their former owner still uses, replacing the previous list. The rows of keys that
-  // leave the list are read from the store again.
-  void set_handover(std::span<const std::string> keys, Handover, Now);
+
+  // --- handovers, at the new owner (table_handover.cpp)
+
+  // The member at the address `user` still uses the key. Its accesses and messages wait here until take_over().
+  void await_release(std::string_view key, std::string user);
+  [[nodiscard]] std::string user_of(std::string_view key) const;  // empty: no release is awaited
+  void take_over(const Release&, Now);
+
+  // --- handovers, at the former owner
+
+  [[nodiscard]] bool is_in_use(std::string_view key) const;
+  void hand_over(Key&, Instant now);  // the key has left, so a Release follows when it is no longer in use
+  void release_if_unused(const Key&);
+  [[nodiscard]] bool has_releases() const { return !releases_.empty(); }
+  [[nodiscard]] std::vector<Release> take_releases() { return std::exchange(releases_, {}); }
 
   // --- timers
 
@@ -152,6 +164,10 @@ class Table {
     bool operator()(const Slot& a, const Slot& b) const { return a.key == b.key; }
     bool operator()(std::string_view name, const Slot& slot) const { return name == slot.key->name; }
   };
+  struct Awaited {
+    std::string user;
+    bool has_due = false;  // a message or the alarm has come due during the wait
+  };
   template <auto hook>
   using KeyList =
       boost::intrusive::list<Key,
@@ -160,6 +176,7 @@ class Table {
   Key& record(std::string_view name);
   Key& open(std::string_view name);
   [[nodiscard]] const Traffic& traffic_of(std::string_view name) const;
+  [[nodiscard]] std::optional<Begun> hold_guest(std::string_view name, const Access&);
   void rest(Key&);
   void evict(Key&);
   void tidy(Key&);
@@ -172,7 +189,9 @@ class Table {
   boost::unordered_flat_set<Slot, ByName, ByName> records_;
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;
-  std::vector<Key*> handing_over_;
+  std::map<const Key*, Awaited> awaited_;
+  std::map<const Key*, std::vector<AccessId>> leaving_;  // with the guests that wait for the release
+  std::vector<Release> releases_;
   std::multimap<std::string, std::pair<std::string, AccessId>, std::less<>> watches_;  // by key, as watch()
   Stays stays_;
   std::vector<std::unique_ptr<Traffic>> spare_;

@@ -79,8 +79,11 @@ struct TurnQueue {
   std::vector<Running> running;
   std::vector<Waiting> waiting;  // in arrival order
   std::vector<Committing> committing;
+  bool has_own_message = false;  // a delivery to the key itself has begun, and its result is not recorded yet
 
-  [[nodiscard]] bool is_busy() const { return !running.empty() || !waiting.empty() || !committing.empty(); }
+  [[nodiscard]] bool is_busy() const {
+    return !running.empty() || !waiting.empty() || !committing.empty() || has_own_message;
+  }
   [[nodiscard]] const Running* find_caller(std::string_view callers) const;
   [[nodiscard]] Count turns() const;
   [[nodiscard]] bool is_running(RepeatId) const;

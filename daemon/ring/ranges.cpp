@@ -110,13 +110,12 @@ std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b
   return left;
 }
 
-std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now, std::string_view address) {
+std::set<std::string> owners_of(const Snapshot& ring, std::span<const Range> list) {
   std::set<std::string> owners;
-  if (before.servers().empty()) return owners;
-  for (const Range& gained : difference(ranges_at(now, address), ranges_at(before, address))) {
-    for (std::uint64_t hash = gained.from; hash <= gained.to;) {
-      const Point& point = before.points()[before.position(static_cast<std::uint32_t>(hash))];
-      owners.insert(before.server(point.server).address);
+  for (const Range& range : list) {
+    for (std::uint64_t hash = range.from; hash <= range.to;) {
+      const Point& point = ring.points()[ring.position(static_cast<std::uint32_t>(hash))];
+      owners.insert(ring.server(point.server).address);
       if (point.hash < hash) break;  // the search wrapped around, so this point owns all remaining hashes
       hash = std::uint64_t{point.hash} + 1;
     }

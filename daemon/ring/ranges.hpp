@@ -33,9 +33,8 @@ struct Range {
 // The hashes in `a` and not in `b`. In `a`, `b` and the result, the ranges are ascending and not adjacent.
 [[nodiscard]] std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b);
 
-// Returns the addresses of the servers that lost hashes to `address` between the rings `before` and `now`.
-[[nodiscard]] std::set<std::string> former_owners(const Snapshot& before, const Snapshot& now,
-                                                  std::string_view address);
+// The addresses of the servers that own hashes of these ranges. The ring must not be empty.
+[[nodiscard]] std::set<std::string> owners_of(const Snapshot&, std::span<const Range>);
 
 [[nodiscard]] std::uint64_t hashes_in(std::span<const Range>) noexcept;
 

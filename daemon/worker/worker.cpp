@@ -129,7 +129,7 @@ struct Worker::State {
   }
 
   void take_view(api::ViewPtr view) {
-    leases.set_tenure(view->tenure, view->alone_since);
+    leases.set_tenure(view->tenure, view->lacks_report ? 0 : view->alone_since);
     context.view = std::move(view);
     context.take_self_address();
   }
@@ -146,7 +146,7 @@ struct Worker::State {
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     // A draining node that loses its app or store stops serving its keys, although the ring is unchanged.
     const bool keys_moved = ring_moved || api::can_hold_keys(*context.view) != api::can_hold_keys(*view);
-    const bool holders_known = view->holder_rings != context.view->holder_rings;
+    const bool holders_known = view->awaited != context.view->awaited;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
@@ -162,7 +162,7 @@ struct Worker::State {
     for (Http2Server* server : peers.snapshot()) server->on_view();
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
-    if (ring_moved) leases.ring_changed();
+    if (keys_moved || holders_known) leases.ring_changed();
     // A leaving node delays end_moved(), so that clients that reconnect are not routed back to this node.
     if (keys_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);

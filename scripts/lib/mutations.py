@@ -132,7 +132,7 @@ STATE_MUTATIONS = [
     ("what a former owner has changed is not read", "key.cpp",
      "for (auto& next : traffic->queue.waiting) want_read(", "for (auto next : traffic->queue.waiting) want_read("),
     ("a former owner does not name keys that requests wait for", "key.cpp",
-     "(!traffic->queue.waiting.empty() && handover == Handover::done)", "false"),
+     "!queue.waiting.empty() || queue.has_own_message", "queue.has_own_message"),
     ("a former owner does not name keys that reads run for", "key.cpp", "!run.reads_only || run.takes_turn", "!run.reads_only"),
     ("memory is never free again", "table.cpp", "bytes_ -= std::exchange(key.bytes, 0);", "key.bytes = 0;"),
     ("a key that returns to a member with a slow clock has its old row", "../control/view_maker.cpp",
@@ -167,6 +167,18 @@ PLACEMENT_MUTATIONS = [
 ]
 
 # Faults in messages, also in daemon/keys.
+HANDOVER_MUTATIONS = [
+    ("a report with another layout counts", "takeover.cpp", "answer && answer->ring == cluster_.layout.digest()", "answer.has_value()"),
+    ("a report names no further members", "takeover.cpp", "return {others.begin(), others.end()};", "return {};"),
+    ("an answer without a release ends the wait", "takeover.cpp", "if (!answer->has_more) abandon", "if (answer->releases.empty()) abandon"),
+    ("the first report frees the keys of all members", "takeover.cpp", "at->second.report == Member::Report::given", "true"),
+    ("a key is released before its change is stored", "key.cpp", "return is_storing ||", "return (is_storing && false) ||"),
+    ("a guest without a turn waits for the release", "table_handover.cpp", "!= nullptr : has_turn)", "!= nullptr : has_turn && false)"),
+    ("a call that comes back waits for the release", "table_handover.cpp", "queue.find_caller(access.callers) != nullptr", "false"),
+    ("a holder refuses a guest during its last turn", "table_handover.cpp", "guests.push_back(access.id);", "return Begun::moved;"),
+    ("a drain keeps stays until its deadline", "../control/drain.cpp", "now.steady + timeout / 2", "now.steady + 2 * timeout"),
+]
+
 MESSAGE_MUTATIONS = [
     ("a message is sent before it is stored", "timers.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
     ("a message is sent before it is due", "timers.cpp", "due > now.steady ? nullptr", "due == never ? nullptr"),

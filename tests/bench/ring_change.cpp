@@ -118,9 +118,9 @@ void release_actors(Node& node, const ring::Snapshot& ring) {
   const Instant now = Clock::now();
   node.service.scan(keys::Table::List::resident, [&](keys::Table&, keys::Key& key) {
     if (!key.attachment) return;
-    const keys::Place place =
-        keys::place(key.name, ring::fingerprint32(key.name),
-                    {.ring = ring, .self = self, .can_host = [](std::string_view) { return true; }});
+    const keys::Place place = keys::place(
+        key.name, ring::fingerprint32(key.name),
+        {.ring = ring, .self = self, .can_host = [](std::string_view, const keys::Layout*) { return true; }});
     if (place.member.address != self) node.actors[node.service.shard_of(key.hash)].release(key, now);
   });
 }
@@ -157,9 +157,9 @@ std::vector<Step> run(void (*add_keys)(Node&), bool times_locks) {
           [&](std::string_view key) { return ring->server(*ring->owner(key)).name == member; }));
     });
     measure("take_claims", [&] { static_cast<void>(node.service.take_claims(node.claims, Clock::now())); });
-    measure("set_handover", [&] {
-      node.service.set_handover(std::move(in_use), keys::Handover::awaited);
-      node.service.set_handover({}, keys::Handover::awaited);
+    measure("take_over", [&] {
+      for (const std::string& key : in_use) node.service.await_release(key, member);
+      for (const std::string& key : in_use) node.service.take_over({key});
     });
 #if RINGSIDE_DAPR
     measure("scan", [&] { release_actors(node, *ring); });

@@ -23,6 +23,7 @@ class Judge {
       check_effects(key);
       check_linearizable(key);
       check_turns(key);
+      check_single_runs(key);
       check_message_order(key);
       check_alarms(key);
     }
@@ -136,29 +137,24 @@ class Judge {
                  (run->host != other->host || (fault.hits(run->host) && !fault.is_of_store()));
         };
         if (history_.has_fault(both, excuses)) continue;
-        const bool is_move =
-            run->host != other->host && history_.has_move(both) && both.end - both.begin > handover_wait;
-        report(is_move                        ? "long_turn_overlaps_in_move"
-               : rings_differed(*other, *run) ? "turn_overlaps_as_rings_differ"
-                                              : "turns_overlap",
-               *run, " began during " + name_of(*other));
+        report("turns_overlap", *run, " began during " + name_of(*other));
       }
       running.push_back(run);
     }
   }
 
-  // Whether the host of `first` had another ring when the host of `second` asked for its keys in use. It has either
-  // heard of a second change by then, or of the first one too late.
-  [[nodiscard]] bool rings_differed(const Run& first, const Run& second) const {
-    std::vector<Time> heard;
-    for (const auto& [at, member] : history_.ring_changes)
-      if (member == first.host && at > first.span.begin - handover_wait) heard.push_back(at);
-    if (heard.empty() || first.host == second.host) return false;
-    if (heard.size() > 1 && heard[1] < second.span.begin) return true;
-    const Span much_earlier{heard[0] - 2s, std::min(heard[0], second.span.begin) - handover_wait};
-    return std::ranges::any_of(history_.ring_changes, [&](const auto& change) {
-      return change.second == second.host && much_earlier.overlaps({change.first, change.first});
-    });
+  // Only a failure makes a handler run again after it has succeeded. A read that writes may lose against another.
+  void check_single_runs(const Key& key) {
+    std::map<std::pair<Id, std::string>, const Run*> succeeded;  // by operation and message id
+    for (const Run* run : key.runs) {
+      const Operation& operation = operation_of(*run);
+      const bool is_once =
+          operation.kind == Operation::Kind::post || operation.kind == Operation::Kind::message;
+      if (!is_once || operation.may_fail || run->status != 200) continue;
+      const Run* const first = succeeded.try_emplace({operation.id, run->message_id}, run).first->second;
+      if (first != run && !history_.has_failure({first->span.begin, run->span.begin}))
+        report("ran_twice", *run, " repeats " + name_of(*first));
+    }
   }
 
   void check_message(const Operation& message) {
@@ -252,37 +248,12 @@ class Judge {
     if (history_.has_failure_of_members(call.span) ||
         history_.has_fault(call.span, &Fault::is_of_store, store_healing_time))
       return;
-    if (error == "deadlock" && call.caller != 0 && call.operation != 0) {
-      if (history_.operation(call.operation).has_turn) return;  // the scripts of two keys may call each other
-      const Run* turn = &history_.run(call.caller);
-      if (operation_of(*turn).key != call.key) turn = &history_.run(operation_of(*turn).parent);
-      if (turn->host != call.response.field("ringside-owner") &&
-          history_.has_move({turn->span.begin, call.span.end}))
-        return report("deadlock_in_move", call, " comes back to the key of " + name_of(*turn));
-    }
-    const auto is_long_in_move = [&](const Run* run) {
-      return run->span.overlaps(call.span) && run->span.end - run->span.begin > handover_wait / 2 &&
-             history_.has_move({std::min(run->span.begin, call.span.begin), call.span.end});
-    };
-    // The new owner has cached the row before a turn at the former one has replaced it.
-    const auto has_missed_handover = [&](const Run* run) {
-      const auto& commits = keys_[call.key].commits;
-      const auto missed = std::ranges::find(commits, run->saw, &Run::saw);
-      const bool is_of_call = call.operation == 0 ? run->id == call.caller : run->operation == call.operation;
-      return is_of_call && missed != commits.end() && (*missed)->host != run->host &&
-             history_.has_troubled_move((*missed)->span);
-    };
-    // A repeat that meets a second conflict gets 502 with these words.
-    const bool is_conflict = call.response.body.find("the key's state had changed") != std::string::npos &&
-                             (std::ranges::any_of(keys_[call.key].runs, is_long_in_move) ||
-                              std::ranges::any_of(keys_[call.key].runs, has_missed_handover) ||
-                              history_.has_troubled_move(call.span));
-    report(is_conflict ? "conflict_in_move" : "request_failed", call,
-           ": " + call.response.outcome() + " " + call.response.body);
+    // The scripts of two keys may call each other.
+    if (error == "deadlock" && call.caller != 0 && call.operation != 0 &&
+        history_.operation(call.operation).has_turn)
+      return;
+    report("request_failed", call, ": " + call.response.outcome() + " " + call.response.body);
   }
-
-  static constexpr Duration handover_wait =
-      200ms;  // a new owner waits 250 ms from its own change of the ring
 
   History& history_;
   bool has_settled_;
@@ -314,7 +285,6 @@ void report_outdated(History& history, const Call& read, Span write, const std::
   const bool has_two_owners = owner != writer && history.has_move({Plan::load_begins, write.end});
   const char* const check = !has_two_owners                    ? "outdated_read"
                             : history.has_fault(write, splits) ? "outdated_read_in_split"
-                            : history.has_troubled_move(write) ? "outdated_read_after_handover"
                                                                : "outdated_read";
   history.violations.push_back(
       {check, read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});

@@ -57,10 +57,16 @@ void Clients::meet_faults() {
       begin_at(fault.at - 200ms, 3, &Clients::keep_busy);
       begin_at(fault.at - 3 * plan_.store_latency - 6 * plan_.network.latency, 1, &Clients::begin_keys);
     }
+    if (plan_.has(Work::long_turns)) {
+      begin_at(fault.at - 500ms, 4, &Clients::span_move);
+      if (fault.lasts < Plan::load_ends - fault.at) begin_at(fault.at + fault.lasts, 4, &Clients::span_move);
+    }
     follows_failure |= !fault.is_planned();
     if (follows_failure) continue;  // the remaining stories check only what a planned change promises
     if (plan_.has(Work::stay) || plan_.has(Work::learn))
       begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
+    if (plan_.has(Work::stay) && plan_.has(Work::long_turns) && &fault == &plan_.faults.front())
+      begin_at(fault.at - 1s, 3, &Clients::outlast_drain);
     if (RINGSIDE_DAPR && plan_.has(Work::actors)) begin_at(fault.at - 200ms, 6, &Clients::call_actor);
   }
 }

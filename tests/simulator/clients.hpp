@@ -68,6 +68,10 @@ class Clients {
   void learn_twice(const std::string& key);
   void crowd(const std::string& key);
   void call_actor(const std::string& name);
+
+  // --- stories_of_moves.cpp
+  void span_move(const std::string& key);
+  void outlast_drain(const std::string& key);
   const Call& read_learned(const std::string& key, Duration takes);
   void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);
   void expect_unknown(const std::string& key);

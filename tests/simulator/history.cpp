@@ -74,15 +74,6 @@ bool History::has_move(Span span) const {
   });
 }
 
-bool History::has_troubled_move(Span span) const {
-  const Span near{span.begin - 3s, span.end + 1s};
-  int changes = 0;
-  for (const Played& each : faults)
-    for (const Time at : {each.span.begin, each.fault.lasts == forever ? forever : each.span.end})
-      changes += near.overlaps({at, at});
-  return has_move(span) && (changes > 1 || has_failure(span));
-}
-
 std::string History::story_of(const Violation& violation) const {
   using std::to_string;
   constexpr std::array kinds = {"POST", "GET", "GET", "PUT", "message", "alarm"};

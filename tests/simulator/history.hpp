@@ -117,8 +117,6 @@ struct History {
   [[nodiscard]] bool is_calm(Span) const;      // no fault at all
   // Whether some member has changed its ring during the span, or within a second of it.
   [[nodiscard]] bool has_move(Span) const;
-  // The same, with a failure or a second change that may have disturbed the questions to the former owner.
-  [[nodiscard]] bool has_troubled_move(Span) const;
   [[nodiscard]] bool has_failure_of_members(Span) const;  // or of their apps or network, but not of the store
   [[nodiscard]] bool is_undisturbed(Span span) const { return !has_failure(span) && !has_move(span); }
 

@@ -15,7 +15,7 @@ namespace ringside::simulator {
 namespace {
 
 struct Options {
-  std::uint64_t seed = 1, count = 0, seconds = 0;
+  std::uint64_t seed = 1, count = 0, seconds = 0, faults = 0;
   std::string find;
   bool log = false, traces = false, goes_on = false, brief = false, speed = false;
 };
@@ -90,8 +90,10 @@ bool run_seeds(const Options& options) {
   Outcome sum;
   bool has_passed = true;
   std::uint64_t done = 0;
-  for (; !is_over(done) && (has_passed || options.goes_on); ++done) {
-    const Plan plan = draw_plan(options.seed + done);
+  for (std::uint64_t seed = options.seed; !is_over(done) && (has_passed || options.goes_on); ++seed) {
+    const Plan plan = draw_plan(seed);
+    if (plan.faults.size() < options.faults) continue;
+    ++done;
     const Outcome outcome = run_plan(plan, options.log);
     sum.simulated += outcome.simulated;
     sum.requests += outcome.requests;
@@ -129,6 +131,7 @@ int main(int argc, char** argv) try {
   add("seed", po::value(&options.seed), "the first seed (1)");
   add("count", po::value(&options.count), "run at most this many seeds (1, or no limit with --seconds)");
   add("seconds", po::value(&options.seconds), "begin no seed after this much processor time");
+  add("faults", po::value(&options.faults), "skip the seeds that have fewer faults (0 to 12)");
   add("find", po::value(&options.find), "stop also at this check, which is known to fail");
   add("go-on", po::bool_switch(&options.goes_on), "go on after a seed that has failed");
   add("brief", po::bool_switch(&options.brief), "print only one line for a failure");

@@ -55,7 +55,7 @@ const Call& Clients::read_learned(const std::string& key, Duration takes) {
   return route(history_.add({Operation::Kind::get, key, {takes, Script::Writes::nothing}}), "/learn/keys/");
 }
 
-// `holder` was using the key at the time `used`; empty: nobody. A session ends before a drain could cut it.
+// `holder` was using the key at the time `used`; empty: nobody.
 void Clients::use_session(const std::string& key, const std::string& prefix, std::string holder, Time used) {
   Id checked = history_.runs.size();
   for (const Time end = now() + between(rng_, 1s, 12s); now() < end; sleep(between(rng_, 0s, 2s))) {
@@ -83,6 +83,10 @@ void Clients::use_session(const std::string& key, const std::string& prefix, std
 }
 
 void Clients::expect_holder(const std::string& key, const std::string& holder, const std::string& server) {
+  for (const auto& [fault, span] : history_.faults)  // half of drain.timeout ends a stay
+    if (fault.is_planned() && fault.hits(holder) && std::min(now(), span.end) > span.begin + 15s &&
+        now() - stay_time - 5s < span.end)
+      return;
   if (server != holder && !history_.has_failure({0s, now()}))
     report("staying_key_moved", key, "it was in use at " + holder + ", and " + server + " has served it");
 }
@@ -149,12 +153,13 @@ void Clients::crowd(const std::string& key) {
     report("unused_key_stays", key, "the app has refused all requests, and a lookup names " + holder);
 }
 
-// Two callers keep an actor busy with turns that are short enough for a handover.
+// Two callers keep an actor busy.
 void Clients::call_actor(const std::string& name) {
   const std::string actor = actor_type_of(member_name(rng_.below(most_members))) + "/" + name;
   together(2, [&, key = "dapr/" + actor, end = now() + 400ms] {
     for (; now() < end; sleep(between(rng_, 0s, 50ms))) {
-      const Id id = history_.add({Operation::Kind::post, key, {100ms, Script::Writes::nothing}}).id;
+      const Duration takes = sometimes(Work::long_turns, 3) ? between(rng_, 0s, 3s) : 100ms;
+      const Id id = history_.add({Operation::Kind::post, key, {takes, Script::Writes::nothing}}).id;
       const Call& called =
           call({key, id}, {"PUT", "/v1.0/actors/" + actor + "/method/" + std::to_string(id)});
       if (!called.response.is_success() && history_.is_calm(called.span) && !history_.has_move(called.span))

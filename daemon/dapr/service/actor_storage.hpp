@@ -16,7 +16,8 @@ namespace ringside::dapr {
 
 class ActorStorage final : public KeyCall {
  public:
-  ActorStorage(Sidecar& sidecar, HttpExchange& owner) : KeyCall(owner), sidecar_(sidecar), row_(context_) {}
+  ActorStorage(Sidecar& sidecar, HttpExchange& owner)
+      : KeyCall(owner), sidecar_(sidecar), row_(context_, guest_test()) {}
 
   void start(const IncomingRequest&, bool end) override;
   void send_body(std::string_view) override;

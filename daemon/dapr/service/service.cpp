@@ -37,25 +37,31 @@ void Service::on_view(const api::View& view) {
 
   std::string types;
   for (const api::MemberView& member : view.members) types.append(member.actor_types).append(",");
-  if (view.ring == ring_ && types == types_) return;
+  const bool is_up = view.app.state != api::AppState::down;
+  if (std::exchange(was_up_, is_up) == is_up && view.ring == ring_ && types == types_) return;
   types_ = std::move(types);
   ring_ = view.ring;
   if (ring_->servers().empty()) return;
   const Instant now = Clock::now();
   scan([&](Actors& actors, keys::Key& key) {
-    if (place_of_actor(view, key.name).member.address != view.address) actors.release(key, now);
+    if (place_of_actor(view, key.name).member.address == view.address) return;
+    if (!is_up) actors.abandon(key);
+    actors.release(key, now);
   });
 }
 
 keys::Place place_of_actor(const api::View& view, std::string_view key) {
-  const auto has_its_type = [&view, type = hash_of_type(key)](std::string_view address) {
+  const auto has_its_type = [&view, type = hash_of_type(key)](std::string_view address,
+                                                              const keys::Layout* former) {
+    if (former != nullptr)
+      return has_type(former->actor_types[former->ring->find_address(address)->value], type);
     const api::MemberView* const member = api::member_at(view, address);
     return member != nullptr && has_type(member->actor_types, type);
   };
   return keys::place(key, ring::fingerprint32(key),
                      {.ring = *view.ring,
                       .self = view.address,
-                      .handover_rings = view.holder_rings,
+                      .awaited = &view.awaited,
                       .can_host = has_its_type,
                       .has_joined = view.has_joined});
 }

@@ -45,6 +45,7 @@ class Service {
   std::deque<Actors> shards_;
   // The app's process, all members' actor types and the ring of the last view, kept to detect changes.
   std::string process_, types_;
+  bool was_up_ = true;
   ring::SnapshotPtr ring_;
 };
 

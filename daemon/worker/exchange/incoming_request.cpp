@@ -222,20 +222,20 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
       .named = {node, node_address},
       .place = place(context),
       .sticky = is_sticky,
-      .stays = metadata.stays || seeks_room || keeps_state(context)};
+      .stays = metadata.stays || seeks_room || has_turns(context)};
   forwarding.renew(policy, subject, context.self_address,
                    {.response = time, .limited = is_limited(), .idle = config.idle_timeout}, awaits_continue);
 }
 
 // prefer_local applies only while this node's app is up and the node is not draining. It does not apply to a
-// key with state, because the owner would not notice a change by another member.
+// key with turns, because the owner would not know of a turn at another member.
 forward::Place IncomingRequest::place(const Context& context) const {
   const api::View& view = *context.view;
   const auto wished = overrides.place.value_or(forward::Place::owner);
   if (wished != forward::Place::prefer_local) return wished;
   const bool there = view.app.state == api::AppState::up && view.drain.state == api::DrainState::none &&
                      view.app_settings.protocol != config::AppProtocol::tchannel;
-  return there && !keeps_state(context) ? wished : forward::Place::owner;
+  return there && !has_turns(context) ? wished : forward::Place::owner;
 }
 
 // --- members that the request names

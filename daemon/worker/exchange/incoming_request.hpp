@@ -59,9 +59,7 @@ struct IncomingRequest {
   // Whether `stay` applies to the key. For a session it applies only after the session's host is gone.
   [[nodiscard]] bool stays() const { return metadata.stays && follows_ring(); }
   [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // ignores generated keys
-  [[nodiscard]] bool keeps_state(const Context& context) const {
-    return has_key() && !context.config.state.store.empty();
-  }
+  [[nodiscard]] bool has_turns(const Context& context) const { return has_key() && context.view->has_turns; }
   // Directs the request to the app of the member `name`, regardless of the ring.
   void find_node(const api::View&, const std::string& name);
   // Returns why the request cannot be served, as far as this node knows before the ring lookup.

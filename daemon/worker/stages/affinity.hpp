@@ -1,6 +1,10 @@
 // Decides where the request's key is served (keys/placement.hpp). A key with `stay` is kept at this node
 // while the request is at the app. Other members' responses tell this stage who holds the key, and who
 // refuses it.
+//
+// A key that has moved may still be in a turn at its former owner (decisions/0104). Requests that need no turn of
+// their own are sent there as to a holder, and are its *guests*. So are calls of handlers, whose deadlocks only that
+// member can see. It refuses a guest only after the key's release.
 #pragma once
 
 #include "daemon/worker/stages/stay.hpp"
@@ -31,6 +35,8 @@ class AffinityStage final : public Stage {
     return request_.stays() || forwarding_.routing().to_holder() || (was_passed_on_ && stay_.may_name_stay());
   }
 
+  [[nodiscard]] bool is_guest() const { return is_guest_; }  // as of the last placement
+
   void note_change() { stay_.note_acceptance(); }  // a response with a change counts, whatever its status is
 
   Next on_start() override {
@@ -39,21 +45,23 @@ class AffinityStage final : public Stage {
     if (!request_.metadata.to_holder) return Next::go;
     if (request_.metadata.offer && stay_.use() == keys::StayUse::request)
       stay_.accept(*request_.metadata.offer);
-    if (forwarding_.routing().is_ours(exchange_.facts().cluster))
+    const forward::Cluster cluster = exchange_.facts().cluster;
+    if (is_guest_ || is_at_user_ || cluster.awaits_handover) return Next::go;
+    if (forwarding_.routing().is_ours(cluster))
       return request_.metadata.direct == Direct::wanted && request_.metadata.hops > 1 ? send_back()
                                                                                       : Next::go;
     if (stay_.is_held_here())  // this node stops regarding itself as the holder
       context_.key_service->use_stay(request_.key, [](keys::Stay& stay) {
         if (!stay.is_open()) stay.give_up();
       });
-    return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
+    return deny_key();
   }
 
   void on_facts(forward::Facts& facts) override {
     const Metadata& metadata = request_.metadata;
     const bool app_is_up = context_.view->app.state == api::AppState::up;
     const PlaceWish wish{
-        .is_exclusive = stay_.matters() && (request_.stays() || request_.keeps_state(context_) ||
+        .is_exclusive = stay_.matters() && (request_.stays() || request_.has_turns(context_) ||
                                             (stay_.may_name_stay() && context_.routes.back().learns())),
         .by_holder = stay_.matters() ? stay_.use() : std::nullopt,
         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
@@ -63,6 +71,9 @@ class AffinityStage final : public Stage {
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     facts.cluster = cluster_of(context_, place, metadata.hops);
+    is_guest_ = is_at_user_ = false;
+    if (wish.is_exclusive && (metadata.to_holder || context_.key_service->awaits_releases()))
+      follow_turn(facts.cluster);
   }
 
   Next on_action(const forward::Action& action) override {
@@ -116,10 +127,49 @@ class AffinityStage final : public Stage {
 
   void on_end() override {
     if (stay_.matters()) stay_.end();
-    was_passed_on_ = false;
+    was_passed_on_ = was_here_ = goes_to_user_ = user_has_refused_ = false;
   }
 
  private:
+  // Places the request at the member that has yet to release the key.
+  [[gnu::noinline]] void follow_turn(forward::Cluster& cluster) {
+    if (!request_.follows_ring()) return;
+    const api::View& view = *context_.view;
+    const bool is_here = cluster.owner.address == view.address && !cluster.awaits_handover;
+    // A request that is at an app which hangs must be free to leave, although it uses the key itself.
+    const bool may_hang = was_here_ && view.app.state == api::AppState::down && !request_.metadata.of_state;
+    is_guest_ =
+        request_.metadata.to_holder && !is_here && !may_hang && context_.key_service->is_in_use(request_.key);
+    const api::MemberView* member = is_guest_ ? api::member_at(view, view.address) : nullptr;
+    if (is_here && may_be_guest()) member = api::member_at(view, context_.key_service->user_of(request_.key));
+    if (member == nullptr) return;
+    is_at_user_ = !is_guest_;
+    cluster.owner = {member->name, member->address};
+    cluster.is_holder = true;
+    cluster.awaits_handover = false;
+    cluster.is_guest = is_guest_;
+  }
+
+  // The chain of an actor's call is known only at the actor's host.
+  [[nodiscard]] bool may_be_guest() const {
+    const Metadata& metadata = request_.metadata;
+    if (user_has_refused_ || request_.overrides.place == forward::Place::local_only) return false;
+    const bool is_call =
+        !metadata.callers.empty() || http::find(request_.http().fields, http::Name::actor_chain);
+    return metadata.of_state || (is_call && !metadata.awaits_news);
+  }
+
+  // A request whose key has left while it waited here goes back to its sender. It may wait long at the new owner,
+  // and a drain of this node would cut it.
+  [[nodiscard]] bool returns_to_sender() const {
+    return was_here_ && request_.from_member && !is_at_user_ && !forwarding_.routing().executed_maybe() &&
+           (request_.metadata.to_holder || context_.view->drain.state != api::DrainState::none);
+  }
+
+  Next deny_key() {
+    return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
+  }
+
   // A WebSocket, stream or long poll would end with each member that it passes. So the holder does not serve one that
   // comes through the key's owner. It names itself, and the entry sends the request again.
   [[nodiscard]] Direct direct_way() const {
@@ -187,9 +237,14 @@ class AffinityStage final : public Stage {
       stay_.end_attempt(keys::Stay::GrantEnd::unknown);
     if (!forwarding_.at_app()) {
       stay_.leave();
-      if (to_peer != nullptr && forwarding_.routing().to_holder()) stay_.send_to_holder(to_peer->to);
+      if (to_peer == nullptr) return Next::go;
+      if (returns_to_sender()) return deny_key();
+      goes_to_user_ = is_at_user_;
+      if (forwarding_.routing().to_holder() && !goes_to_user_) stay_.send_to_holder(to_peer->to);
       return Next::go;
     }
+    was_here_ = true;
+    if (is_guest_) return Next::go;
     // The key remains at this node until the response ends, so that no tunnel or stream is left at a former holder.
     const auto use = std::holds_alternative<forward::SendToApp>(action) && !stay_.has_entered()
                          ? stay_.use()
@@ -226,7 +281,10 @@ class AffinityStage final : public Stage {
       // A refused grant says nothing about the rings. A final one is sent to the same member again, after a pause.
       using enum forward::Outcome;
       const auto outcome = !stay_.is_granting() ? ring_differs : offers_.is_final ? not_sent : declined;
-      if (routing.to_holder() && !is_detour) stay_.holder_refuses();
+      if (goes_to_user_)
+        user_has_refused_ = true;
+      else if (routing.to_holder() && !is_detour)
+        stay_.holder_refuses();
       request_.metadata.holder.clear();
       return retry(outcome);
     }
@@ -244,7 +302,12 @@ class AffinityStage final : public Stage {
   Offers offers_;
   std::string named_holder_;  // Ringside-Holder of the answer that sends the request back; empty: none
   RequestStay stay_;
-  bool was_passed_on_ = false;  // the response is from another member than the one that was asked
+  bool was_passed_on_ = false;     // the response is from another member than the one that was asked
+  bool was_here_ = false;          // an attempt was for this node
+  bool goes_to_user_ = false;      // the last attempt at another member is a guest there
+  bool user_has_refused_ = false;  // the release is on its way, and the request waits for it here
+  // The last placement has chosen the member that has yet to release the key: this node, or another.
+  bool is_guest_ = false, is_at_user_ = false;
 };
 
 }  // namespace ringside::worker

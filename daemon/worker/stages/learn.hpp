@@ -125,7 +125,7 @@ class LearnStage final : public Stage {
     const keys::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
     // The client knows its own key. Any other may still be unconfirmed, even if this node holds it already.
     if ((!is_new && key == request_.key) ||
-        (owner.address == context_.self_address && context_.view->holder_rings.size() <= 1))
+        (owner.address == context_.self_address && context_.view->awaited.former.empty()))
       return Next::go;
 
     ++search_->unconfirmed;

@@ -8,7 +8,6 @@
 #include "daemon/worker/stages/stream.hpp"
 #include "daemon/worker/stages/timing.hpp"
 #include "daemon/worker/state/message_call.hpp"
-#include "daemon/worker/state/placement.hpp"
 #include "daemon/worker/state/state_call.hpp"
 #include "daemon/worker/state/stream_call.hpp"
 
@@ -49,9 +48,7 @@ class StateApiStage final : public Stage {
 
   Next on_app() override {
     enter_step();
-    const bool needs_turn =
-        scope_.ticket != 0 || (request_.is_stream_call() && request_.here_only && !request_.from_member);
-    if (needs_turn && !request_.is_read() && await_turn() == Next::stop) return Next::stop;
+    if (scope_.ticket != 0 && !request_.is_read() && await_turn() == Next::stop) return Next::stop;
     if (request_.is_stream_call())
       request_.is_read() ? serve<PageCall>() : serve<StreamCall>();
     else
@@ -88,12 +85,6 @@ class StateApiStage final : public Stage {
     call->serve(scope_);
   }
 
-  // A key that has moved may still have a turn here. That handler's appends at the new owner would make it fail.
-  [[nodiscard]] bool has_turn_here() const {
-    const auto has_turn = [this](keys::Table& table) { return !table.turn_tickets(request_.key).empty(); };
-    return context_.key_service->with_key(request_.key, has_turn);
-  }
-
   // The protocol's producers give up at the first error. So the whole body is kept for the key's next owner, which
   // also gets a change that was in flight if it would recognise the repeat.
   void route_stream_change() {
@@ -103,8 +94,6 @@ class StateApiStage final : public Stage {
     const bool is_recognised =
         head.method == "POST" && (exchange_.body_finished() || http::find(head.fields, "producer-id"));
     request_.metadata.repeatable = head.method == "PUT" || has_key || is_recognised;
-    if (!request_.from_member && place_of(context_, request_.key).member.address != context_.self_address)
-      request_.here_only = has_turn_here();
     exchange_.renew_routing();
     exchange_.request_body().begin(exchange_.body_finished(), limits::stream_append_bytes + 1);
   }
@@ -122,10 +111,8 @@ class StateApiStage final : public Stage {
       if (forwarding_.awaits_continue()) exchange_.send_continue();
       return Next::stop;
     }
-    const std::uint64_t ticket = scope_.ticket;
-    const State state =
-        ticket != 0 ? context_.key_service->with_turn(ticket, [](auto&) {}) : State::committed;
-    if (state == State::open || (ticket == 0 && has_turn_here())) return Next::go;
+    const State state = context_.key_service->with_turn(scope_.ticket, [](auto&) {});
+    if (state == State::open) return Next::go;
     if (state == State::committing) {
       forwarding_.key_awaited(Clock::now());
       exchange_.set_timer();

@@ -23,7 +23,7 @@ class RequestStay {
   // Returns how the request uses its key's stay; nullopt: not at all. The adapter's keys never stay.
   [[nodiscard]] std::optional<keys::StayUse> use() const {
     if (request_.stays()) return request_.metadata.learns ? keys::StayUse::learned : keys::StayUse::request;
-    const bool visits = (may_name_stay() || (service_.has_stays() && request_.keeps_state(context_))) &&
+    const bool visits = (may_name_stay() || (service_.has_stays() && request_.has_turns(context_))) &&
                         request_.follows_ring() &&
                         !(context_.adapter != nullptr && context_.adapter->owns(request_.key));
     return visits ? std::optional(keys::StayUse::visit) : std::nullopt;
@@ -33,7 +33,7 @@ class RequestStay {
     may_name_stay_ =
         !request_.seeks_room && context_.routes.back().may_stay(request_.key) && request_.has_key();
     matters_ = may_name_stay_ || request_.metadata.stays || request_.metadata.to_holder ||
-               request_.keeps_state(context_);
+               request_.has_turns(context_);
   }
   [[nodiscard]] bool matters() const { return matters_; }
   [[nodiscard]] bool may_name_stay() const { return may_name_stay_; }  // as routes::Table::may_stay()
@@ -58,6 +58,8 @@ class RequestStay {
   enum class Entered : std::uint8_t { yes, is_elsewhere, is_full };
   [[nodiscard]] Entered enter(keys::StayUse use) {
     if (use == keys::StayUse::visit && !counts_visit()) return Entered::yes;
+    // Another member would not wait for the release, so such a key is not granted.
+    const bool is_awaited = service_.awaits_releases() && !service_.user_of(request_.key).empty();
     Entered entered = Entered::is_elsewhere;
     lease_.acquire(request_.key, use, [&](keys::Stay& stay) {
       const keys::Holder holder = stay.holder(Clock::now());
@@ -66,7 +68,7 @@ class RequestStay {
         return false;
       if (is_new && service_.is_full())
         entered = Entered::is_full;
-      else if (!is_new || stay.is_open() || !grant(stay))
+      else if (!is_new || stay.is_open() || is_awaited || !grant(stay))
         entered = Entered::yes;
       has_held_ = entered == Entered::yes && use != keys::StayUse::visit && (holder.here || is_new);
       return entered == Entered::yes;
@@ -155,7 +157,7 @@ class RequestStay {
     if ((request_.metadata.of_state && request_.is_read()) || routing_.preferred() || is_unchecked)
       return false;
     const bool lasts =
-        request_.keeps_state(context_) || request_.metadata.awaits_news || !request_.http().upgrade.empty();
+        request_.has_turns(context_) || request_.metadata.awaits_news || !request_.http().upgrade.empty();
     return (lasts && may_name_stay()) || routing_.to_holder();
   }
 

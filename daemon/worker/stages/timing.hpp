@@ -48,7 +48,7 @@ class TimingStage final : public Stage, TimedRequest {
 
   Next on_action(const forward::Action& action) override {
     if (std::holds_alternative<forward::SendToPeer>(action)) leave_app(obs::Step::forward);
-    if (std::holds_alternative<forward::Wait>(action)) leave_app(obs::Step::owner);
+    if (std::holds_alternative<forward::Wait>(action)) await_owner();
     if (std::holds_alternative<forward::AwaitApp>(action)) enter(obs::Step::queue);
     return Next::go;
   }
@@ -78,6 +78,13 @@ class TimingStage final : public Stage, TimedRequest {
     step = next;
     since = now;
     if (observer_ != nullptr) observer_->on_step(next, now);
+  }
+
+  // The wait for a former owner's report is one for the key's turn, like that for its release.
+  void await_owner() {
+    if (!forwarding_.routing().awaits_handover()) return leave_app(obs::Step::owner);
+    static_cast<void>(on_app());
+    enter(obs::Step::turn);
   }
 
   void leave_app(obs::Step next) {

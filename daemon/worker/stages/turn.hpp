@@ -142,6 +142,9 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   void on_failure(forward::Failure why, api::Problem& problem) override {
     if (why == forward::Failure::not_stored && gathers())
       problem.detail = "the app's answer was not complete within the request's time";
+    if (why == forward::Failure::key_busy)
+      if (const auto* user = api::member_at(*context_.view, context_.key_service->user_of(request_.key)))
+        problem.detail += "; the key has moved, and its last turn at " + user->name + " has not ended";
     if (why == forward::Failure::maybe_executed && turn_.has_had_conflict())
       problem = {api::Code::state_changed,
                  "the app of " + context_.view->name +
@@ -262,7 +265,9 @@ class TurnStage final : public Stage, keys::Lease::Listener {
       asked.repeat = repeat_id(request_.http(), request_.key);
     if (has_store) asked.message = keys::parse_repeat_id(metadata.message).value_or(keys::RepeatId());
     keys::Seen seen;
-    switch (lease_.acquire(request_.key, turn_.ask(asked, metadata.callers), false, seen)) {
+    keys::Access access = turn_.ask(asked, metadata.callers);
+    access.is_guest = affinity_.is_guest();
+    switch (lease_.acquire(request_.key, access, false, seen)) {
       case keys::Begun::runs: begin_turn(std::move(seen)); return Next::go;
       case keys::Begun::waits:
         turn_.queued();
@@ -276,6 +281,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
                                 "too many requests wait for the key's turn (forward.queue_per_key)");
         break;
       case keys::Begun::store_unavailable: on_store_unavailable(); break;
+      case keys::Begun::moved: on_moved(); break;
     }
     return Next::stop;
   }
@@ -296,11 +302,13 @@ class TurnStage final : public Stage, keys::Lease::Listener {
 
   void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
 
+  void on_moved() override { answer({api::Code::not_owner, "the key has left " + context_.view->name}); }
+
   // A request that waits for the turn is routed again. If its key has not moved, it keeps its queue position.
   void on_ring_change(bool has_new_tenure) override {
     if (!forwarding_.is<forward::AwaitingKey>()) return;
     const forward::Facts facts = exchange_.facts();
-    if (!has_new_tenure && forwarding_.routing().is_ours(facts.cluster)) return;
+    if (!has_new_tenure && !facts.cluster.is_guest && forwarding_.routing().is_ours(facts.cluster)) return;
     release();
     act(forwarding_.key_free(facts));
   }
@@ -435,7 +443,12 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   // Ends the turn. On a conflict this function retries or fails the request, so the caller must stop.
   End commit(const std::optional<keys::Change>& change) {
     waits_.stop_watching();
-    const keys::Committed committed = lease_.commit(change ? &*change : nullptr);
+    // A long poll does not keep its key. The new owner would not see its change.
+    const bool is_late =
+        change && turn_.request().awaits_news && !forwarding_.routing().is_ours(exchange_.facts().cluster);
+    if (is_late) lease_.release();
+    const keys::Committed committed =
+        is_late ? keys::Committed::changed : lease_.commit(change ? &*change : nullptr);
     const End end = turn_.committed(committed);
     switch (end) {
       case End::pass_on: transaction_.confirm(); break;

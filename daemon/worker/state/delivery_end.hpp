@@ -37,6 +37,7 @@ enum class DeliveryEnd : std::uint8_t {
 
 // `key` is that of the outbox. OwnResult::field must be Ringside-Attempts. `is_served()` says whether this node
 // still serves the key. A former owner records nothing, because its write would fail a request at the new one.
+// But a key is not released before the result of its own message is recorded.
 [[nodiscard]] DeliveryEnd end_of_delivery(std::string_view key, const keys::Message& message,
                                           const OwnResult& result, const auto& is_served) {
   using enum DeliveryEnd;
@@ -45,7 +46,7 @@ enum class DeliveryEnd : std::uint8_t {
     return result.field != "1" && !message.is_alarm() ? cancelled_after_attempt : cancelled;
   if (is_own && result.end == OwnResult::End::moved) return elsewhere;
   if (message.is_alarm() || (is_own && is_done)) return is_done ? removed_by_turn : alarm_failed;
-  if (!is_served()) return elsewhere;
+  if (!is_own && !is_served()) return elsewhere;
   return is_done ? remove : record_failure;
 }
 

@@ -25,11 +25,22 @@ void KeyCall::serve(const CallScope& scope) {
   if (context_.store == nullptr) return owner_.answer(no_store());
   attach(owner_.attempt());
   scope_ = scope;
+  view_index_ = context_.view->index;
   replying_ = false;
   start(owner_.request(), owner_.request_body().empty());
   if (is_active()) owner_.send_buffered_body();
   // Accepting the attempt lets the client send more of the body than the retry buffer holds.
   if (is_active() && !owner_.body_finished()) owner_.accepted();
+}
+
+// The key may have left while the call's body arrived.
+std::function<bool()> KeyCall::guest_test() {
+  return [this] {
+    const forward::Routing& routing = owner_.forwarding().routing();
+    if (context_.view->index == view_index_ && !routing.to_holder()) return false;
+    const forward::Cluster cluster = owner_.facts().cluster;
+    return cluster.is_guest || !routing.is_ours(cluster);
+  };
 }
 
 void KeyCall::reply(http::ResponseHead head, std::string body, http::Trailers trailers) {
@@ -68,6 +79,8 @@ void KeyCall::respond(Result<api::Response, api::Problem> result) {
 }
 
 void KeyCall::refuse(api::Problem problem) {
+  if (problem.code == api::Code::not_owner && !request().from_member)
+    return detach().failed(forward::Outcome::not_executed, problem.detail);
   detach().answer(std::move(problem));
 }
 

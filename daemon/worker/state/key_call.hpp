@@ -34,6 +34,7 @@ class KeyCall : public Upstream {
   // Called by serve() to begin handling the request. `end` means that the request has no body.
   virtual void start(const IncomingRequest&, bool end) = 0;
 
+  [[nodiscard]] std::function<bool()> guest_test();  // for RowEdit
   [[nodiscard]] bool is_replying() const { return replying_; }
   // Sends the response and ends the call. `head` has all fields except the framing.
   void reply(http::ResponseHead head, std::string body, http::Trailers = {});
@@ -45,7 +46,8 @@ class KeyCall : public Upstream {
   CallScope scope_;
 
  private:
-  HttpExchange& owner_;  // the exchange that this call serves
+  HttpExchange& owner_;           // the exchange that this call serves
+  std::uint64_t view_index_ = 0;  // of the view that has placed the call here
   bool replying_ = false;
   std::string reply_;
   http::Trailers trailers_;  // views of literals

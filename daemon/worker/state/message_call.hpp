@@ -12,7 +12,7 @@ namespace ringside::worker {
 
 class MessageCall final : public KeyCall {
  public:
-  explicit MessageCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
+  explicit MessageCall(HttpExchange& owner) : KeyCall(owner), row_(context_, guest_test()) {}
 
   void start(const IncomingRequest&, bool end) override;
   void send_body(std::string_view) override;

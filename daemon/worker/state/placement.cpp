@@ -26,7 +26,8 @@ bool expects_owner(const api::View& view) {
 keys::Member serving(const api::View& view, const keys::Holder& holder) {
   if (holder.here ? !api::can_hold_keys(view) : holder.member.empty()) return {};
   const api::MemberView* const member = api::find_member(view, holder.here ? view.name : holder.member);
-  if (member == nullptr || !api::still_serves(view, *member)) return {};
+  if (member == nullptr || !(api::still_serves(view, *member) || api::is_serving_holder(view, holder.member)))
+    return {};
   return {member->name, member->address};
 }
 
@@ -56,14 +57,15 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
       holder.member = wish.holder;
     known.holder = serving(view, holder);
   }
-  if (wish.is_exclusive) known.handover_rings = view.holder_rings;
+  if (wish.is_exclusive) known.awaited = &view.awaited;
   return keys::place(key, hash, known);
 }
 
 keys::Place place_of(const Context& context, std::string_view key) {
   if (const auto place = context.adapter != nullptr ? context.adapter->place(key) : std::nullopt)
     return *place;
-  return place_of(context, key, ring::fingerprint32(key), {.by_holder = keys::StayUse::visit}, Clock::now());
+  return place_of(context, key, ring::fingerprint32(key),
+                  {.is_exclusive = true, .by_holder = keys::StayUse::visit}, Clock::now());
 }
 
 bool takes_offers(const api::View& view) {

@@ -41,11 +41,14 @@ void RowEdit::join_turn() {
 void RowEdit::run(bool reread) {
   is_reread_ = reread;
   keys::Seen seen;
-  const keys::Access access{
-      .takes_turn = false, .reads_only = kind_ == Kind::read, .repeat = options_.repeat};
+  const keys::Access access{.takes_turn = false,
+                            .reads_only = kind_ == Kind::read,
+                            .repeat = options_.repeat,
+                            .is_guest = is_guest_ && is_guest_()};
   switch (lease_.acquire(key_, access, reread, seen)) {
     case keys::Begun::runs: return on_granted(std::move(seen));
     case keys::Begun::waits: return;
+    case keys::Begun::moved: return on_moved();
     case keys::Begun::queue_full:
     case keys::Begun::store_unavailable: return on_store_unavailable();
   }
@@ -82,6 +85,10 @@ void RowEdit::on_granted(keys::Seen&& seen) {
 
 void RowEdit::on_store_unavailable() {
   end(store_unavailable(context_, key_));
+}
+
+void RowEdit::on_moved() {
+  end(api::Problem{api::Code::not_owner, "the key has left " + context_.view->name});
 }
 
 void RowEdit::on_settled(const keys::Settled& settled) {

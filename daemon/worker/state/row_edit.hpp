@@ -23,7 +23,9 @@ class RowEdit final : keys::Lease::Listener {
   // nothing has changed. After state_unconfirmed and state_changed the outcome is unknown.
   using End = Result<keys::Version, api::Problem>;
 
-  explicit RowEdit(Context& context) : context_(context), lease_(*context.leases, *this) {}
+  // `is_guest` gives Access::is_guest for each run. The edit of a guest ends with not_owner if its key is released.
+  explicit RowEdit(Context& context, std::function<bool()> is_guest = {})
+      : context_(context), is_guest_(std::move(is_guest)), lease_(*context.leases, *this) {}
 
   // Starts the edit. `on_end` gets the result, possibly before start() returns.
   void start(std::string_view key, Kind, Edit, std::function<void(const End&)> on_end, Options);
@@ -38,9 +40,11 @@ class RowEdit final : keys::Lease::Listener {
   void end(const End&);
   void on_granted(keys::Seen&&) override;
   void on_store_unavailable() override;
+  void on_moved() override;
   void on_settled(const keys::Settled&) override;
 
   Context& context_;
+  std::function<bool()> is_guest_;
   std::string key_;
   Edit edit_;
   std::function<void(const End&)> on_end_;

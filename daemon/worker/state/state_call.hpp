@@ -15,7 +15,7 @@ namespace ringside::worker {
 
 class StateCall final : public KeyCall {
  public:
-  explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
+  explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_, guest_test()) {}
 
   // Without a key the call lists the keys that have state, alarms, messages or streams.
   void start(const IncomingRequest&, bool end) override;

@@ -105,7 +105,7 @@ void StreamCall::cancel() {
 
 PageCall::PageCall(HttpExchange& owner)
     : KeyCall(owner),
-      row_(context_),
+      row_(context_, guest_test()),
       watch_(*context_.leases, *this),
       timer_(context_.timers, [this] { wait(); }) {}
 
@@ -155,9 +155,11 @@ void PageCall::on_row(RowEdit::Kind kind) {
 void PageCall::wait() {
   const Instant now = Clock::now();
   const bool leaves = context_.view->drain.state != api::DrainState::none || context_.draining;
-  if (now >= waits_until_ || leaves ||
-      place_of(context_, request().key).member.address != context_.self_address)
-    return end(api::Response{.status = 204});
+  const bool is_here = place_of(context_, request().key).member.address == context_.self_address;
+  // The release of the key ends the watch of a guest.
+  const bool is_guest =
+      !is_here && request().metadata.to_holder && context_.key_service->is_in_use(request().key);
+  if (now >= waits_until_ || ((leaves || !is_here) && !is_guest)) return end(api::Response{.status = 204});
   timer_.at(std::min(waits_until_, now + limits::stream_pause_max));
 }
 

@@ -10,7 +10,7 @@ namespace ringside::worker {
 // Creates a stream, appends to it or deletes it: on its own, or as part of the caller's turn.
 class StreamCall final : public KeyCall {
  public:
-  explicit StreamCall(HttpExchange& owner) : KeyCall(owner), row_(context_) {}
+  explicit StreamCall(HttpExchange& owner) : KeyCall(owner), row_(context_, guest_test()) {}
 
  private:
   void start(const IncomingRequest&, bool end) override;

@@ -65,10 +65,8 @@ struct TestNode : Workers {
   void gather_served_keys(ServedKeys answer) override {
     boost::asio::post(io, [answer = std::move(answer)] { answer({}, true); });
   }
-  void gather_held_keys(std::shared_ptr<const api::View>, std::string, std::string,
-                        std::function<void(keys::HeldAnswer)> answer) override {
-    boost::asio::post(io, [answer = std::move(answer)] { answer({}); });
-  }
+  void after_view(std::function<void()> done) override { boost::asio::post(io, std::move(done)); }
+  std::string_view owner_of(const api::View&, std::string_view) const override { return {}; }
   void inquire(api::KeyInquiry inquiry,
                std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
     answer(std::make_shared<const api::Stats>(
@@ -82,7 +80,6 @@ struct TestNode : Workers {
   }
   keys::KeyService& key_service() override { return service; }
   void give_up_keys(const std::vector<std::string>&) override {}
-  void set_in_use_elsewhere(std::vector<std::string>, bool) override {}
   void cut(bool) override {}
   void depart(std::function<void()> done) override { boost::asio::post(io, std::move(done)); }
 

@@ -45,6 +45,21 @@ TEST_CASE("a drain serves during the notice period, waits for the app's requests
   CHECK(!drain.active());
 }
 
+TEST_CASE("a drain ends the stays of keys with turns at half of its time, and waits for their release") {
+  const bool has_turns = GENERATE(false, true);
+  Drain drain({.notice = 5s, .has_turns = has_turns});
+  drain.start(at(0s), 8s);
+  leaves_ring(drain);
+  const Drain::Seen busy{.announced = true, .has_keys_to_release = true};
+  CHECK(drain.poll(instant(3999ms), busy) == Step::none);
+  CHECK(drain.poll(instant(4s), busy) == (has_turns ? Step::show : Step::none));
+  CHECK(drain.view().ends_stays == has_turns);
+  CHECK(drain.poll(instant(5s), busy) == Step::show);
+  CHECK(drain.poll(instant(7s), busy) == Step::none);
+  CHECK(drain.poll(instant(7s), {.announced = true}) == Step::show);
+  CHECK(drain.view().state == DrainState::drained);
+}
+
 TEST_CASE("a drain waits a limited time for all members to be notified") {
   Drain drain({.notice = 1s});
   drain.start(at(0s), 30s);

@@ -153,10 +153,10 @@ TEST_CASE("a new host awaits the handover although it does not own the key") {
   ActorRig rig("a");
   rig.set_ring("ab");
   rig.choose_hosted_actor();
-  rig.change_view([](api::View& view) { view.holder_rings = {nullptr, view.ring}; });
+  rig.change_view([](api::View& view) { view.awaited.former = {keys::Layout()}; });
   rig.call();
   CHECK(rig.sent() == "");
-  rig.change_view([](api::View& view) { view.holder_rings = {view.ring}; });
+  rig.change_view([](api::View& view) { view.awaited = {}; });
   CHECK(rig.at(0).to == "app");
 }
 

@@ -43,14 +43,13 @@ struct Known {
 
 // Places the key as the shell does (daemon/worker/state/placement.cpp). The result has views into the ring.
 inline Cluster cluster_of(const ring::Snapshot& ring, std::string_view key, const Known& known = {}) {
-  const ring::SnapshotPtr never_reported;
-  const keys::Place place =
-      keys::place(key, ring::fingerprint32(key),
-                  {.ring = ring,
-                   .self = "a:1",
-                   .holder = known.holder,
-                   .handover_rings = std::span(&never_reported, known.lacks_reports ? 1U : 0U),
-                   .may_stand_in = known.may_stand_in});
+  const keys::AwaitedReports never_reported{{keys::Layout()}};
+  const keys::Place place = keys::place(key, ring::fingerprint32(key),
+                                        {.ring = ring,
+                                         .self = "a:1",
+                                         .holder = known.holder,
+                                         .awaited = known.lacks_reports ? &never_reported : nullptr,
+                                         .may_stand_in = known.may_stand_in});
   return {.ring_version = ring.version(),
           .joined = known.joined,
           .app_unavailable = known.app_unavailable,

@@ -210,12 +210,13 @@ TEST_CASE("each worker gets the events of its own leases, those of all shards in
   Node node(false, 4);
   Names keys;
   for (std::size_t shard = 0; shard < node.service.shards(); ++shard) keys.push_back(node.key_in(shard));
-  node.service.set_handover(keys, Handover::awaited);
+  for (const std::string& key : keys) node.service.await_release(key, "former");
   std::deque<Request> requests;
   for (std::size_t i = 0; i < keys.size(); ++i)
     REQUIRE(requests.emplace_back(node.workers[i % 3], keys[i]).begun == Begun::waits);
 
-  node.service.set_handover({}, Handover::awaited);
+  node.service.in_shards(
+      all_shards, [&](Table& table, std::size_t shard) { table.take_over({keys[shard]}, net::now()); });
   CHECK(node.workers[3].poll() == 0);
   for (std::size_t worker = 0; worker < 3; ++worker) {
     CHECK(node.workers[worker].poll() == 1);
@@ -344,13 +345,13 @@ TEST_CASE("a report and a scan of 250,000 keys visit each once, and few under on
     reported.count(ring::fingerprint32(key));
     return true;
   });
-  REQUIRE(is_full_page(answer.keys));
-  const Names rest = node.service.report(any_key, answer.keys.back()).keys;
-  CHECK_FALSE(is_full_page(rest));
-  CHECK(answer.keys.size() + rest.size() == many);
+  REQUIRE_FALSE(next_page(answer).empty());
+  const HeldAnswer rest = node.service.report(any_key, next_page(answer));
+  CHECK(next_page(rest).empty());
+  CHECK(answer.keys.size() + rest.keys.size() == many);
   CHECK(std::ranges::is_sorted(answer.keys));
-  CHECK(answer.keys.back() < rest.at(0));
-  CHECK(answer.in_use.size() == many / 10);
+  CHECK(answer.keys.back() < rest.keys.at(0));
+  CHECK(answer.in_use.size() + rest.in_use.size() == many / 10);
   CHECK(reported.all == many + many / 10);
   CHECK(reported.most_under_one_lock == limits::keys_scanned);
 
@@ -378,7 +379,7 @@ TEST_CASE("a report and a scan visit none of 250,000 cached rows") {
     });
   }
   node.hold("held");
-  node.service.set_handover({"awaited"}, Handover::awaited);
+  node.service.await_release("awaited", "former");
   node.service.with_key("used", [&](Table& table) { use(table, "used", {1}, now); });
   REQUIRE(node.metrics.keys.value() == many + 1);
 

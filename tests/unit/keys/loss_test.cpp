@@ -127,7 +127,8 @@ TEST_CASE_METHOD(Stored, "a missing row is no loss once the store may have delet
 TEST_CASE("a row that was evicted is not compared") {
   const bool evicts = GENERATE(false, true);
   Node node({.memory = evicts ? 0U : 1U << 20});
-  node.table.set_handover(std::vector<std::string>{"k"}, Handover::overdue, node.now);  // keeps the record
+  node.table.attach(
+      "k", [](Key&, TimerQueue&) { return std::make_unique<IdleAttachment>(); });  // keeps the record
   node.put_stored(1, "k", "x");
   REQUIRE(node.table.find("k") != nullptr);
   node.store.clear();

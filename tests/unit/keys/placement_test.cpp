@@ -40,6 +40,7 @@ struct Given {
   bool may_stand_in = false;
   const char* hosts = nullptr;  // null: all
   bool has_joined = true;
+  std::string_view reported = "d";
 };
 
 struct Case {
@@ -83,6 +84,8 @@ const std::vector<Case> cases{
     {"the members have reported for this ring", {.needs_handover = true}, owner, "a"},
     {"the members have never reported", {.earlier = {nullptr}}, owner, "a", true},
     {"the key has moved to this node", {.earlier = {"bc"}}, owner, "a", true},
+    {"its former owner has reported", {.earlier = {"bc"}, .reported = "c"}, owner, "a"},
+    {"only one of its former owners has", {.earlier = {"b", "bc"}, .reported = "c"}, owner, "a", true},
     {"the key has been here in all rings", {.earlier = {"a", "ab"}}, owner, "a"},
     {"the key has moved away and back", {.earlier = {"abc", "bc"}}, owner, "a", true},
     {"an earlier ring was empty", {.earlier = {""}}, owner, "a", true},
@@ -103,14 +106,17 @@ TEST_CASE("the first rule of placement that applies decides where a key is serve
     CAPTURE(each.title);
     const Given& given = each.given;
     const auto ring = ring_of(given.ring);
-    std::vector<ring::SnapshotPtr> rings;
-    for (const char* names : given.earlier) rings.push_back(names == nullptr ? nullptr : ring_of(names));
-    if (given.needs_handover) rings.push_back(ring);
+    keys::AwaitedReports awaited{.reported = {address_of(given.reported)}};
+    for (const char* names : given.earlier)
+      awaited.former.push_back({names == nullptr ? nullptr : ring_of(names)});
+    if (given.needs_handover) awaited.former.push_back({ring});
     const std::string self = address_of(given.self), holder_address = address_of(given.holder);
-    keys::Knowledge known{*ring, self, {given.holder, holder_address}, rings, given.may_stand_in};
+    keys::Knowledge known{*ring, self, {given.holder, holder_address}, &awaited, given.may_stand_in};
     known.has_joined = given.has_joined;
     if (given.hosts != nullptr)
-      known.can_host = [&](std::string_view address) { return address.find_first_of(given.hosts) == 0; };
+      known.can_host = [&](std::string_view address, const keys::Layout*) {
+        return address.find_first_of(given.hosts) == 0;
+      };
 
     const keys::Place place = keys::place(key, ring::fingerprint32(key), known);
     CHECK(place.rule == each.rule);

@@ -73,7 +73,9 @@ TEST_CASE("the slices of a member include each key that is placed at it, whichev
       slices[each.address] = slices_of(*ring, each.address, may_be_skipped);
 
     const Knowledge known{
-        .ring = *ring, .self = {}, .can_host = [&](std::string_view at) { return !skipped.contains(at); }};
+        .ring = *ring, .self = {}, .can_host = [&](std::string_view at, const keys::Layout*) {
+          return !skipped.contains(at);
+        }};
     for (int i = 0; i < 2000; ++i) {
       const std::string key = std::to_string(rng.next());
       const std::string_view at = place(key, ring::fingerprint32(key), known).member.address;

@@ -13,6 +13,11 @@ namespace ringside::table_node {
 using namespace std::chrono_literals;
 using namespace keys;
 
+struct IdleAttachment : Attachment {
+  [[nodiscard]] bool uses_key() const override { return false; }
+  void hand_over(Instant) override {}
+};
+
 // A table, its clock, and a store that holds what it was given.
 struct Node {
   explicit Node(Settings settings = {}, std::uint64_t seed = 1) : table(settings, status, seed) {}
@@ -110,6 +115,8 @@ struct Node {
         saw[runs->id.value] = seen.version;
       } else if (const auto* refused = std::get_if<Refused>(&event)) {
         text += std::to_string(refused->id.value) + " refused";
+      } else if (const auto* moved = std::get_if<Moved>(&event)) {
+        text += std::to_string(moved->id.value) + " moved";
       } else {
         const auto& settled = std::get<Settled>(event);
         constexpr std::array results{" stored", " void", " unsure", " late", " dropped"};

@@ -129,13 +129,13 @@ TEST_CASE("new requests for a key are refused at once while its change cannot be
 
 TEST_CASE("the last changes of a former owner are read before requests run") {
   Node node;
-  node.table.set_handover(std::vector<std::string>{"k"}, Handover::awaited, node.now);
+  node.table.await_release("k", "former");
   REQUIRE(node.begin(1) == Begun::waits);
   CHECK(node.in_use().empty());
   node.read();
   CHECK(node.events().empty());
   node.others_write("theirs");
-  node.table.set_handover({}, Handover::awaited, node.now);
+  node.table.take_over({"k"}, node.now);
   CHECK(node.events().empty());
   CHECK(node.in_use().size() == 1);
   node.read();
@@ -145,11 +145,11 @@ TEST_CASE("the last changes of a former owner are read before requests run") {
 
 TEST_CASE("a read that began before the former owner finished is not valid for later requests") {
   Node node;
-  node.table.set_handover(std::vector<std::string>{"k"}, Handover::awaited, node.now);
+  node.table.await_release("k", "former");
   REQUIRE(node.begin(1) == Begun::waits);
   const auto rows = node.take_reads();
   node.others_write("theirs");
-  node.table.set_handover({}, Handover::awaited, node.now);
+  node.table.take_over({"k"}, node.now);
   node.table.read(rows, node.now);
   CHECK(node.events().empty());
   CHECK(node.begin(2, "k", {.id = {}, .takes_turn = false}) == Begun::waits);
@@ -805,7 +805,7 @@ TEST_CASE("a scan in parts visits each record that remains in the list") {
 TEST_CASE("a scan may remove the record that it visits") {
   Node node;
   for (const auto* key : {"a", "b", "c"})
-    node.table.attach(key, [](Key&, TimerQueue&) { return std::make_unique<Attachment>(); });
+    node.table.attach(key, [](Key&, TimerQueue&) { return std::make_unique<IdleAttachment>(); });
   CHECK(node.table.size(Table::List::in_use) == 0);
   std::string visited;
   node.table.scan(Table::List::resident, 4, [&](Key& key) {

@@ -24,7 +24,7 @@ TEST_CASE("the end of a delivery follows from its message, its result and the ke
       {alarm, stale, "2", cancelled, cancelled},
       {alarm, moved, "1", elsewhere, elsewhere},
       {own, done, "1", removed_by_turn, removed_by_turn},
-      {own, failed, "1", record_failure, elsewhere},
+      {own, failed, "1", record_failure, record_failure},
       {own, stale, "1", cancelled, cancelled},
       {own, stale, "2", cancelled_after_attempt, cancelled_after_attempt},
       {own, moved, "1", elsewhere, elsewhere},

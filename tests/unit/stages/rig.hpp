@@ -350,6 +350,8 @@ class Rig : worker::Dispatcher, worker::Control {
 
   // Tells the same parts as Worker::set_view(). The view has no tenure, so each request reads its row.
   void publish(bool ring_moved) {
+    view_.has_turns = service.gives_turns();
+    ++view_.index;
     context.view = std::make_shared<const api::View>(view_);
     context.take_self_address();
     if (ring_moved) {

@@ -64,7 +64,7 @@ TEST_CASE("a call that comes back to its caller's key and waits for the row is i
   Rig rig(with_turns);
   rig.send({.key = "x"});
   const std::string chain = rig.at(0)["Ringside-Call-Chain"];
-  rig.service.set_handover({"x"}, keys::Handover::awaited);
+  rig.service.await_release("x", "former");
   Caller& back = rig.send({.key = "x", .fields = {{"Ringside-Call-Chain", chain}}});
   rig.run_until([&] { return back.ended || rig.metrics.streams.value() == 1; });  // it has waited long
   CHECK_FALSE(back.ended);

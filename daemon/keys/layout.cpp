@@ -1,0 +1,21 @@
+#include "daemon/keys/layout.hpp"
+
+#include <algorithm>
+
+#include "daemon/ring/hash.hpp"
+
+namespace ringside::keys {
+
+// A sum needs no order. The order of the servers depends on their addresses, on which members need not agree.
+std::uint32_t Layout::digest() const {
+  std::uint32_t sum = ring->digest();
+  for (std::size_t i = 0; i < actor_types.size(); ++i)
+    if (!actor_types[i].empty()) sum += ring::fingerprint32(ring->servers()[i].name + " " + actor_types[i]);
+  return sum;
+}
+
+bool Layout::has_equal_apps() const {
+  return std::ranges::adjacent_find(actor_types, std::not_equal_to()) == actor_types.end();
+}
+
+}  // namespace ringside::keys

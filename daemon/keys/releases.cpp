@@ -1,0 +1,47 @@
+#include "daemon/keys/releases.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+
+namespace ringside::keys {
+
+// An earlier release of such a key is void: the key has been back at this node since.
+void Releases::on_reported(const std::string& owner, std::span<const std::string> in_use) {
+  for (const std::string& key : in_use) {
+    owners_[owner].in_use.insert(key);
+    owners_[owner].released.erase(key);
+  }
+}
+
+void Releases::on_released(const Release& release) {
+  for (auto& [address, owner] : owners_)
+    if (owner.in_use.erase(release.key) > 0) owner.released[release.key] = release.needs_fence;
+}
+
+void Releases::on_received(const std::string& owner, std::span<const std::string> keys) {
+  if (const auto at = owners_.find(owner); at != owners_.end())
+    for (const std::string& key : keys) at->second.released.erase(key);
+}
+
+void Releases::forget_owners(const std::function<bool(const std::string&)>& is_gone) {
+  std::erase_if(owners_, [&](const auto& each) { return is_gone(each.first); });
+}
+
+ReleaseAnswer Releases::answer_to(const std::string& owner) const {
+  const auto at = owners_.find(owner);
+  if (at == owners_.end()) return {};
+  const auto& [in_use, released] = at->second;
+  ReleaseAnswer answer;
+  for (auto next = released.begin(); next != released.end() && answer.releases.size() < limits::keys_per_call;
+       ++next)
+    answer.releases.push_back({next->first, next->second});
+  answer.has_more = !in_use.empty() || answer.releases.size() < released.size();
+  return answer;
+}
+
+bool Releases::has_keys_in_use() const {
+  return std::ranges::any_of(owners_, [](const auto& each) { return !each.second.in_use.empty(); });
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,70 @@
+// The keys of a Table that move between members (decisions/0104).
+#include <algorithm>
+
+#include "daemon/keys/table.hpp"
+
+namespace ringside::keys {
+
+// --- at the new owner
+
+void Table::await_release(std::string_view name, std::string user) {
+  Key& key = record(name);
+  key.handover = Handover::awaited;
+  awaited_[&key].user = std::move(user);
+  end_watches(name);
+  tidy(key);
+}
+
+std::string Table::user_of(std::string_view name) const {
+  const auto at = awaited_.find(find(name));
+  return at == awaited_.end() ? std::string() : at->second.user;
+}
+
+void Table::take_over(const Release& release, Now now) {
+  Key& key = open(release.key);
+  const bool has_due = awaited_.at(&key).has_due;
+  awaited_.erase(&key);
+  key.take_over(release.needs_fence, now, context_);
+  end_watches(key.name);
+  if (has_due) add_alarm({key.name, now.wall}, now);
+  tidy(key);
+  rest(key);
+}
+
+// --- at the former owner
+
+bool Table::is_in_use(std::string_view name) const {
+  const Key* const key = find(name);
+  return key != nullptr && key->is_in_use();
+}
+
+void Table::hand_over(Key& key, Instant now) {
+  leaving_.try_emplace(&key);
+  if (key.attachment) key.attachment->hand_over(now);
+  release_if_unused(key);
+}
+
+// nullopt: the guest begins like any other access.
+std::optional<Begun> Table::hold_guest(std::string_view name, const Access& access) {
+  Key* const key = find(name);
+  if (key == nullptr || !key->is_in_use()) return Begun::moved;
+  hand_over(*key, Instant());  // before the keys that nobody waits for
+  const TurnQueue& queue = traffic_of(name).queue;
+  const bool has_turn = std::ranges::any_of(queue.running, &TurnQueue::Running::takes_turn);
+  if (access.takes_turn ? queue.find_caller(access.callers) != nullptr : has_turn) return std::nullopt;
+  std::vector<AccessId>& guests = leaving_.at(key);
+  if (access.takes_turn && guests.size() >= context_.settings.queue) return Begun::queue_full;
+  guests.push_back(access.id);
+  return Begun::waits;
+}
+
+void Table::release_if_unused(const Key& key) {
+  const auto at = leaving_.find(&key);
+  if (at == leaving_.end() || key.is_in_use()) return;
+  for (const AccessId guest : at->second) context_.events.emplace_back(Moved{guest});
+  leaving_.erase(at);
+  end_watches(key.name);
+  releases_.push_back({key.name, key.has_unstored()});
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,261 @@
+#include "daemon/keys/takeover.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+
+namespace ringside::keys {
+namespace {
+
+// The layout that the others have had before the member at `address` joined.
+Layout without_member(Layout layout, std::string_view address) {
+  const auto id = layout.ring->find_address(address);
+  if (!id) return layout;
+  std::vector servers(layout.ring->servers().begin(), layout.ring->servers().end());
+  servers.erase(servers.begin() + id->value);
+  layout.actor_types.erase(layout.actor_types.begin() + id->value);
+  layout.ring = ring::change(*layout.ring, std::move(servers), 0);
+  return layout;
+}
+
+}  // namespace
+
+// --- rounds
+
+void Takeover::on_cluster(Instant now, Cluster cluster) {
+  Cluster before = std::exchange(cluster_, std::move(cluster));
+  bool has_lost_report = false;
+  for (auto at = members_.begin(); at != members_.end();) {
+    const bool is_gone = !cluster_.peers.contains(at->first);
+    if (is_gone) abandon_keys(at->second);
+    has_lost_report = has_lost_report || (is_gone && at->second.holds_up());
+    at = is_gone ? members_.erase(at) : std::next(at);
+  }
+
+  if (!before.layout.ring || !before.has_joined) {
+    members_.clear();
+    awaited_.former = {without_member(cluster_.layout, cluster_.self)};
+    begin_round(now);
+  } else if (before.layout != cluster_.layout) {
+    note_change(now, std::move(before.layout));
+    begin_round(now);
+  }
+  if (has_lost_report) ask_in_place_of_gone(now);
+  on_time(now);
+}
+
+void Takeover::note_change(Instant now, Layout before) {
+  while (!past_.empty() &&
+         (past_.size() == limits::past_rings || now - past_.front().replaced > cluster_.patience))
+    past_.pop_front();
+  past_.push_back({before, now});
+  if (awaited_.former.size() == limits::past_rings) awaited_.former = {Layout()};
+  awaited_.former.push_back(std::move(before));
+}
+
+void Takeover::ask_again(Instant now) {
+  if (awaited_.former.empty()) awaited_.former = {cluster_.layout};
+  begin_round(now);
+  on_time(now);
+}
+
+// A report that an earlier round has not got is still wanted, because the member that has named it may be gone.
+void Takeover::begin_round(Instant now) {
+  claims_ = {{}, now};
+  for (auto& [address, member] : members_)
+    if (std::exchange(member.report, Member::Report::not_needed) == Member::Report::wanted) {
+      const Instant since = member.silent_since;
+      want_report(now, address);
+      member.silent_since = since;
+    }
+  const auto ours = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
+  std::set<std::string> users;
+  for (const Layout& layout : awaited_.former) users.merge(users_in(layout, ours));
+  if (is_first_round_ || cluster_.has_stays) users.merge(users_in({}, ours));
+  users.erase(cluster_.self);
+  for (const std::string& address : users) want_report(now, address);
+  if (!std::ranges::all_of(users, [this](const auto& address) { return cluster_.peers.contains(address); }))
+    ask_in_place_of_gone(now);
+}
+
+// The addresses of the members that may have used keys of these ranges in a layout. In an empty ring any member
+// that drains stands in.
+std::set<std::string> Takeover::users_in(const Layout& layout, std::span<const ring::Range> ranges) const {
+  if (layout.ring && !layout.ring->servers().empty() && layout.has_equal_apps() &&
+      cluster_.layout.has_equal_apps())
+    return ring::owners_of(*layout.ring, ranges);
+  std::set<std::string> all;
+  for (const auto& [address, peer] : cluster_.peers) all.insert(address);
+  return all;
+}
+
+// A member that is gone cannot say whose releases it has awaited. They drain, or have had the keys before it.
+void Takeover::ask_in_place_of_gone(Instant now) {
+  auto gained = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
+  if (awaited_.former.size() == 1)
+    gained = ring::difference(gained, ring::ranges_at(*awaited_.former.front().ring, cluster_.self));
+  for (const Past& past : past_)
+    for (const std::string& address : users_in(past.layout, gained)) want_report(now, address);
+  for (const auto& [address, peer] : cluster_.peers)
+    if (peer.has_left) want_report(now, address);
+}
+
+// Drops the question in flight. A release in its answer could be older than the report.
+void Takeover::want_report(Instant now, const std::string& address) {
+  if (!cluster_.peers.contains(address)) return;
+  Member& member = members_[address];
+  if (member.report != Member::Report::not_needed) return;
+  if (!member.is_asked()) member.silent_since = now;
+  member.report = Member::Report::wanted;
+  member.after.clear();
+  member.others.clear();
+  member.received.clear();
+  member.call = 0;
+  member.ask_at = now;
+}
+
+void Takeover::end_round() {
+  for (const auto& [address, member] : members_)
+    if (member.report == Member::Report::wanted)
+      claims_.all.push_back({.member = cluster_.peers.at(address).name, .keys = {}, .has_answered = false});
+  actions_.emplace_back(std::exchange(claims_, {}));
+  awaited_ = {};
+  is_first_round_ = false;
+}
+
+// --- answers
+
+// Returns the member if the answer counts.
+Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool is_valid) {
+  const auto at = members_.find(call.to);
+  if (at == members_.end() || at->second.call != call.number) return nullptr;
+  Member& member = at->second;
+  member.call = 0;
+  if (!is_valid) {
+    member.ask_at = now + (member.is_overdue ? Duration(limits::handover_hold) : limits::holders_ask_pause);
+    return nullptr;
+  }
+  member.silent_since = now;
+  member.is_overdue = false;
+  return &member;
+}
+
+void Takeover::on_report(Instant now, const Call& call, std::optional<HeldAnswer> answer) {
+  Member* const member = take_answer(now, call, answer && answer->ring == cluster_.layout.digest());
+  if (member == nullptr) return on_time(now);
+  for (const std::string& key : answer->in_use)
+    if (member->keys.insert(key).second) actions_.emplace_back(Await{key, call.to});
+  if (awaited_.former.empty()) return ask_again(now);  // it was overdue, and its claims need a round
+
+  member->after = next_page(*answer);
+  if (member->after.empty()) member->report = Member::Report::given;
+  if (!answer->keys.empty())
+    claims_.all.push_back({cluster_.peers.at(call.to).name, std::move(answer->keys)});
+  for (const std::string& other : answer->others) {
+    member->others.insert(other);
+    want_report(now, other);
+  }
+  on_time(now);
+}
+
+void Takeover::on_releases(Instant now, const Call& call, std::optional<ReleaseAnswer> answer) {
+  if (Member* const member = take_answer(now, call, answer.has_value())) {
+    member->received.clear();
+    for (const Release& each : answer->releases) {
+      member->received.push_back(each.key);
+      release(*member, each);
+    }
+    if (!answer->has_more) abandon_keys(*member);  // it has restarted, or has taken this node for dead
+  }
+  on_time(now);
+}
+
+// After a split two members may use a key.
+void Takeover::release(Member& member, Release released) {
+  if (member.keys.erase(released.key) == 0) return;
+  for (const auto& [address, other] : members_)
+    if (other.keys.contains(released.key)) return void(actions_.emplace_back(Await{released.key, address}));
+  actions_.emplace_back(std::move(released));
+}
+
+void Takeover::abandon_keys(Member& member) {
+  while (!member.keys.empty()) release(member, {*member.keys.begin(), true});
+}
+
+// --- questions
+
+void Takeover::on_time(Instant now) {
+  if (!cluster_.has_joined) return;
+  for (auto& [address, member] : members_) {
+    if (!member.is_asked()) continue;
+    if (now >= member.silent_since + cluster_.patience && !std::exchange(member.is_overdue, true)) {
+      actions_.emplace_back(Overdue{cluster_.peers.at(address).name});
+      abandon_keys(member);
+      member.report = Member::Report::not_needed;
+      want_report(now, address);
+    }
+    if (member.call == 0 && now >= member.ask_at) ask(address, member);
+  }
+  if (awaited_.former.empty()) return;
+  const bool is_complete =
+      std::ranges::none_of(members_, [](const auto& each) { return each.second.holds_up(); });
+  is_complete ? end_round() : update_reported();
+}
+
+void Takeover::ask(const std::string& address, Member& member) {
+  const Call call{address, member.call = ++last_call_};
+  if (member.report != Member::Report::wanted)
+    return void(actions_.emplace_back(AskForReleases{call, member.received}));
+  const bool is_known = !awaited_.former.empty() && awaited_.former.front().ring;
+  const std::uint32_t since = is_known ? awaited_.former.front().digest() : 0;
+  actions_.emplace_back(AskForReport{call, {cluster_.layout.digest(), since, cluster_.self}, member.after});
+}
+
+// A member that is gone has not reported, so its keys wait for the end of the round.
+bool Takeover::has_reported(const std::string& address, std::set<std::string>& seen) const {
+  if (address == cluster_.self || !seen.insert(address).second) return true;
+  const auto at = members_.find(address);
+  return at != members_.end() && at->second.report == Member::Report::given &&
+         std::ranges::all_of(at->second.others, [&](const auto& other) { return has_reported(other, seen); });
+}
+
+// This node's previous process may have awaited releases of a member that drains, and nobody else knows that.
+void Takeover::update_reported() {
+  awaited_.reported.clear();
+  const auto may_have_any_key = [this](const auto& each) {
+    return each.second.holds_up() && is_first_round_ && cluster_.peers.at(each.first).has_left;
+  };
+  if (cluster_.has_stays || std::ranges::any_of(members_, may_have_any_key)) return;
+  for (const auto& [address, member] : members_)
+    if (std::set<std::string> seen; has_reported(address, seen)) awaited_.reported.insert(address);
+}
+
+bool Takeover::has_overdue() const {
+  return std::ranges::any_of(members_, [](const auto& each) { return each.second.is_overdue; });
+}
+
+Instant Takeover::next_deadline() const {
+  Instant next = never;
+  for (const auto& [address, member] : members_) {
+    if (!cluster_.has_joined || !member.is_asked()) continue;
+    if (member.call == 0) next = std::min(next, member.ask_at);
+    if (!member.is_overdue) next = std::min(next, member.silent_since + cluster_.patience);
+  }
+  return next;
+}
+
+// This node may have reported to others in layouts that the owner has not seen, and it may await others itself.
+std::vector<std::string> Takeover::others_for(const std::string& owner, std::uint32_t since) const {
+  if (!cluster_.layout.ring) return {};
+  std::set<std::string> others;
+  const auto theirs = ring::ranges_at(*cluster_.layout.ring, owner);
+  for (auto past = past_.rbegin(); past != past_.rend() && past->layout.digest() != since; ++past)
+    others.merge(users_in(past->layout, theirs));
+  for (const auto& [address, member] : members_)
+    if (member.report == Member::Report::wanted || !member.keys.empty()) others.insert(address);
+  others.erase(owner);
+  others.erase(cluster_.self);
+  return {others.begin(), others.end()};
+}
+
+}  // namespace ringside::keys

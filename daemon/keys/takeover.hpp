@@ -1,0 +1,130 @@
+// The new owner's side of a handover (decisions/0104). A pure state machine: control/holder_query.hpp reports the
+// events and carries out the actions. releases.hpp is the other side.
+//
+// Each change of the layout begins a *round*, which asks the former owners of this node's keys for their *reports*.
+// A member reports only when it has the same layout, so it begins no further turn of these keys. Its report lists
+// the keys that it still uses. Each of those waits for its *release*, and the others are served.
+//
+// Members see different layouts on the way to the same one. So a report also names the members that may have had
+// the keys without this node's knowledge, and counts only when those have reported too.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <variant>
+
+#include "daemon/base/time.hpp"
+#include "daemon/keys/handover.hpp"
+#include "daemon/keys/layout.hpp"
+#include "daemon/ring/ranges.hpp"
+
+namespace ringside::keys {
+
+class Takeover {
+ public:
+  struct Peer {
+    std::string name;
+    bool has_left = false;  // it is out of the ring, and may be draining
+  };
+  struct Cluster {
+    Layout layout{};
+    std::string self{};                   // this node's address
+    std::map<std::string, Peer> peers{};  // the members that may use keys, by address. Any other is *gone*
+    bool has_joined = true;
+    bool has_stays = false;  // any member may hold any key
+    Duration patience{};     // a member that does not answer for this long is *overdue*, and is not awaited
+  };
+
+  // --- actions. Each question must get one call of on_report() or on_releases().
+  struct Call {
+    std::string to;  // an address
+    std::uint64_t number;
+  };
+  struct AskForReport {
+    Call call;
+    HeldQuestion question;
+    std::string after;  // the last key of the previous page
+  };
+  struct AskForReleases {
+    Call call;
+    std::vector<std::string> received;  // the keys of the previous answer
+  };
+  struct Await {            // the key begins no turn here until its Release
+    std::string key, user;  // `user`: an address
+  };
+  struct Claims {  // the round has ended
+    std::vector<HeldBy> all;
+    Instant asked;
+  };
+  struct Overdue {
+    std::string name;
+  };
+  using Action = std::variant<AskForReport, AskForReleases, Await, Release, Claims, Overdue>;
+
+  // --- events
+
+  void on_cluster(Instant now, Cluster);  // call first
+  void ask_again(Instant now);            // begins a round for the claims; no further key waits
+  // nullopt: the question has failed.
+  void on_report(Instant now, const Call&, std::optional<HeldAnswer>);
+  void on_releases(Instant now, const Call&, std::optional<ReleaseAnswer>);
+  void on_time(Instant now);  // call at next_deadline()
+
+  // --- results. Carry out the actions before requests see a new awaited().
+
+  [[nodiscard]] std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  [[nodiscard]] const AwaitedReports& awaited() const { return awaited_; }
+  // An overdue member may still change keys, so no row may be cached.
+  [[nodiscard]] bool has_overdue() const;
+  [[nodiscard]] Instant next_deadline() const;
+  // HeldAnswer::others of this node's own report to the member at `owner`. `since`: as in HeldQuestion.
+  [[nodiscard]] std::vector<std::string> others_for(const std::string& owner, std::uint32_t since) const;
+
+ private:
+  struct Member {
+    enum class Report : std::uint8_t { not_needed, wanted, given };
+
+    Report report = Report::not_needed;  // in the present round
+    std::string after{};
+    std::set<std::string> others{};       // HeldAnswer::others
+    std::set<std::string> keys{};         // those that it has yet to release
+    std::vector<std::string> received{};  // releases that it still keeps for this node
+    std::uint64_t call = 0;               // the question in flight; 0: none
+    Instant ask_at{};
+    Instant silent_since{};
+    bool is_overdue = false;
+
+    [[nodiscard]] bool is_asked() const {
+      return report == Report::wanted || !keys.empty() || !received.empty();
+    }
+    [[nodiscard]] bool holds_up() const { return report == Report::wanted && !is_overdue; }
+  };
+  struct Past {
+    Layout layout;
+    Instant replaced;
+  };
+
+  void note_change(Instant now, Layout before);
+  void begin_round(Instant now);
+  void end_round();
+  void want_report(Instant now, const std::string& address);
+  void ask_in_place_of_gone(Instant now);
+  [[nodiscard]] std::set<std::string> users_in(const Layout&, std::span<const ring::Range>) const;
+  [[nodiscard]] Member* take_answer(Instant now, const Call&, bool is_valid);
+  void release(Member&, Release);
+  void abandon_keys(Member&);
+  void ask(const std::string& address, Member&);
+  [[nodiscard]] bool has_reported(const std::string& address, std::set<std::string>& seen) const;
+  void update_reported();
+
+  Cluster cluster_;
+  std::deque<Past> past_;  // the oldest first
+  AwaitedReports awaited_;
+  std::map<std::string, Member> members_;  // by address; each is in Cluster::peers
+  Claims claims_{};                        // of the present round
+  bool is_first_round_ = true;
+  std::uint64_t last_call_ = 0;
+  std::vector<Action> actions_;
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,36 @@
+// Stories about keys that move during long turns (decision 0104).
+#include "tests/simulator/clients.hpp"
+
+namespace ringside::simulator {
+
+// A long turn or delivery runs, and further ones queue. Reads of the value need no turn, so they must not wait for it.
+void Clients::span_move(const std::string& key) {
+  using Kind = Operation::Kind;
+  const auto take_turn = [=, this](Duration takes) {
+    if (rng_.chance(1, 3)) return void(send(history_.add({Kind::message, key, {takes}})));
+    Script script{takes};
+    script.calls = rng_.chance(1, 3) ? key : rng_.chance(1, 2) ? key + "-callee" : "";
+    route(history_.add({Kind::post, key, script}));
+  };
+  start([=, this] { take_turn(between(rng_, 1s, 8s)); });
+  const bool has_queue = rng_.chance(1, 2);  // a write would correct an outdated value
+  for (int i = 0; i < 6; ++i) {
+    sleep(between(rng_, 0s, 3s));
+    if (has_queue && i < 3) start([=, this] { take_turn(between(rng_, 0s, 2s)); });
+    const Span read = read_state(key).span;
+    if (read.end - read.begin > 2s && !history_.has_failure(read))
+      report("needless_wait", key, "a read of the value has taken " + seconds(read.end - read.begin) + " s");
+  }
+}
+
+// A key that stays is never idle, for longer than drain.timeout.
+void Clients::outlast_drain(const std::string& key) {
+  for (int client = 0; client < 2; ++client)
+    start([=, this, end = now() + 33s] {
+      while (now() < end)
+        if (route(history_.add({Operation::Kind::post, key, {between(rng_, 1s, 4s)}}), "/stay/").has_failed())
+          return;
+    });
+}
+
+}  // namespace ringside::simulator

@@ -1,0 +1,228 @@
+// Both sides of a handover. A member's name and its address are the same letter.
+#include "daemon/keys/takeover.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/keys/releases.hpp"
+#include "tests/unit/keys/table_node.hpp"
+
+namespace ringside::takeover_test {
+namespace {
+
+using namespace keys;
+using namespace std::chrono_literals;
+using Names = std::vector<std::string>;
+using table_node::Node;
+
+// The member a, whose first round has ended.
+struct Owner {
+  explicit Owner(std::string_view ring) {
+    for (const char name : std::string_view("bcd")) cluster.peers[{name}] = {{name}};
+    change(ring);
+    for (const auto& [address, peer] : cluster.peers) report(address);
+    REQUIRE(core.awaited().former.empty());
+  }
+
+  std::string change(std::string_view ring) {
+    std::vector<ring::Server> servers;
+    for (const char name : ring) servers.push_back({{name}, {name}});
+    cluster.layout = {ring::build(servers, 100, 1), Names(ring.size())};
+    return update();
+  }
+  std::string update() {
+    core.on_cluster(now, cluster);
+    return actions();
+  }
+  std::string report(const std::string& from, Names in_use = {}, Names others = {}) {
+    core.on_report(now, calls.at(from), HeldAnswer{cluster.layout.digest(), {}, in_use, others});
+    return actions();
+  }
+  std::string release(const std::string& from, std::optional<ReleaseAnswer> answer) {
+    core.on_releases(now, calls.at(from), answer);
+    return actions();
+  }
+  std::string wait() {
+    core.on_time(now = core.next_deadline());
+    return actions();
+  }
+  [[nodiscard]] Names reported() const {
+    return {core.awaited().reported.begin(), core.awaited().reported.end()};
+  }
+
+  std::string actions() {
+    std::string text;
+    for (const auto& action : core.take_actions())
+      text +=
+          (text.empty() ? "" : ", ") + std::visit([this](const auto& each) { return take(each); }, action);
+    return text;
+  }
+  std::string take(const Takeover::AskForReport& ask) { return "ask " + (calls[ask.call.to] = ask.call).to; }
+  std::string take(const Takeover::AskForReleases& ask) {
+    return "watch " + (calls[ask.call.to] = ask.call).to;
+  }
+  static std::string take(const Takeover::Await& await) { return await.key + " at " + await.user; }
+  static std::string take(const Release& each) { return (each.needs_fence ? "fence " : "take ") + each.key; }
+  static std::string take(const Takeover::Claims&) { return "end"; }
+  static std::string take(const Takeover::Overdue& member) { return "overdue " + member.name; }
+
+  Takeover::Cluster cluster{.self = "a", .patience = 30s};
+  Instant now{1h};
+  Takeover core;
+  std::map<std::string, Takeover::Call> calls;
+};
+
+}  // namespace
+
+TEST_CASE("a new owner asks only the former one, and takes each key with its release") {
+  Owner a("abc");
+  CHECK(a.change("ac") == "ask b");
+  CHECK(a.report("b", {"x", "y"}) == "x at b, y at b, watch b, end");
+  CHECK(a.release("b", {{{{"y"}}, true}}) == "take y, watch b");
+  for (int i = 0; i < 10; ++i, a.now += 20s) CHECK(a.release("b", {{{}, true}}) == "watch b");
+  CHECK(a.release("b", {{{{"x"}}, false}}) == "take x, watch b");
+  CHECK(a.release("b", ReleaseAnswer()).empty());
+  CHECK(a.core.next_deadline() == never);
+}
+
+TEST_CASE("a report that fails, is late or has another layout counts for nothing") {
+  Owner a("abc");
+  a.change("ac");
+  const Takeover::Call first = a.calls.at("b");
+  a.core.on_report(a.now, first, GENERATE(std::optional<HeldAnswer>(), HeldAnswer{1, {}}));
+  CHECK(a.wait() == "ask b");
+  a.core.on_report(a.now, first, HeldAnswer{a.cluster.layout.digest(), {}});
+  CHECK(a.actions().empty());
+  CHECK(a.report("b", {"x"}) == "x at b, watch b, end");
+  CHECK(a.release("b", std::nullopt).empty());
+  CHECK(a.wait() == "watch b");
+}
+
+TEST_CASE("a slow member delays only its own keys, and those of members that name it") {
+  Owner a("bc");
+  CHECK(a.change("abc") == "ask b, ask c");
+  CHECK(a.report("b", {}, {"d"}) == "ask d");
+  CHECK(a.reported().empty());
+  CHECK(a.report("d", {}, {"b"}).empty());
+  CHECK(a.reported() == Names{"b", "d"});
+  CHECK(a.report("c") == "end");
+}
+
+TEST_CASE(
+    "a report names the members that are awaited, and the owners of layouts that the asker has missed") {
+  Owner a("ab");
+  const std::uint32_t since = a.cluster.layout.digest();
+  a.change("abc");
+  const std::uint32_t between = a.cluster.layout.digest();
+  a.change("abcd");
+  CHECK(a.core.others_for("d", between).empty());
+  CHECK(a.core.others_for("d", since) == Names{"b", "c"});
+  a.change("acd");
+  a.report("b", {"x"});
+  const std::uint32_t last = a.cluster.layout.digest();
+  a.change("cd");
+  CHECK(a.core.others_for("d", last) == Names{"b"});
+}
+
+TEST_CASE("the keys of a member that dies, restarts or stays silent are fenced") {
+  Owner a("abc");
+  a.change("ac");
+  a.report("b", {"x"});
+  SECTION("dies") {
+    a.cluster.peers.erase("b");
+    CHECK(a.update() == "fence x");
+  }
+  SECTION("restarts") {
+    CHECK(a.release("b", ReleaseAnswer()) == "fence x");
+  }
+  SECTION("stays silent") {
+    CHECK(a.core.next_deadline() == a.now + 30s);
+    CHECK(a.wait() == "overdue b, fence x, ask b");
+    CHECK(a.core.has_overdue());
+    a.report("b");
+  }
+  CHECK_FALSE(a.core.has_overdue());
+}
+
+TEST_CASE("a member that drains is asked in place of a former owner that is gone") {
+  Owner a("ab");
+  a.cluster.peers.at("c").has_left = true;
+  a.cluster.peers.erase("b");
+  CHECK(a.change("a") == "ask c");
+}
+
+TEST_CASE("a change of actor types begins a round") {
+  Owner a("ab");
+  a.cluster.layout.actor_types = {"T", ""};
+  CHECK(a.update() == "ask b, ask c, ask d");
+}
+
+TEST_CASE("a release is repeated until its owner has received it, or the key is reported again") {
+  Releases releases;
+  releases.on_reported("a", Names{"x", "y"});
+  releases.on_reported("b", Names{"x"});
+  releases.on_released({"x", true});
+  releases.on_received("b", Names{"x"});
+  CHECK(releases.answer_to("b") == ReleaseAnswer());
+  const ReleaseAnswer answer{{{"x", true}}, true};
+  CHECK(releases.answer_to("a") == answer);
+  CHECK(read_release_answer(to_text(answer)) == answer);
+  releases.on_reported("a", Names{"x"});
+  CHECK(releases.answer_to("a") == ReleaseAnswer{{}, true});
+  for (const char* key : {"x", "y"}) {
+    CHECK(releases.has_keys_in_use());
+    releases.on_released({key});
+  }
+  CHECK_FALSE(releases.has_keys_in_use());
+}
+
+// --- the table
+
+TEST_CASE("guests run beside the last turn, and are refused when it is stored") {
+  Node node;
+  REQUIRE(node.begin(1, "k", {.ticket = 1}) == Begun::waits);
+  node.read();
+  REQUIRE(node.events() == "1 runs");
+  node.begin(2, "k", {.is_guest = true});
+  node.begin(3, "k", {.takes_turn = false, .is_guest = true});
+  node.begin(4, "k", {.callers = "0000000000000001", .is_guest = true});
+  node.read();
+  REQUIRE(node.events() == "3 runs, 4 runs");
+  for (const std::uint64_t id : {3U, 4U}) node.unchanged(id);
+  node.change(1, "last");
+  CHECK(node.begin(5, "k", {.takes_turn = false, .is_guest = true}) == Begun::waits);
+  CHECK_FALSE(node.table.has_releases());
+  node.write(node.take());
+  CHECK(node.events() == "1 stored, 2 moved, 5 moved");
+  CHECK(node.table.take_releases() == std::vector<Release>{{"k"}});
+  CHECK(node.begin(6, "k", {.takes_turn = false, .is_guest = true}) == Begun::moved);
+}
+
+TEST_CASE("a write that keeps failing is fenced off by the new owner") {
+  Node former, next({}, 2);
+  former.put(1, "k", "late");
+  former.table.hand_over(*former.table.find("k"), former.now.steady);
+  for (int i = 0; i < 2; ++i, former.now.steady += 2s) {
+    CHECK_FALSE(former.table.has_releases());
+    former.take();
+    former.table.write_failed(former.now);
+  }
+  next.table.await_release("k", "former");
+  next.table.take_over(former.table.take_releases().at(0), next.now);
+  next.read();
+  next.write(next.take());
+  CHECK_FALSE(next.reach_store(former.take()).at(0).stored);
+  CHECK(next.table.size(Table::List::resident) == 0);
+}
+
+TEST_CASE("a message that comes due waits for the release without a delivery") {
+  Node node;
+  node.table.await_release("k", "former");
+  node.table.add_alarm({"k", node.now.wall}, node.now);
+  CHECK_FALSE(node.table.fire(Lane::stored, node.now));
+  CHECK(node.table.next_due(Lane::stored) == never);
+  node.table.take_over({"k"}, node.now);
+  CHECK(node.table.fire(Lane::stored, node.now));
+}
+
+}  // namespace ringside::takeover_test
