@@ -40,7 +40,10 @@ Finding replication(std::string_view commit, std::string_view names, std::int64_
 Finding connections(std::int64_t free, bool is_pooled) {
   if (is_pooled)
     return {Level::ok, "there is a pool in front of the server; it must accept " +
-                           std::to_string(connections_per_server) + " client connections for each member"};
+                           std::to_string(connections_per_server) +
+                           " client connections for each member. If members log in as different users, it "
+                           "must also drop a vanished host, whose locks would stay (PgBouncer: tcp_keepidle "
+                           "= 5, tcp_keepintvl = 1, tcp_user_timeout = 10000)"};
   const std::string text = std::to_string(free) + " connections are free, enough for " +
                            std::to_string(free / connections_per_server) + " more members";
   if (free >= connections_per_server) return {Level::ok, text};

@@ -14,6 +14,21 @@ namespace {
 constexpr Millis generation_check{250};  // while waiting for a silent server
 constexpr int abandoned_polls = 20;
 constexpr auto abandoned_pause = std::chrono::milliseconds(100);
+constexpr auto stalled_search_pause = std::chrono::seconds(1);
+
+// With its defaults, the server keeps the connections and locks of a vanished host for two hours. Keepalives
+// notice such a host while the server waits for it, and tcp_user_timeout while the server sends to it.
+constexpr const char* watch_client_sql =
+    R"(SELECT set_config('tcp_keepalives_idle', '5', false), set_config('tcp_keepalives_interval', '1', false),
+              set_config('tcp_keepalives_count', '5', false), set_config('tcp_user_timeout', '10000', false))";
+
+// Ends the writes that have waited 10 s for their member. TCP does not end them if a pool or proxy is in between,
+// or if the member is only paused. idle_in_transaction_session_timeout does not apply within a round trip.
+// A commit that waits for a standby has another wait event. Each user may end its own sessions.
+constexpr const char* end_stalled_sql =
+    R"(SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+       WHERE datname = current_database() AND usename = session_user AND strpos(query, '/* ringside_member_') > 0
+         AND backend_xid IS NOT NULL AND wait_event_type = 'Client' AND state_change < now() - interval '10 s')";
 
 // Prefixes of the SQLSTATEs that blame the connection or the server (lack of resources, shutdown, ...).
 // Any other SQLSTATE may be caused by a single row, because a trigger can raise it.
@@ -202,6 +217,8 @@ bool PgConnection::connect() {
   // A pool invents the process id that it reports at the login.
   const PgRows process = ask("SELECT CAST(pg_backend_pid() AS bigint)");
   is_pooled_ = !process || process.number(0, 0) != libpq()->PQbackendPID(to);
+  // Behind a pool, the settings would apply to the pool's own connection.
+  if (!is_pooled_ && client_ == Client::member && !is_cockroach()) return run_unchecked(watch_client_sql);
   return connection_ != nullptr;
 }
 
@@ -333,13 +350,22 @@ void PgConnection::fail_with(const PGresult* error) {
   if (sqlstate == nullptr || message == nullptr) return fail_lost();
   // A server that has become a standby refuses writes. Disconnect, so that the next call finds the primary.
   if (sqlstate == std::string_view("25006")) connection_.reset();
-  if (connection_ && libpq()->PQtransactionStatus(connection_.get()) == PQTRANS_INERROR) {
-    std::vector<PgRows> ignored;
-    send("ROLLBACK");
-    queued_.clear();
-    if (!connection_ || !receive(ignored)) return;
-  }
+  if (connection_ && libpq()->PQtransactionStatus(connection_.get()) == PQTRANS_INERROR &&
+      !run_unchecked("ROLLBACK"))
+    return;
   fail(sqlstate, message);
+  if (!met_lock() || is_cockroach() || Clock::now() < next_search_) return;
+  next_search_ = Clock::now() + stalled_search_pause;
+  static_cast<void>(run_unchecked(end_stalled_sql));  // failure() tells of a lost connection
+}
+
+// Runs a statement whose error must not replace failure(), or that a compatible server may not support. Returns
+// false if the connection is lost.
+bool PgConnection::run_unchecked(const std::string& sql) {
+  std::vector<PgRows> ignored;
+  send(sql);
+  queued_.clear();
+  return connection_ && receive(ignored);
 }
 
 // Reads the results of all queued commands. Returns false if the connection is lost. libpq ends the results of

@@ -90,7 +90,12 @@ class PgRows {
 
 class PgConnection {
  public:
-  explicit PgConnection(std::shared_ptr<PgEndpoint> endpoint) : endpoint_(std::move(endpoint)) {}
+  // A member never lets the server wait in a transaction, so such a transaction is ended after 10 s. A copy
+  // may wait for a slow file or pipe.
+  enum class Client : std::uint8_t { member, copy };
+
+  explicit PgConnection(std::shared_ptr<PgEndpoint> endpoint, Client client = Client::member)
+      : endpoint_(std::move(endpoint)), client_(client) {}
   [[nodiscard]] PgEndpoint& endpoint() const { return *endpoint_; }
 
   // Returns false on error; see failure().
@@ -155,10 +160,14 @@ class PgConnection {
   [[nodiscard]] bool wait();
   void fail(std::string_view sqlstate, std::string_view message);
   void fail_with(const PGresult* error);
+  [[nodiscard]] bool run_unchecked(const std::string& sql);
   void fail_lost();  // records libpq's error, and closes the connection
 
   std::shared_ptr<PgEndpoint> endpoint_;
-  std::string tag_ = new_id();  // is part of each statement's text, so that pg_stat_activity shows it
+  Client client_;
+  // Is part of each statement's text, so that pg_stat_activity shows it.
+  std::string tag_ = (client_ == Client::member ? "ringside_member_" : "ringside_copy_") + new_id();
+  Instant next_search_{};  // for stalled transactions
   std::unique_ptr<PGconn, Finish> connection_;
   std::uint64_t generation_ = 0;
   Millis timeout_{3000};

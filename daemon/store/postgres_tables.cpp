@@ -17,7 +17,8 @@ constexpr Millis use_poll{50};  // PostgreSQL does not tell the holder of a lock
 
 class PgTables final : public Tables {
  public:
-  PgTables(std::shared_ptr<PgEndpoint> endpoint, Use use) : connection_(std::move(endpoint)), use_(use) {}
+  PgTables(std::shared_ptr<PgEndpoint> endpoint, Use use)
+      : connection_(std::move(endpoint), PgConnection::Client::copy), use_(use) {}
 
   // A query for a missing table would end the transaction, so the first look is outside of it.
   Answer<void> begin() {
