@@ -1498,6 +1498,10 @@ components:
       required: [agree, groups, silent]
       properties:
         agree: {type: boolean, description: all members that answered have the same checksum}
+        settings:
+          type: array
+          description: a sentence for each setting that keeps a member out of the ring; missing if there is none
+          items: {type: string}
         groups:
           type: array
           items:

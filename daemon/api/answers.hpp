@@ -35,7 +35,7 @@ struct AskedMember {
   std::optional<std::uint32_t> checksum;  // checksum of its member list; nullopt: no response
 };
 // Groups the members by checksum, largest group first. The members of one group see the same cluster.
-[[nodiscard]] Response partitions_answer(std::span<const AskedMember>);
+[[nodiscard]] Response partitions_answer(std::span<const AskedMember>, std::span<const Warning> = {});
 // Extracts the checksum from a Ringpop response to /admin/stats.
 [[nodiscard]] std::optional<std::uint32_t> membership_checksum_in(std::string_view stats);
 

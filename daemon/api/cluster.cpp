@@ -100,7 +100,7 @@ Response joined_answer(std::span<const JoinedPeer> peers) {
   return json_response({{"peers", std::move(all)}});
 }
 
-Response partitions_answer(std::span<const AskedMember> members) {
+Response partitions_answer(std::span<const AskedMember> members, std::span<const Warning> warnings) {
   std::map<std::uint32_t, std::vector<std::string>> by_checksum;
   std::vector<std::string> silent;
   for (const AskedMember& member : members)
@@ -114,7 +114,11 @@ Response partitions_answer(std::span<const AskedMember> members) {
     shown.push_back({{"checksum", hex32(checksum)}, {"members", names}});
   }
   std::ranges::sort(silent);
-  return json_response({{"agree", groups.size() == 1}, {"groups", std::move(shown)}, {"silent", silent}});
+  Json body{{"agree", groups.size() == 1}, {"groups", std::move(shown)}, {"silent", silent}};
+  for (const Warning& warning : warnings)
+    if (warning.code == "points_differ" || warning.code == "store_differs")
+      body["settings"].push_back(warning.detail);
+  return json_response(body);
 }
 
 std::optional<std::uint32_t> membership_checksum_in(std::string_view stats) {

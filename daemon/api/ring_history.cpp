@@ -138,7 +138,8 @@ class Votes {
 }  // namespace
 
 std::shared_ptr<const RingHistory> RingHistory::next(const View& before, const View& after, WallTime now) {
-  if (!before.history)
+  // Earlier owners are computed with the present number of points, so another number begins a new history.
+  if (!before.history || before.points != after.points)
     return after.has_joined ? std::make_shared<const RingHistory>(RingHistory{now}) : nullptr;
   if (before.ring == after.ring) return before.history;
 

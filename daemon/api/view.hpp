@@ -121,16 +121,16 @@ struct AdapterView {
 class EventLog;      // events.hpp
 struct RingHistory;  // ring_history.hpp
 
-// Facts about this process. All but `address` are constant for its lifetime.
+// Facts about this process. All but `address` and `points` are constant for its lifetime.
 struct Process {
   bool serves_metrics = true;
   bool has_turns = false;  // state.store or app.key_concurrency is set
   std::string name;        // this node's name
   std::string address;     // this node's advertised peer address
   std::string cluster;
-  std::string boot_id;   // 8 hex digits, new at each start; prefixes Ringside-Version
-  std::string identity;  // "name" or "address": what the ring hashes
-  int points = 100;
+  std::string boot_id;       // 8 hex digits, new at each start; prefixes Ringside-Version
+  std::string identity;      // "name" or "address": what the ring hashes
+  int points = 100;          // of each member in the ring; this node may have another ring.points
   int local_health_max = 0;  // upper bound of View::local_health; 0: local health is not tracked
   std::vector<std::string> api_listeners;
   std::string io = "epoll";  // the effective value of net.io: "epoll" or "uring"

@@ -195,6 +195,7 @@ inline constexpr std::size_t label_key_bytes = 32;
 inline constexpr std::size_t label_value_bytes = 128;
 inline constexpr int weight = 64;  // highest weight of a member; it multiplies the member's ring points
 inline constexpr int ringpop_points = 100;  // ring points per member; fixed in every Ringpop
+inline constexpr int ring_points = 10'000;  // highest ring.points
 // The list of keys sent to drain.app_path has at most this many bytes times the number of workers.
 inline constexpr std::size_t served_keys_bytes = 128 * 1024;
 inline constexpr int leave_periods = 10;        // most gossip periods spent on announcing a leave

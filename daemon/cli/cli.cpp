@@ -102,7 +102,7 @@ Changes nothing.
     Command{.run = partitions, .text = R"(partitions
 check whether all members see the same cluster
 
-Exit code 1 if they do not.
+Exit code 1 if they do not, or if a setting keeps a member out of the ring.
 
       --heal                  look for a lost partition among the seeds instead, and merge it
 )"},

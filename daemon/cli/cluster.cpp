@@ -141,7 +141,8 @@ void partitions(const Context& cli) {
       for (const Json& address : done.at("reached")) out += "reached " + address.get<std::string>() + "\n";
       return out.empty() ? "no other partition was found among the seeds\n" : out;
     });
-  else if (show(cli, {"/v1/partitions"}, "groups", render_partitions).at("agree") != true)
+  else if (const Json found = show(cli, {"/v1/partitions"}, "groups", render_partitions);
+           found.at("agree") != true || found.contains("settings"))
     throw Stop(failed);
 }
 

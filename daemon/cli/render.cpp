@@ -237,9 +237,12 @@ std::string render_partitions(const Json& json) {
   if (const Json& silent = json.at("silent"); !silent.empty())
     rows.push_back({"no answer", std::to_string(silent.size()), list_or(silent, "none")});
   const bool agree = json.at("agree") == true;
-  return table(rows) +
-         (agree ? "\nall members that answered see the same cluster\n"
-                : "\nthe members see different clusters; if this lasts, use `ringside partitions --heal`\n");
+  std::string text =
+      table(rows) +
+      (agree ? "\nall members that answered see the same cluster\n"
+             : "\nthe members see different clusters; if this lasts, use `ringside partitions --heal`\n");
+  for (const Json& setting : json.value("settings", Json::array())) text += setting.get<std::string>() + "\n";
+  return text;
 }
 
 std::string render_self(const Json& json) {

@@ -13,6 +13,7 @@ swim::Config swim_config(const Config& config) {
   if (config.ring.identity == Identity::name) out.name = config.node.name;
   out.labels = config.node.labels;
   out.weight = config.node.weight;
+  out.points = config.ring.points;
   return out;
 }
 

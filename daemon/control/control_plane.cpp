@@ -217,39 +217,35 @@ TicketId ControlPlane::ticket(TaskDone done) {
   return id;
 }
 
-void ControlPlane::on_app() {
+void ControlPlane::on_app(bool is_urgent) {
   const bool absent = app->app().state == api::AppState::none && !config.ring.without_app;
-  const bool has_state =
-      store.differs.empty() && !store.lacks_connections && (config.state.store.empty() || !store.id.empty());
-  const auto place = absent                          ? swim::App::none
-                     : app->has_place() && has_state ? swim::App::ready
-                                                     : swim::App::down;
+  const bool has_state = other_setting != swim::SharedSetting::store && !store.lacks_connections &&
+                         (config.state.store.empty() || !store.id.empty());
+  const auto place = absent                            ? swim::App::none
+                     : !app->has_place() || !has_state ? swim::App::down
+                     : other_setting                   ? swim::App::excluded
+                                                       : swim::App::ready;
   if (observer) observer->on_app();
   if (!drain.leaving())
     step([&](swim::Node& core, Now time, swim::Outbox& out) {
       // Gossips the id of the app's run, for sessions. The id is a label, so it needs ring.identity: name.
       if (has_sessions && config.ring.identity == config::Identity::name)
         core.set_app_life(time, app->life(), out);
-      core.set_app(time, place, out, !store.differs.empty());  // true: leave the ring without delay
+      core.set_app(time, place, out, is_urgent);
     });
   publish_soon();
 }
 
-// Returns the name of a member with a different store for which this node must leave the ring; empty: none. A
-// key must not be served without its state, so members with different stores cannot share the ring. The
-// member that is already in the ring stays; if both are, the one with the lower address stays. A member
-// without a store always leaves, so that a cluster can get its first store host by host.
-std::string ControlPlane::find_other_store() const {
-  const bool has_none = config.state.store.empty();
-  if (has_none ? app->app().state == api::AppState::none : store.id.empty()) return {};
-  for (const auto& [address, member] : node->rows()) {
-    if (!reachable(member.status) || address == self) continue;
-    const auto theirs = swim::label_of(member.labels, swim::store_label);
-    if (theirs.empty() || theirs == store.id) continue;
-    if (has_none || !node->is_in_ring(self) || address < self)
-      return std::string(swim::name_of(address, member.labels));
-  }
-  return {};
+// Returns the setting that keeps this node out of the ring. A node whose app is up is in its own ring before it
+// has joined, but must not displace the members that serve.
+std::optional<swim::SharedSetting> ControlPlane::find_other_setting() const {
+  const auto rows = node->members();
+  const auto ring = swim::ring_settings(rows, view && view->has_joined ? std::string_view() : self);
+  // A node without an app needs no store, and a store is known only when it has answered.
+  const bool compares_store =
+      config.state.store.empty() ? app->app().state != api::AppState::none : !store.id.empty();
+  return ring.excludes(config.ring.points,
+                       compares_store ? std::optional<std::string_view>(store.id) : std::nullopt);
 }
 
 void ControlPlane::rearm() {
@@ -267,13 +263,11 @@ void ControlPlane::publish_soon() {
 
 void ControlPlane::publish() {
   view_timer_.cancel();
-  if (std::string other = find_other_store(); other != store.differs) {
-    store.differs = std::move(other);
-    on_app();
-  }
+  // Urgent in both directions: the ring has either two values, or has just lost its last member.
+  if (const auto other = find_other_setting(); std::exchange(other_setting, other) != other) on_app(true);
   const auto next =
       view_maker.make(*node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app,
-                              store.differs, store.trouble, observer ? observer->view() : nullptr});
+                              other_setting, store.trouble, observer ? observer->view() : nullptr});
   holders_.complete(*next);
   view = next;
   if (statsd) statsd->on_ring(view->ring);

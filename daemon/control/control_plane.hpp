@@ -161,8 +161,8 @@ class ControlPlane final : api::Admin, ControlState {
   [[nodiscard]] TicketId ticket(TaskDone done);
   void on_notice(const swim::Notice&);
   void log_join_failure(const swim::JoinRound&);
-  void on_app();
-  [[nodiscard]] std::string find_other_store() const;
+  void on_app(bool is_urgent = false);  // urgent: enters or leaves the ring without the usual pause
+  [[nodiscard]] std::optional<swim::SharedSetting> find_other_setting() const;
   void rearm();
   void publish_soon();
   void publish();

@@ -149,7 +149,9 @@ void ControlPlane::find_partitions(api::Reply reply) {
   };
   start_survey<api::AskedMember>({std::move(rows),
                                   asking(*peers, json_call(ringpop::service, "/admin/stats", "")), take,
-                                  [reply](const auto& all) { reply(api::partitions_answer(all)); }});
+                                  [reply, warnings = view->warnings](const auto& all) {
+                                    reply(api::partitions_answer(all, warnings));
+                                  }});
 }
 
 void ControlPlane::ask_owners(const std::string& key, api::Reply reply) {

@@ -104,9 +104,9 @@ struct ControlState {
   struct {
     std::string id, trouble;
     bool lacks_connections = false;
-    std::string differs;  // name of a member whose different store keeps this node out of the ring, or ""
   } store;
-  bool has_sessions = false;  // whether any current route has the option `session`
+  std::optional<swim::SharedSetting> other_setting;  // keeps this node out of the ring
+  bool has_sessions = false;                         // whether any current route has the option `session`
 
   std::string self;
   const std::string instance = std::to_string(random_bits());

@@ -29,6 +29,7 @@ api::MemberApp app_of(const swim::MemberRow& row) {
   if (reachable(row.status)) return api::MemberApp::up;
   if (row.status != Status::leave) return api::MemberApp::unknown;
   if (row.app == swim::App::ready) return row.damped ? api::MemberApp::up : api::MemberApp::unknown;
+  if (row.app == swim::App::excluded) return api::MemberApp::up;
   return row.app == swim::App::down ? api::MemberApp::down : api::MemberApp::none;
 }
 
@@ -175,6 +176,8 @@ std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const Circums
   if (base.routes && routes::have_sessions(*base.routes)) view->session_marks = session_marks(view->members);
   if (std::exchange(ring_stale_, false)) build_ring(node, rows);
   view->ring = ring_;
+  view->points = base.points;
+  view->store_differs = circumstances.other_setting == swim::SharedSetting::store;
   view->ring_version = base.boot_id + "-" + std::to_string(ring_->version());
   view->tenure = tenure_;
   // A higher incarnation means that this node has refuted a report that it is suspect or dead.
@@ -184,6 +187,7 @@ std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const Circums
   set_phase(node, circumstances, known, *view);
   warn_of_ringpop_node(*view);
   warn_of_shares(*view);
+  warn_of_settings(rows, circumstances, *view);
   warn_of_self(node, circumstances, *view);
   set_gauges(rows, *ring_, metrics_);
   if (last_) {  // the first view keeps the index and the empty event log of `base`
@@ -226,8 +230,13 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
   const ring::SnapshotPtr before = ring_;
   auto servers = swim::ring_servers(rows);
   const std::uint64_t version = ring_ ? ring_->version() + 1 : 1;
-  ring_ = ring_ ? ring::change(*ring_, std::move(servers), version)
-                : ring::build(std::move(servers), static_cast<std::uint32_t>(base.points), version);
+  // A node with another ring.points uses the ring's number too, so that it forwards to the right owners.
+  const int former_points = base.points;
+  if (const auto* const member = swim::ring_settings(rows).points)
+    base.points = swim::points_of(member->labels);
+  ring_ = ring_ && base.points == former_points
+              ? ring::change(*ring_, std::move(servers), version)
+              : ring::build(std::move(servers), static_cast<std::uint32_t>(base.points), version);
   // Incarnations are timestamps. The newest one, `seen`, replaces `time` if this node's clock is behind.
   std::int64_t seen = 0;
   for (const auto& row : rows) seen = std::max(seen, row.incarnation);
@@ -287,6 +296,35 @@ void ViewMaker::warn_of_shares(api::View& view) const {
                          "members and restart them"});
 }
 
+// Every member reports those that a setting keeps out of the ring, because an operator may ask any of them.
+void ViewMaker::warn_of_settings(const std::vector<swim::MemberRow>& rows, const Circumstances& circumstances,
+                                 api::View& view) const {
+  const auto ring = swim::ring_settings(rows);
+  std::map<swim::SharedSetting, const swim::MemberRow*> excluded;  // this node, or else the first member
+  for (const auto& row : rows) {
+    if (row.address == view.address) {
+      if (circumstances.other_setting && !circumstances.drain.leaving)
+        excluded[*circumstances.other_setting] = &row;
+    } else if (row.status == Status::leave && row.app != swim::App::ready && !row.silent) {
+      const auto store = swim::store_of(row.labels);  // also empty while the member opens its store
+      if (const auto setting =
+              ring.excludes(swim::points_of(row.labels), store.empty() ? std::nullopt : std::optional(store)))
+        excluded.emplace(*setting, &row);
+    }
+  }
+  if (const auto* const row = excluded[swim::SharedSetting::points])
+    add_error(view,
+              {"points_differ", "the member " + row->name +
+                                    " has ring.points: " + std::to_string(swim::points_of(row->labels)) +
+                                    ", and owns no keys while a member with " + std::to_string(view.points) +
+                                    " is in the ring; give all members the same ring.points"});
+  if (const auto* const row = excluded[swim::SharedSetting::store]; row != nullptr && ring.store != nullptr)
+    add_error(view, {"store_differs",
+                     "the member " + row->name + " owns no keys, because " + ring.store->name +
+                         " keeps their state in another store; give all members the same state.store (a file "
+                         "is for the members of one machine, postgres://... for several)"});
+}
+
 // Adds the warning to the view, and logs it only when it first appears.
 void ViewMaker::add_error(api::View& view, api::Warning warning) const {
   const bool logged = last_ && std::ranges::any_of(last_->warnings, [&](const api::Warning& other) {
@@ -304,13 +342,6 @@ void ViewMaker::warn_of_self(const swim::Node& node, const Circumstances& circum
         "' too, and this node has left the ring for it; give one of the two another node.name";
     view.warnings.push_back({"name_conflict", view.name_conflict});
   }
-  view.store_differs = !circumstances.other_store.empty();
-  if (view.store_differs)
-    add_error(view, {"store_differs",
-                     "the member " + circumstances.other_store +
-                         " keeps the state of keys in another store, and this one owns no keys for "
-                         "it; give all members the same state.store (a file is for the members of "
-                         "one machine, postgres://... for several)"});
   if (const std::string& trouble = circumstances.store_trouble; !trouble.empty())
     view.warnings.push_back({"store_failed", "the state of keys cannot be changed: " + trouble});
   const auto* self = api::member_at(view, view.address);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "daemon/control/membership/peer_kinds.hpp"
 #include "daemon/obs/catalog.hpp"
 #include "daemon/swim/node.hpp"
+#include "daemon/swim/shared_settings.hpp"
 
 namespace ringside::control {
 
@@ -67,9 +69,9 @@ class ViewMaker {
     const PeerKinds& kinds;
     const AppWatch& app;
     Instant now;
-    std::string cluster_app{};    // app.id of this cluster; empty: not known
-    std::string other_store{};    // member whose different store keeps this node off the ring; empty: none
-    std::string store_trouble{};  // why the store currently fails; empty: it works
+    std::string cluster_app{};                           // app.id of this cluster; empty: not known
+    std::optional<swim::SharedSetting> other_setting{};  // keeps this node out of the ring
+    std::string store_trouble{};                         // why the store currently fails; empty: it works
     std::shared_ptr<const api::AdapterView> adapter{};
   };
   std::shared_ptr<api::View> make(const swim::Node&, const Circumstances&);
@@ -80,6 +82,7 @@ class ViewMaker {
   void set_phase(const swim::Node&, const Circumstances&, std::size_t known, api::View&);
   void warn_of_ringpop_node(api::View&) const;
   void warn_of_shares(api::View&) const;
+  void warn_of_settings(const std::vector<swim::MemberRow>&, const Circumstances&, api::View&) const;
   void warn_of_self(const swim::Node&, const Circumstances&, api::View&) const;
   void add_error(api::View&, api::Warning) const;
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "daemon/base/limits.hpp"
@@ -39,6 +40,7 @@ inline constexpr const char* app_label = "__app";
 inline constexpr const char* app_is_down = "down";
 inline constexpr const char* app_is_absent = "none";
 inline constexpr const char* is_damped = "damped";
+inline constexpr const char* is_excluded = "excluded";
 inline constexpr const char* is_unreachable = "unreachable";
 
 [[nodiscard]] inline std::string_view label_of(const ringpop::Labels& labels, std::string_view key) {
@@ -46,6 +48,16 @@ inline constexpr const char* is_unreachable = "unreachable";
     if (name == key) return value;
   }
   return {};
+}
+
+// Returns the value of a label if it is a decimal number from 1 to `most`.
+[[nodiscard]] inline std::optional<int> number_in(const ringpop::Labels& labels, std::string_view key,
+                                                  int most) {
+  const std::string_view text = label_of(labels, key);
+  if (text.empty()) return std::nullopt;
+  const auto number = parse_integer(text);
+  if (!number || *number < 1 || *number > most) return std::nullopt;
+  return static_cast<int>(*number);
 }
 
 // Whether the member still gossips: it is alive or suspect, or has status `leave` with a reason in app_label.
@@ -72,6 +84,15 @@ inline constexpr const char* life_label = "__life";
 
 // The label that names the store of the member's state (Config::store).
 inline constexpr const char* store_label = "__store";
+[[nodiscard]] inline std::string_view store_of(const ringpop::Labels& labels) {
+  return label_of(labels, store_label);
+}
+
+// The label that holds a member's ring.points. A missing or invalid label means Ringpop's number.
+inline constexpr const char* points_label = "__points";
+[[nodiscard]] inline int points_of(const ringpop::Labels& labels) {
+  return number_in(labels, points_label, limits::ring_points).value_or(limits::ringpop_points);
+}
 
 // The label that names the actor types of the member's app (Config::actor_types).
 inline constexpr const char* actors_label = "__actors";
@@ -79,10 +100,7 @@ inline constexpr const char* actors_label = "__actors";
 // The label that holds a member's weight as a decimal number. A missing or invalid label means weight 1.
 inline constexpr const char* weight_label = "__weight";
 [[nodiscard]] inline int weight_of(const ringpop::Labels& labels) {
-  const std::string_view text = label_of(labels, weight_label);
-  if (text.empty()) return 1;
-  const auto weight = parse_integer(text);
-  return weight && *weight >= 1 && *weight <= limits::weight ? static_cast<int>(*weight) : 1;
+  return number_in(labels, weight_label, limits::weight).value_or(1);
 }
 
 // Returns the member's name: its identity label, or its address if it has no such label (spec C.7).

@@ -13,6 +13,7 @@ constexpr std::size_t live_share = 8;  // an eighth of the list is reserved for 
 App app_of(const ringpop::Labels& labels) {
   const std::string_view word = label_of(labels, app_label);
   if (word.empty() || word == is_damped || word == is_unreachable) return App::ready;
+  if (word == is_excluded) return App::excluded;
   return word == app_is_absent ? App::none : App::down;
 }
 
@@ -119,7 +120,8 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
   const bool is_in = reachable(change.status);
   const bool was_in_ring = !is_new && in_ring(row);
   const bool moves_points = name_of(address, row.labels) != name_of(address, change.labels) ||
-                            weight_of(row.labels) != weight_of(change.labels);
+                            weight_of(row.labels) != weight_of(change.labels) ||
+                            points_of(row.labels) != points_of(change.labels);
 
   const bool was_given_up =
       !is_new && !row.has_left &&

@@ -94,8 +94,8 @@ class Membership {
  public:
   Membership(std::string self, Member me, std::size_t members_max);
 
-  // Merges the changes. Refuses incarnations above `incarnation_max` (one wrong clock must not freeze a
-  // member's state for years), addresses that cannot be dialled, new members beyond members_max_, and more
+  // Merges the changes. Refuses incarnations above `incarnation_max` (each member must be able to
+  // refute with a higher one), addresses that cannot be dialled, new members beyond members_max_, and more
   // than `newcomers_max` new members in this batch.
   Applied apply(std::span<const ringpop::Change> changes, std::int64_t incarnation_max,
                 std::size_t newcomers_max = std::numeric_limits<std::size_t>::max(),

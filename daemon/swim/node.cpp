@@ -11,11 +11,10 @@
 namespace ringside::swim {
 namespace {
 
-using namespace std::chrono_literals;
-
-constexpr std::int64_t clock_tolerance = Millis(24h).count();
-// Keeps accepted incarnations below 2^53, above which JavaScript peers cannot represent every integer.
-constexpr std::int64_t incarnation_limit = (std::int64_t{1} << 53) - 1 - clock_tolerance;
+// An incarnation that is further ahead of this node's clock is refused. One near 2^53 could not be refuted,
+// because JavaScript peers cannot count beyond that. No wrong clock causes a refusal, as Linux only has the
+// years 1970 to 2262. The limit moves with the clock, so an incarnation at the limit can be refuted too.
+constexpr std::int64_t clock_tolerance = Millis(std::chrono::years(300)).count();
 
 void measure_changes(Stat stat, std::span<const ringpop::Change> changes, Outbox& out) {
   std::array<std::int64_t, 5> counts{};
@@ -51,11 +50,6 @@ Node::Node(std::string self, Config config, Rng rng, Now now)
 
 bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
                  Outbox& out) {
-  if (how == Learned::by_join && !ready_) {
-    for (const ringpop::Change& change : changes)
-      past_.highest_incarnation =
-          std::min(std::max(past_.highest_incarnation, change.incarnation), incarnation_limit);
-  }
   measure_changes(Stat::changes_received, changes, out);
   const auto softened = reporters_.soften(now.steady, members_, changes);
   if (!softened.empty()) changes = softened;
@@ -67,8 +61,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
                               : how == Learned::by_join ? Newcomers::as_told
                                                         : Newcomers::unverified;
   for (const std::string& address : members_.in_the_way_of(changes)) remove(now, address, out);
-  const std::int64_t latest = std::max(now.wall.time_since_epoch().count(), past_.highest_incarnation);
-  const std::int64_t incarnation_max = std::min(latest, incarnation_limit) + clock_tolerance;
+  const std::int64_t incarnation_max = now.wall.time_since_epoch().count() + clock_tolerance;
   const Applied applied = members_.apply(changes, incarnation_max, newcomers_max, newcomers);
   if (counts) quota_.take(now.steady, sender, applied.newcomers);
   if (dissemination_.set_limit(config_.retransmit_mult, members_.living_count()))

@@ -309,7 +309,6 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   Joiner joiner_{config_};
   CatchUp catch_up_{config_.catch_up, config_.period};
   struct {  // what the answers to this node's join say about the time before this process started
-    std::int64_t highest_incarnation = 0;
     std::vector<int> damp_scores;
     bool was_faulty = false;
   } past_;

@@ -262,7 +262,10 @@ void Node::give_up_place(std::string_view successor, Outbox& out) {
 
 void Node::send_urgent(Now now, Outbox& out) {
   urgent_.take(now.steady);
-  for (const std::string* address : pick_others("", config_.death_fanout))
+  auto peers = pick_others("", config_.death_fanout);
+  // Several members may enter an empty ring at once. Each owns all keys until it hears of the others.
+  if (peers.empty()) peers = pick_living(config_.death_fanout);
+  for (const std::string* address : peers)
     send_ping(now, {&Node::on_urgent_pong}, *address, ping_wait(), out);
 }
 

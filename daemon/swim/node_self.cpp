@@ -20,6 +20,8 @@ ringpop::Labels own_labels(const Config& config, const char* reason, bool gone =
   if (!config.name.empty()) labels.emplace_back(ringpop::identity_label, config.name);
   if (labels.empty()) return labels;
   if (config.weight != 1) labels.emplace_back(weight_label, std::to_string(config.weight));
+  if (config.points != limits::ringpop_points)
+    labels.emplace_back(points_label, std::to_string(config.points));
   if (!config.store.empty()) labels.emplace_back(store_label, config.store);
   if (!config.actor_types.empty()) labels.emplace_back(actors_label, config.actor_types);
   if (!config.app_life.empty()) labels.emplace_back(life_label, config.app_life);
@@ -36,6 +38,7 @@ ringpop::Labels own_labels(const Config& config, const char* reason, bool gone =
 }
 
 const char* reason_of(App app) {
+  if (app == App::excluded) return is_excluded;
   return app == App::ready ? nullptr : app == App::down ? app_is_down : app_is_absent;
 }
 

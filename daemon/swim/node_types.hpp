@@ -12,7 +12,8 @@
 namespace ringside::swim {
 
 // State of the app beside a member. Only members whose app is ready own keys.
-enum class App : std::uint8_t { ready, down, none };
+// `excluded`: the app is up, but ring.points keeps its member out of the ring (shared_settings.hpp).
+enum class App : std::uint8_t { ready, down, none, excluded };
 
 struct Config : Settings {
   std::string app = "ringside";  // name of the cluster; joins and pings with another name are refused
@@ -23,6 +24,7 @@ struct Config : Settings {
   std::string store{};         // names the store of the keys' state; empty: there is none
   std::string actor_types{};   // the app's actor types, as the value of actors_label; empty: none
   std::string app_life{};      // changes whenever the app loses its memory; empty: not gossiped
+  int points = limits::ringpop_points;  // ring.points; another number needs a `name`
   Millis join_timeout{1000};
   int join_size = 3;  // number of seeds whose answers complete a join
   int join_parallelism = 2;

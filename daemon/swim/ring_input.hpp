@@ -13,10 +13,14 @@
 
 namespace ringside::swim {
 
+[[nodiscard]] inline bool in_ring(const MemberRow& row) {
+  return row.holds_place || (reachable(row.status) && !row.unverified);
+}
+
 [[nodiscard]] inline std::vector<ring::Server> ring_servers(std::span<const MemberRow> members) {
   std::map<std::string_view, const MemberRow*> holder;  // by name
   for (const MemberRow& row : members) {
-    if (!row.holds_place && (!reachable(row.status) || row.unverified)) continue;
+    if (!in_ring(row)) continue;
     const MemberRow*& best = holder[row.name];
     const bool wins = best == nullptr ||
                       std::tie(row.incarnation, row.address) > std::tie(best->incarnation, best->address);

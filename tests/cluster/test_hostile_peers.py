@@ -219,10 +219,10 @@ class Bytes(Hostile, SharedClusterTest):
             self.goes_on()
         wait_until(lambda: metric(host, "ringside_process_open_fds") < 200, 10, "all are closed", [host.daemon])
 
-    def test_an_incarnation_of_next_year_is_refused(self):
+    def test_an_incarnation_beyond_any_clock_is_refused(self):
         a, b, _ = self.cluster.hosts
         real = {host.peer for host in self.cluster.hosts}
-        future = int(time.time() * 1000) + YEAR_MS
+        future = int(time.time() * 1000) + 301 * YEAR_MS
         with self.counted(a, refused_changes("ahead_of_time"), 3):
             self.ping(a, *[change(address, Row("faulty", future)) for address in (a.peer, b.peer, dead_address(0))])
         members = a.members()

@@ -18,7 +18,8 @@ class OtherStore(ClusterTest):
             host.start_app()
             host.start_daemon()
             self.cluster.wait_ready(host)
-        stays, yields = sorted(hosts, key=lambda host: host.peer)
+            host.version_of_ring(1)
+        stays, yields = hosts
         self.assertEqual(run("join", stays.peer, "--addr", yields.api_address, timeout=WAIT_SECONDS)[0], 0)
         wait_until(lambda: [member["name"] for member in yields.members() if member["in_ring"]] == [stays.name], WAIT_SECONDS,
                    "only one store is in the ring", [yields.daemon])

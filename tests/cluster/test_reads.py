@@ -5,6 +5,7 @@ import json
 import signal
 
 from support import ECHO, ClusterTest, run, wait_until
+from test_ringpop_admin import call
 
 
 class Reads(ClusterTest):
@@ -68,7 +69,12 @@ class Reads(ClusterTest):
         self.assertRegex(out, r"\nc +- +- +failed: no answer within 1s\n")
 
     def test_members_that_disagree_are_reported_as_an_error(self):
-        a, b = self.start([], ["--ring-points", "200"])  # an error on purpose, so that they always differ
+        a, b = self.start(*[["--gossip-profile", "ringpop"]] * 2)  # only periodic pings spread a change
+        self.cluster.wait_agreed()
+        for host in a, b:
+            call(host, "/admin/gossip/stop")
+            call(host, "/admin/gossip/tick")  # returns when no ping is under way
+        self.assertEqual(self.verb(b, "weight", "2")[0], 0)
         key = next(key for key in map(str, range(1000)) if a.owner(key) != b.owner(key))
         code, out, err = self.verb(a, "lookup", key, "--all-nodes")
         self.assertEqual(code, 1)

@@ -5,6 +5,7 @@ import time
 
 from scenario import NOBODY, USUAL, ScenarioTest, Timeline
 from faketime import needs_faketime, preload_faketime
+from processes import wait_until
 
 QUIET = 8  # seconds: longer than a suspicion
 
@@ -48,6 +49,17 @@ class Clocks(ScenarioTest):
         self.let(QUIET)
         self.assertEqual(self.timeline.removals(returned, names=[host.name]), [])
         self.cluster.wait_agreed(5)
+
+    def test_members_whose_clocks_are_ten_years_apart_agree_on_a_death_and_a_return(self):
+        year, host = self.year_of("a"), self.cluster.hosts[1]
+        self.set("a", "-10y")
+        wait_until(lambda: self.year_of("a") < year, 5, "the clock has stepped back")
+        host.kill()
+        self.cluster.wait_agreed(hosts=[other for other in self.cluster.hosts if other is not host])
+        self.set(host.name, "+10y")
+        host.start_daemon()
+        self.cluster.wait_ready(host)
+        self.cluster.wait_agreed()
 
     def year_of(self, name):
         """The year in the Date of a reply."""

@@ -35,7 +35,7 @@ void introduce(RawPeer& peer, const tchannel::Headers& more) {
 }
 
 // The peer becomes a member by announcing itself in a ping.
-void gossip(RawPeer& peer) {
+void gossip(RawPeer& peer, std::int64_t incarnation = 1) {
   tchannel::CallRequest ping;
   ping.ttl_ms = 1000;
   ping.service = "ringpop";
@@ -43,7 +43,8 @@ void gossip(RawPeer& peer) {
   ping.arg1 = "/protocol/ping";
   ping.arg3 =
       R"({"checksum":1,"source":"127.0.0.1:9","sourceIncarnationNumber":1,"app":"test","changes":[
-          {"source":"127.0.0.1:9","address":"127.0.0.1:9","status":"alive","incarnationNumber":1}]})";
+          {"source":"127.0.0.1:9","address":"127.0.0.1:9","status":"alive","incarnationNumber":)" +
+      std::to_string(incarnation) + "}]}";
   peer.send(2, ping);
 }
 
@@ -170,7 +171,8 @@ TEST_CASE("a number of points other than Ringpop's causes a warning while a Ring
   CHECK(node.plane->ringpop_member().empty());
   RawPeer before(io, node.address);
   introduce(before, {{"tchannel_language", "go"}});
-  gossip(before);
+  REQUIRE(run_until(io, [&] { return node.view->has_joined; }));
+  gossip(before, node.view->members.front().incarnation + 60'000);  // the ring has the older member's points
   REQUIRE(run_until(io, [&] { return member(node) != nullptr; }));
   CHECK(node.plane->ringpop_member() == address);
   REQUIRE(node.view->warnings.size() == (points == 100 ? 0 : 1));
@@ -182,6 +184,23 @@ TEST_CASE("a number of points other than Ringpop's causes a warning while a Ring
   introduce(after, {{"ringside_version", "1"}});
   CHECK(run_until(io, [&] { return node.view->warnings.empty(); }));
   CHECK(node.plane->ringpop_member().empty());
+}
+
+TEST_CASE("a node with another number of points leaves the ring to an older Ringpop node") {
+  auto config = quick_config("solo");
+  config.ring.points = 200;
+  config.gossip.verify_newcomers = false;
+  boost::asio::io_context io{1};
+  TestNode node(io, config);
+  node.plane->start();
+  RawPeer peer(io, node.address);
+  introduce(peer, {{"tchannel_language", "go"}});
+  gossip(peer);
+  REQUIRE(run_until(io, [&] { return member(node) != nullptr; }));
+  CHECK(node.view->ring->points().size() == 100);
+  CHECK(node.view->ring->find_address(address));
+  REQUIRE(node.view->warnings.size() == 1);
+  CHECK(node.view->warnings[0].code == "points_differ");
 }
 
 TEST_CASE("strangers() returns each member of unknown kind once, in batches") {

@@ -183,7 +183,7 @@ TEST_CASE("refused changes are counted by rule, and the other changes of the mes
   bench.join_cluster({"10.0.0.2:7601"});
   bench.ping({say("10.0.0.3:7601", Status::alive, 1), say("10.0.0.4:7601", Status::alive, 1),
               say("10.0.0.5:7601", Status::alive, 1), say("nowhere", Status::alive, 1),
-              say("10.0.0.2:7601", Status::faulty, today_ms + Millis(365 * 24h).count())});
+              say("10.0.0.2:7601", Status::faulty, today_ms + Millis(std::chrono::years(301)).count())});
   const auto refused = bench.notices<ChangesRefused>();
   REQUIRE(refused.size() == 1);
   CHECK(refused[0].above_cap == 2);

@@ -222,12 +222,12 @@ TEST_CASE("responses carry the pending changes, except those that the requester 
   CHECK(find_change(answer.changes, "10.0.0.6:7601")->source == "10.0.0.98:7601");
 }
 
-TEST_CASE("an incarnation over a day ahead is refused, but a node with a 1970 clock accepts its cluster's") {
-  const std::int64_t day = 24 * 3600 * 1000;
+TEST_CASE("an incarnation beyond any clock is refused, but a node with a 1970 clock accepts its cluster's") {
+  const std::int64_t year = Millis(std::chrono::years(1)).count();
   Bench bench;
   bench.join_cluster({"10.0.0.2:7601"});
-  bench.ping({say("10.0.0.5:7601", Status::alive, today_ms + 2 * day),
-              say("10.0.0.6:7601", Status::alive, today_ms + day / 2),
+  bench.ping({say("10.0.0.5:7601", Status::alive, today_ms + 301 * year),
+              say("10.0.0.6:7601", Status::alive, today_ms + 200 * year),
               say("10.0.0.7:7601", Status::alive, std::numeric_limits<std::int64_t>::max()),
               say(me, Status::faulty, std::numeric_limits<std::int64_t>::max())});
   CHECK(!bench.status("10.0.0.5:7601"));
@@ -246,7 +246,7 @@ TEST_CASE("an incarnation over a day ahead is refused, but a node with a 1970 cl
                  0});
   CHECK(old.status("10.0.0.2:7601") == Status::alive);
   CHECK(old.node.incarnation() == today_ms - 4);
-  old.ping({say("10.0.0.8:7601", Status::alive, today_ms + day / 2)});
+  old.ping({say("10.0.0.8:7601", Status::alive, today_ms + 200 * year)});
   CHECK(old.status("10.0.0.8:7601") == Status::alive);
 }
 

@@ -134,4 +134,13 @@ TEST_CASE("a member that does not answer an urgent ping is not accused") {
   CHECK(bench.node.health() == 0);
 }
 
+TEST_CASE("a member that is alone in the ring tells the members outside it at once") {
+  Bench bench(told_at_once());
+  bench.join_cluster({dead});
+  bench.pass(1s);
+  bench.ping({say(dead, Status::faulty, today_ms),
+              say(six.back(), Status::leave, today_ms, {{app_label, is_excluded}})});
+  CHECK(told_now(bench, dead).size() == 1);
+}
+
 }  // namespace urgent_test
