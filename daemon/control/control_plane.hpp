@@ -239,6 +239,7 @@ class ControlPlane final : api::Admin, ControlState {
   [[nodiscard]] api::Response cancel_drain() override;
   [[nodiscard]] api::Response leave(std::optional<Millis> timeout) override;
   [[nodiscard]] api::Response drain_progress();
+  [[nodiscard]] bool evicts_at_once() const;
   void leave_ring();
   void tell_app();
   void send_notice(const std::vector<std::string>& keys, bool complete);

@@ -53,13 +53,18 @@ api::Response ControlPlane::drain_progress() {
 void ControlPlane::leave(Millis timeout) {
   if (drain.leaving()) return;
   obs::log(Level::info, "leaving", {{"timeout_ms", timeout.count()}});
-  drain.leave(now(), timeout, config.drain.status == config::GoodbyeStatus::faulty);
+  drain.leave(now(), timeout, evicts_at_once());
   publish_soon();
   advance_drain();
 }
 
+// Nobody waits for the releases of a faulty member. So one with turns evicts itself only in place of its goodbye.
+bool ControlPlane::evicts_at_once() const {
+  return config.drain.status == config::GoodbyeStatus::faulty && !view_maker.base.has_turns;
+}
+
 void ControlPlane::leave_ring() {
-  if (drain.leaving() && config.drain.status == config::GoodbyeStatus::faulty)
+  if (drain.leaving() && evicts_at_once())
     step(&swim::Node::evict_self, ticket([this](const swim::Done&) { evicted = true; }));
   else
     step(&swim::Node::leave);
@@ -149,6 +154,7 @@ void ControlPlane::take(Drain::Step step) {
                 {"remedy", "raise drain.timeout if requests take longer"}});
     workers_.cut(all);
   };
+  const bool evicts_last = config.drain.status == config::GoodbyeStatus::faulty && !evicts_at_once();
   switch (step) {
     case Drain::Step::none: return;
     case Drain::Step::tell_app: return tell_app();
@@ -163,10 +169,11 @@ void ControlPlane::take(Drain::Step step) {
     case Drain::Step::cut_all: return cut(true);
     case Drain::Step::say_goodbye:
       publish_soon();
-      return this->step(&swim::Node::say_goodbye, ticket([this](const swim::Done&) {
-        goodbye_said = true;
-        drain_timer_.after(Duration{});
-      }));
+      return this->step(evicts_last ? &swim::Node::evict_self : &swim::Node::say_goodbye,
+                        ticket([this](const swim::Done&) {
+                          goodbye_said = true;
+                          drain_timer_.after(Duration{});
+                        }));
     case Drain::Step::depart:
       publish_soon();
       return workers_.depart(unless_stopped([this] {

@@ -211,14 +211,17 @@ Actors::Verdict Actors::enter(std::string_view key, std::uint64_t due, std::uint
     record->cleanup = Cleanup::activate;
     expire(*record, now);
   }
-  if (record->outdated) return Verdict::outdated;
+  // The deactivation of an actor that has moved waits for the running call, and so for those that come back to it.
+  const bool comes_back = record->calls > 0 && !record->stale;
+  if (record->outdated && !comes_back) return Verdict::outdated;
   if (record->calls >= type.stack_depth) return Verdict::too_deep;
+  ++record->calls;
+  if (record->outdated) return Verdict::goes;
   activate(*record, stamp);
   record->deactivation = 0;
   record->refusals = record->timeouts = record->cleanups = 0;
   record->idle_timeout = type.idle_timeout;
   note_use(*record, now);
-  ++record->calls;
   if (!record->queued()) record->set(now + record->idle_timeout);
   return Verdict::goes;
 }

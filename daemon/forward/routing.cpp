@@ -60,7 +60,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
     preferred_ = true;
     return to_app();
   }
-  // A holder passes nothing on, so its hop cannot be part of a loop. A detour may have used up the others.
+  // A holder gets one more hop, because a detour may have used up the others.
   if (subject_.hops >= policy_.max_hops + (cluster.is_holder ? 1 : 0))
     return owned_lately(now, cluster) ? substitute() : give_up(Failure::not_owner);
   return to_owner();

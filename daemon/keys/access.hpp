@@ -40,6 +40,8 @@ struct Access {
   // The key has left this node. The access runs only beside a turn that is still running here, or as a call of
   // that turn. Otherwise it ends with the key's release.
   bool is_guest = false;
+  bool needs_stay =
+      false;  // the access is a guest if another thread has just ended the key's stay at this node
 };
 
 // Whether the access with this ticket is one of Access::callers.

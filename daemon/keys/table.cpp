@@ -91,7 +91,7 @@ void Table::tidy(Key& key) {
 // --- requests
 
 Begun Table::begin(std::string_view name, Access access, Now now, Seen& seen) {
-  if (access.is_guest) {
+  if (access.is_guest || (access.needs_stay && !stays_.holder(name, StayUse::visit, now.steady).here)) {
     if (const auto begun = hold_guest(name, access)) return *begun;
     access.tenure = 0;
   }

@@ -168,7 +168,7 @@ struct Worker::State {
       after_announcement.after(limits::announced_time);
     else if (keys_moved)
       end_moved();
-    restart_queue.on_view(ring_moved);
+    restart_queue.on_view(keys_moved || holders_known);
     if (keys_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
     if (adapter) adapter->on_view();
     watches.on_view();

@@ -1,6 +1,7 @@
 """listen.dapr with requests that it must refuse, with its limits, and with an app that fails."""
 import base64
 import collections
+import concurrent.futures
 import http.server
 import json
 import signal
@@ -8,6 +9,7 @@ import socket
 import socketserver
 import subprocess
 import threading
+import uuid
 
 import pytest
 
@@ -113,8 +115,8 @@ class Sidecar(ClusterTest):
         result = json.loads(subprocess.run(command, input=sent, stdout=subprocess.PIPE, timeout=2 * WAIT_SECONDS, check=True).stdout)
         return Reply(result["status"], result["text"], base64.b64decode(result["data"]))
 
-    def call(self, actor="x"):
-        answer = self.ask("PUT", f"{actor}/method/m")
+    def call(self, actor="x", method="m"):
+        answer = self.ask("PUT", f"{actor}/method/{method}")
         self.assertEqual(answer.status, 200, answer.body)
 
     def save(self, *operations):
@@ -531,6 +533,30 @@ class StaleInstances(Sidecar):
         moved = self.start_second(App(self))
         self.wait(lambda: moved in saves, "the actor is deactivated")
         self.assertEqual(saves[moved], 204)
+
+    def test_a_call_comes_back_to_its_actor_that_has_moved_meanwhile(self):
+        self.start()
+        second, has_moved = App(self), threading.Event()
+        self.addCleanup(has_moved.set)
+
+        def call_itself(request):
+            if not request.path.endswith("/m"):
+                return 200, b""
+            has_moved.wait()
+            chain = {"Dapr-Reentrancy-Id": request.headers["Dapr-Reentrancy-Id"]}
+            return self.ask("PUT", request.path.split("/")[3] + "/method/inner", headers=chain).status, b""
+        self.app.answer = call_itself
+        with concurrent.futures.ThreadPoolExecutor(30) as pool:
+            calls = [pool.submit(self.call, name) for name in range(30)]
+            try:
+                self.wait(lambda: len(self.app.got("/method/m")) == 30, "all calls run")
+                self.start_second(second)
+                self.wait(lambda: self.call(uuid.uuid4(), "probe") or second.got("/probe"), "the second app gets actors")
+            finally:
+                has_moved.set()
+            for call in calls:
+                call.result()
+        self.assertEqual(len(self.app.got("/inner")), 30)
 
     def test_an_actor_moves_when_the_owner_of_its_key_gets_its_type(self):
         self.start()

@@ -150,7 +150,7 @@ class Judge {
       const Operation& operation = operation_of(*run);
       const bool is_once =
           operation.kind == Operation::Kind::post || operation.kind == Operation::Kind::message;
-      if (!is_once || operation.may_fail || run->status != 200) continue;
+      if (!is_once || operation.may_fail || operation.has_rival || run->status != 200) continue;
       const Run* const first = succeeded.try_emplace({operation.id, run->message_id}, run).first->second;
       if (first != run && !history_.has_failure({first->span.begin, run->span.begin}))
         report("ran_twice", *run, " repeats " + name_of(*first));

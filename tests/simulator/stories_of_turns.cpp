@@ -212,7 +212,8 @@ void Clients::repeat_after_rival(const std::string& key) {
   std::vector<keys::RepeatId> many(2 * limits::response_ids_read);
   for (keys::RepeatId& id : many) id.low = rng_.next();
   write_as_rival(cluster_, key, many);
-  const Operation& fresh = history_.add({Operation::Kind::post, key, script});
+  const Operation& fresh =
+      history_.add({.kind = Operation::Kind::post, .key = key, .script = script, .has_rival = true});
   Thread& client = spawn([&] { route(fresh, "/keys/", repeatable(fresh)); });
   for (int i = 0; i < 2; ++i) cluster_.server().await_statement(key, 2s);  // the row, and the list
 

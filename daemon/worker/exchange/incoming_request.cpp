@@ -218,7 +218,7 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
       .hops = metadata.hops,
       .repeatable = metadata.repeatable && !waits_for_events(context) && (node.empty() || is_sticky),
       .deadline = started + (is_limited() ? metadata.timeout : time),
-      .pinned = here_only || (from_member && metadata.check == config::ForwardCheck::none && !metadata.stays),
+      .pinned = here_only || (is_unchecked(context) && !metadata.stays),
       .named = {node, node_address},
       .place = place(context),
       .sticky = is_sticky,

@@ -60,6 +60,10 @@ struct IncomingRequest {
   [[nodiscard]] bool stays() const { return metadata.stays && follows_ring(); }
   [[nodiscard]] bool has_key() const { return !key.empty() && !metadata.keyless; }  // ignores generated keys
   [[nodiscard]] bool has_turns(const Context& context) const { return has_key() && context.view->has_turns; }
+  // Whether the sender wants the request served here, whoever owns its key. A key with turns has one app at a time.
+  [[nodiscard]] bool is_unchecked(const Context& context) const {
+    return from_member && metadata.check == config::ForwardCheck::none && !has_turns(context);
+  }
   // Directs the request to the app of the member `name`, regardless of the ring.
   void find_node(const api::View&, const std::string& name);
   // Returns why the request cannot be served, as far as this node knows before the ring lookup.

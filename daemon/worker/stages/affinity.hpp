@@ -35,7 +35,11 @@ class AffinityStage final : public Stage {
     return request_.stays() || forwarding_.routing().to_holder() || (was_passed_on_ && stay_.may_name_stay());
   }
 
-  [[nodiscard]] bool is_guest() const { return is_guest_; }  // as of the last placement
+  // Tells the table by which right the request is here, as of its last placement.
+  void qualify(keys::Access& access) const {
+    access.is_guest = is_guest_;
+    access.needs_stay = is_by_stay_;
+  }
 
   void note_change() { stay_.note_acceptance(); }  // a response with a change counts, whatever its status is
 
@@ -72,6 +76,7 @@ class AffinityStage final : public Stage {
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     facts.cluster = cluster_of(context_, place, metadata.hops);
     is_guest_ = is_at_user_ = false;
+    is_by_stay_ = facts.cluster.is_holder;
     if (wish.is_exclusive && (metadata.to_holder || context_.key_service->awaits_releases()))
       follow_turn(facts.cluster);
   }
@@ -154,6 +159,7 @@ class AffinityStage final : public Stage {
   [[nodiscard]] bool may_be_guest() const {
     const Metadata& metadata = request_.metadata;
     if (user_has_refused_ || request_.overrides.place == forward::Place::local_only) return false;
+    if (metadata.hops > context_.config.forward.max_hops) return false;
     const bool is_call =
         !metadata.callers.empty() || http::find(request_.http().fields, http::Name::actor_chain);
     return metadata.of_state || (is_call && !metadata.awaits_news);
@@ -162,8 +168,15 @@ class AffinityStage final : public Stage {
   // A request whose key has left while it waited here goes back to its sender. It may wait long at the new owner,
   // and a drain of this node would cut it.
   [[nodiscard]] bool returns_to_sender() const {
-    return was_here_ && request_.from_member && !is_at_user_ && !forwarding_.routing().executed_maybe() &&
+    return was_here_ && request_.from_member && !is_at_user_ && is_kept_by_sender() &&
+           !forwarding_.routing().executed_maybe() &&
            (request_.metadata.to_holder || context_.view->drain.state != api::DrainState::none);
+  }
+
+  // This node's buffer may be larger, while a body waits for its turn.
+  [[nodiscard]] bool is_kept_by_sender() const {
+    return exchange_.can_resend_body() &&
+           (request_.metadata.of_state || exchange_.request_body().received() <= context_.replay_bytes());
   }
 
   Next deny_key() {
@@ -308,6 +321,7 @@ class AffinityStage final : public Stage {
   bool user_has_refused_ = false;  // the release is on its way, and the request waits for it here
   // The last placement has chosen the member that has yet to release the key: this node, or another.
   bool is_guest_ = false, is_at_user_ = false;
+  bool is_by_stay_ = false;  // it has chosen a holder that is not the owner
 };
 
 }  // namespace ringside::worker

@@ -153,8 +153,8 @@ class RequestStay {
   // A read of /v1/state changes nothing. At the owner a visit keeps the key only for its state or its stream. A caller
   // may also ask for this node's app, wherever the key is.
   [[nodiscard]] bool counts_visit() const {
-    const bool is_unchecked = request_.from_member && request_.metadata.check == config::ForwardCheck::none;
-    if ((request_.metadata.of_state && request_.is_read()) || routing_.preferred() || is_unchecked)
+    if ((request_.metadata.of_state && request_.is_read()) || routing_.preferred() ||
+        request_.is_unchecked(context_))
       return false;
     const bool lasts =
         request_.has_turns(context_) || request_.metadata.awaits_news || !request_.http().upgrade.empty();

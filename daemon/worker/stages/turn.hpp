@@ -266,7 +266,8 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     if (has_store) asked.message = keys::parse_repeat_id(metadata.message).value_or(keys::RepeatId());
     keys::Seen seen;
     keys::Access access = turn_.ask(asked, metadata.callers);
-    access.is_guest = affinity_.is_guest();
+    affinity_.qualify(access);
+    is_guest_ = access.is_guest;
     switch (lease_.acquire(request_.key, access, false, seen)) {
       case keys::Begun::runs: begin_turn(std::move(seen)); return Next::go;
       case keys::Begun::waits:
@@ -281,7 +282,9 @@ class TurnStage final : public Stage, keys::Lease::Listener {
                                 "too many requests wait for the key's turn (forward.queue_per_key)");
         break;
       case keys::Begun::store_unavailable: on_store_unavailable(); break;
-      case keys::Begun::moved: on_moved(); break;
+      case keys::Begun::moved:
+        exchange_.failed(forward::Outcome::not_executed, "the key has moved on");
+        break;
     }
     return Next::stop;
   }
@@ -302,13 +305,18 @@ class TurnStage final : public Stage, keys::Lease::Listener {
 
   void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
 
-  void on_moved() override { answer({api::Code::not_owner, "the key has left " + context_.view->name}); }
+  void on_moved() override {
+    release();
+    act(forwarding_.key_free(exchange_.facts()));
+  }
 
   // A request that waits for the turn is routed again. If its key has not moved, it keeps its queue position.
   void on_ring_change(bool has_new_tenure) override {
     if (!forwarding_.is<forward::AwaitingKey>()) return;
     const forward::Facts facts = exchange_.facts();
-    if (!has_new_tenure && !facts.cluster.is_guest && forwarding_.routing().is_ours(facts.cluster)) return;
+    if (!has_new_tenure && facts.cluster.is_guest == is_guest_ &&
+        forwarding_.routing().is_ours(facts.cluster))
+      return;
     release();
     act(forwarding_.key_free(facts));
   }
@@ -508,7 +516,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   AffinityStage& affinity_;
   WaitsStage& waits_;
   TimingStage& timing_;
-  bool is_own_message_ = false;
+  bool is_own_message_ = false, is_guest_ = false;
   keys::Turn turn_;
   keys::TurnLease transaction_{*context_.leases};
   keys::Lease lease_{*context_.leases, *this};  // is active unless turn_ is idle

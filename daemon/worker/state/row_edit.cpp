@@ -40,13 +40,14 @@ void RowEdit::join_turn() {
 
 void RowEdit::run(bool reread) {
   is_reread_ = reread;
+  was_guest_ = is_guest_ && is_guest_();
   keys::Seen seen;
   const keys::Access access{.takes_turn = false,
                             .reads_only = kind_ == Kind::read,
                             .repeat = options_.repeat,
-                            .is_guest = is_guest_ && is_guest_()};
+                            .is_guest = was_guest_};
   switch (lease_.acquire(key_, access, reread, seen)) {
-    case keys::Begun::runs: return on_granted(std::move(seen));
+    case keys::Begun::runs: return apply(seen);
     case keys::Begun::waits: return;
     case keys::Begun::moved: return on_moved();
     case keys::Begun::queue_full:
@@ -54,9 +55,16 @@ void RowEdit::run(bool reread) {
   }
 }
 
+// The key may have moved on while the edit waited for its release, and its next owner does not know of the edit.
+void RowEdit::on_granted(keys::Seen&& seen) {
+  if (was_guest_ || !is_guest_ || !is_guest_()) return apply(seen);
+  lease_.release();
+  run(is_reread_);
+}
+
 // A Kind::change that finds nothing to change runs again on a value freshly read from the store. The cached
 // value may be stale, and without a write the store would not check its version.
-void RowEdit::on_granted(keys::Seen&& seen) {
+void RowEdit::apply(const keys::Seen& seen) {
   const auto change = edit_(seen);
   if (auto refusal = change && change->response ? refuse_new_response(context_, seen) : std::nullopt) {
     lease_.release();

@@ -36,6 +36,7 @@ class RowEdit final : keys::Lease::Listener {
 
  private:
   void run(bool reread);
+  void apply(const keys::Seen&);
   void join_turn();
   void end(const End&);
   void on_granted(keys::Seen&&) override;
@@ -50,7 +51,7 @@ class RowEdit final : keys::Lease::Listener {
   std::function<void(const End&)> on_end_;
   Kind kind_ = Kind::read;
   Options options_;
-  bool is_reread_ = false, changes_ = false;
+  bool is_reread_ = false, was_guest_ = false, changes_ = false;
   keys::Lease lease_;
 };
 
