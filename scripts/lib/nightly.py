@@ -12,7 +12,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 # The tests that take their store from tests/cluster/stores.py.
 OF_STATE = ("state", "state_faults", "state_grpc", "state_rolling", "state_rows", "alarms", "repeats", "stored_responses", "turns", "shared_turns",
             "response_fields", "computed_times", "stay", "dapr", "dapr_faults", "sends", "transactions", "stream_calls", "stream_faults",
-            "stream_stores")
+            "stream_stores", "moves")
 
 
 @dataclass
@@ -36,6 +36,8 @@ PARTS = {
                          ["scripts/dev", "test", "tests/cluster/test_learned_keys.py", "-sv", "-k", "Many"],
                          {"RINGSIDE_LEARNED_KEYS": "100000"}),
     "overload": Part("twice what an app can take, for 60 s", ["scripts/dev", "bench", "overload", "--seconds", "60"]),
+    "deploys": Part("restarts and scaling with turns of 2 to 10 s, for each store: none fails, overlaps or runs twice",
+                    ["scripts/dev", "bench", "deploys"]),
     "without-dapr": Part("a build without the adapter for Dapr passes all other tests", ["scripts/test", "--slow", "--without-dapr"],
                          {"RINGSIDE_BUILD": "build/without-dapr"}),
     "package": Part("the Debian package installed, run, upgraded and purged in a fresh Debian", ["scripts/dev", "package", "--try"]),
@@ -43,7 +45,7 @@ PARTS = {
                           ["python3", "scripts/lib/fresh_systems.py"]),
     "frameworks": Part("every recipe of the guide, with real servers and clients, while hosts are drained, join and are killed",
                        ["scripts/dev", "interop", "frameworks"]),
-    "scenarios": Part("long cuts, splits, members that stand still, half an hour with a fault every minute (RINGSIDE_SOAK_MINUTES)",
+    "scenarios": Part("long cuts, splits and pauses, 100 of them with PostgreSQL; half an hour with a fault every minute (RINGSIDE_SOAK_MINUTES)",
                       ["scripts/dev", "scenarios", "--long"]),
     "starts": Part("30 daemons started at once, 100 times", ["scripts/dev", "scenarios", "30_that_start"], {"RINGSIDE_STARTS": "100"}),
     "rolling": Part("twenty rounds of restarts, and of three members to six and back, under load",
@@ -51,7 +53,7 @@ PARTS = {
     "replace-members": Part("100 members, each replaced once by one of a new name and address, ten at a time, under load",
                             ["scripts/dev", "test", "tests/cluster/test_replacement.py", "-sv", "-k", "replaced_once"],
                             {"RINGSIDE_MEMBERS": "100", "RINGSIDE_AT_ONCE": "10"}),
-    "kubernetes": Part("20 rollouts, crashes, a changed ConfigMap and a new key on a real node, under load",
+    "kubernetes": Part("20 rollouts, three more with long turns, crashes, a changed ConfigMap and a new key on a real node, under load",
                        ["scripts/dev", "test", "kubernetes"], {"RINGSIDE_KUBE_ROLLOUTS": "20"}),
     "state": Part("apps, ringsides or both killed 200 times for each store, while clients change states 2,000 times a second",
                   ["scripts/dev", "test", "tests/cluster/test_state_faults.py", "-sv"],

@@ -119,21 +119,27 @@ class Namespace:
 
 
 class Load:
-    """The clients of shop/load.go. After stop(), `requests`, `answers` and `sockets` have the records of all that has ended."""
+    """The clients of shop/load.go. After stop(), `requests`, `answers` and `sockets` have the records of all that has ended.
+    `turns` has the POSTs with long turns, and `runs` the calls of their handlers."""
 
     def __init__(self, namespace):
         self.namespace = namespace
-        self.requests = self.answers = self.sockets = self.counts = None
+        self.requests = self.answers = self.sockets = self.turns = self.runs = self.counts = None
         namespace.start_pod("load")
         self.go_on(9)  # until the last stream is open
 
     def go_on(self, seconds):
         self.namespace.get("load", 8000, f"/more?counts={100 * seconds}")
 
+    def add_long_turns(self):
+        self.namespace.get("load", 8000, "/turns")
+        self.go_on(10)  # until turns of every age run
+
     def stop(self):
         """Prints the figures."""
         records = json.loads(self.namespace.get("load", 8000, "/stop"))
         self.requests, self.answers, self.sockets = (sorted(records[kind], key=lambda each: each["due"]) for kind in ("count", "answer", "ws"))
+        self.turns, self.runs = records["turn"], records["run"]
         assert all(each["status"] == 200 for each in records["stored"]), [each for each in records["stored"] if each["status"] != 200]
         self.counts = counts.compare(self.requests, {each["key"]: int(each["said"]) for each in records["stored"]})
         seconds = [each["ended"] - each["due"] for each in self.requests]
@@ -143,6 +149,18 @@ class Load:
 
     def failed_requests(self):
         return [each for each in self.requests if each["status"] != 200]
+
+    def failed_turns(self):
+        return [each for each in self.turns if each["status"] != 200]
+
+    def overlapped_runs(self):
+        def overlap(one, other):
+            return one["key"] == other["key"] and one is not other and one["due"] < other["ended"] and other["due"] < one["ended"]
+        return [each for each in self.runs if any(overlap(each, other) for other in self.runs)]
+
+    def repeated_runs(self):
+        first = {}
+        return [each for each in self.runs if first.setdefault(each["turn"], each) is not each]
 
     def cut_answers(self):
         return [each for each in self.answers if (each["status"], each["said"]) != (200, "end")]

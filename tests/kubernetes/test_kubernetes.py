@@ -148,6 +148,19 @@ class Short(InNamespace, unittest.TestCase):
 class Nightly(InNamespace, unittest.TestCase):
     __test__ = "RINGSIDE_KUBE_ROLLOUTS" in os.environ
 
+    def test_long_turns_notice_none_of_three_rollouts(self):
+        self.start("sidecar")
+        load = Load(self.space)
+        load.add_long_turns()
+        self.roll_out(3)
+        self.space.wait_ready(3)
+        self.assert_nothing_lost(load)
+        failed, overlapped, repeated = load.failed_turns(), load.overlapped_runs(), load.repeated_runs()
+        print(f"of {len(load.turns)} POSTs with long turns, {len(failed)} failed, {len(overlapped)} overlapped, and {len(repeated)} ran twice")
+        self.assert_none(failed + overlapped + repeated)
+        self.assertEqual(len(load.runs), len(load.turns))
+        self.assertGreater(len({each["pod"] for each in load.runs}), 6)
+
     def check_statefulset(self, example):
         before = {pod["metadata"]["uid"] for pod in self.start(example)}
         load = Load(self.space)

@@ -135,8 +135,15 @@ class Network:
 
     def lose(self, percent, senders, receivers):
         """Drops this percentage of packets for all pairs for which this has been called; the last percentage counts."""
+        self._drop_if(f"numgen random mod 100 < {percent}", senders, receivers)
+
+    def cut_after(self, size, senders, receivers):
+        """Like cut(), once this many bytes have passed. It replaces the rule of lose()."""
+        self._drop_if(f"quota over {size} bytes", senders, receivers)
+
+    def _drop_if(self, condition, senders, receivers):
         self._rules(f"add element ip faults lossy {self._pairs(senders, receivers)}", "flush chain ip faults loss",
-                    f"add rule ip faults loss numgen random mod 100 < {percent} drop")
+                    f"add rule ip faults loss {condition} drop")
 
     def part(self, some, others):
         """Cuts both ways."""

@@ -1,7 +1,7 @@
 // The app of config/kubernetes/shop, and its clients.
 //
 //	shop               the app, on port 3000
-//	shop load ADDRESS  the clients (load.go)
+//	shop load ADDRESS  the clients (load.go, turns.go)
 package main
 
 import (
@@ -45,6 +45,9 @@ func main() {
 func count(response http.ResponseWriter, request *http.Request) {
 	number, _ := strconv.Atoi(request.Header.Get("Ringside-State"))
 	if request.Method == http.MethodPost {
+		if request.URL.Query().Has("turn") {
+			work(request.URL.Query())
+		}
 		number++
 		response.Header().Set("Ringside-State", strconv.Itoa(number))
 	}

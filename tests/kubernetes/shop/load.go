@@ -2,6 +2,7 @@
 // The test controls them on port 8000:
 //
 //	/more?counts=N   answers when N more POSTs have ended
+//	/turns           adds POSTs with long turns (turns.go)
 //	/stop            ends the POSTs, and answers with all records and the stored counts
 package main
 
@@ -29,6 +30,7 @@ const (
 // record has the fields of tests/support/counts.py, and the pods that the app has named.
 type record struct {
 	Key      string  `json:"key"`
+	Turn     string  `json:"turn"` // the number of a long turn
 	Kept     bool    `json:"kept"` // the connection had served an earlier request
 	Due      float64 `json:"due"`
 	Ended    float64 `json:"ended"`
@@ -50,11 +52,11 @@ type clients struct {
 func now() float64 { return float64(time.Now().UnixMicro()) / 1e6 }
 
 // send makes one request. `read` takes the body of a response that is no error, and returns what it said.
-func (c *clients) send(client *http.Client, method, kind string, key int, read func(io.Reader) (string, error)) record {
+func (c *clients) send(client *http.Client, method, kind string, key int, query string, read func(io.Reader) (string, error)) record {
 	result := record{Key: strconv.Itoa(key), Due: now(), Executed: "maybe"}
 	trace := httptrace.WithClientTrace(context.Background(), &httptrace.ClientTrace{
 		GotConn: func(connection httptrace.GotConnInfo) { result.Kept = connection.Reused }})
-	request, _ := http.NewRequestWithContext(trace, method, fmt.Sprintf("http://%s/%s/%d", c.address, kind, key), nil)
+	request, _ := http.NewRequestWithContext(trace, method, fmt.Sprintf("http://%s/%s/%d%s", c.address, kind, key, query), nil)
 	if method == http.MethodPost { // Go repeats no request whose body it cannot read again
 		request.Body, request.ContentLength = io.NopCloser(strings.NewReader("1")), 1
 	}
@@ -139,7 +141,7 @@ func (c *clients) count(stop <-chan struct{}, running *sync.WaitGroup) {
 		running.Add(1)
 		go func(key int) {
 			defer running.Done()
-			c.note("count", c.send(byKey[key], http.MethodPost, "count", key, whole))
+			c.note("count", c.send(byKey[key], http.MethodPost, "count", key, "", whole))
 		}(number % keys)
 	}
 }
@@ -148,7 +150,7 @@ func (c *clients) count(stop <-chan struct{}, running *sync.WaitGroup) {
 func (c *clients) keepOpen(client *http.Client, method, kind string, key int, read func(io.Reader) (string, error)) {
 	time.Sleep(time.Duration(key%answers) * answerParts * answerPause / answers) // so that answers of every age are open
 	for {
-		result := c.send(client, method, kind, key, read)
+		result := c.send(client, method, kind, key, "", read)
 		c.note(kind, result)
 		if result.Pod == "" {
 			time.Sleep(100 * time.Millisecond)
@@ -157,7 +159,7 @@ func (c *clients) keepOpen(client *http.Client, method, kind string, key int, re
 }
 
 func load(address string) {
-	c := &clients{address, sync.NewCond(&sync.Mutex{}), map[string][]record{"count": {}, "answer": {}, "ws": {}}}
+	c := &clients{address, sync.NewCond(&sync.Mutex{}), map[string][]record{"count": {}, "answer": {}, "ws": {}, "turn": {}, "run": {}}}
 	stop, running := make(chan struct{}), &sync.WaitGroup{}
 	running.Add(1)
 	go c.count(stop, running)
@@ -175,12 +177,17 @@ func load(address string) {
 			c.changed.Wait()
 		}
 	})
+	http.HandleFunc("/turns", func(_ http.ResponseWriter, request *http.Request) {
+		running.Add(1)
+		go c.longTurns(fmt.Sprint(request.Context().Value(http.LocalAddrContextKey)), stop, running)
+	})
+	http.HandleFunc("/run", c.run)
 	http.HandleFunc("/stop", func(response http.ResponseWriter, _ *http.Request) {
 		close(stop)
 		running.Wait()
 		var stored []record
 		for key := 0; key < keys; key++ {
-			stored = append(stored, c.send(newClient(false), http.MethodGet, "count", key, whole))
+			stored = append(stored, c.send(newClient(false), http.MethodGet, "count", key, "", whole))
 		}
 		c.changed.L.Lock()
 		defer c.changed.L.Unlock()

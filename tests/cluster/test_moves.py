@@ -1,0 +1,495 @@
+"""A key moves only between its turns. The apps keep a handler running until the test opens its gate."""
+import concurrent.futures
+import http.client
+import itertools
+import json
+import signal
+import threading
+import time
+from dataclasses import dataclass
+
+import pytest
+
+from keyed import WAIT_SECONDS, App, state
+from stores import store_of
+from support import ClusterTest, fetch, free_port, metric, route, wait_until
+from test_slow_keys import activity, cli, steps_of
+
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
+
+QUIET = 0.8  # seconds in which a handler must not begin
+LONGEST_TURN = 120  # seconds
+TEXT = {"Content-Type": "text/plain"}
+
+
+@dataclass
+class Run:
+    """One call of a handler. Its name is the body of the request, or `alarm`."""
+    name: str
+    host: str
+    key: str
+    chain: dict  # the header that makes a call part of this turn
+    began: float
+    ended: float = None
+
+
+class MoveTest(ClusterTest):
+    """Each handler adds one to the value, and answers with the sum. With X-Look it changes nothing. With X-Stream its gate is
+    behind the head of the response. With X-Seconds it takes that long."""
+    has_store = True
+
+    def setUp(self):
+        self.clients = self.enterContext(concurrent.futures.ThreadPoolExecutor(16))  # the daemons end first, and so all requests
+        super().setUp()
+        self.runs, self.gates = [], {}
+
+    def answer(self, host, headers, body):
+        run = Run("alarm" if "Ringside-Alarm" in headers else body.decode(), host, headers["Ringside-Key"],
+                  {"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}, time.monotonic())
+        self.runs.append(run)
+        changes = self.has_store and "X-Look" not in headers
+        count = int(headers.get("Ringside-State", 0)) + changes
+
+        def work():
+            time.sleep(float(headers.get("X-Seconds", 0)))
+            if run.name in self.gates:
+                self.gates[run.name].wait()
+            run.ended = time.monotonic()
+            yield str(count).encode()
+
+        return {"Ringside-State": count} if changes else {}, work() if "X-Stream" in headers else next(work())
+
+    def start(self, *flags, names="ab", **of_route):
+        """`self.key` then has the hosts as its owners in the order of `names`."""
+        file = self.folder / "ringside.yaml"
+        file.write_text(json.dumps({"routes": [{"match": "/{key}", "key": "{key}", **of_route}]}), encoding="ascii")
+        store = ["--state-store", store_of(self.folder)] if self.has_store else []
+        for name in names:
+            app, port = App(self, lambda _, headers, body, name=name: self.answer(name, headers, body)), free_port()
+            host = self.cluster.add(name, app_address=app.address, flags=[
+                "-c", file, "--listen-ingress", f"127.0.0.1:{port}", "--workers", "2", "--drain-notice", "100ms", *store, *flags])
+            host.ingress_port = port
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        self.unused = map(str, itertools.count())
+        self.key = self.key_of(names)
+        return self.cluster.hosts
+
+    def key_of(self, names):
+        """A new key with these owners in this order."""
+        def owners(key):
+            return [each["name"] for each in self.cluster.hosts[0].get(f"/v1/lookup/{key}?n={len(names)}").json()["owners"]]
+        return next(key for key in self.unused if owners(key) == list(names))
+
+    def wait(self, condition, what):
+        return wait_until(condition, WAIT_SECONDS, what)
+
+    def wait_weight(self, host, weight):
+        """Until all rings have the host with this weight. None: they lack it."""
+        def weights():
+            return {{each["name"]: each["weight"] for each in other.ring()["members"]}.get(host.name) for other in self.cluster.hosts}
+        self.wait(lambda: weights() == {weight}, f"{host.name} has the weight {weight} in all rings")
+
+    def drain(self, host):
+        self.assertEqual(host.get("/v1/drain", method="POST").status, 202)
+        self.wait_weight(host, None)
+
+    def join(self, host):
+        self.assertEqual(host.get("/v1/drain", method="DELETE").status, 204)
+        self.wait_weight(host, 1)
+
+    def weigh(self, host, weight):
+        host.get("/v1/self", method="PATCH", headers={"Content-Type": "application/json"}, body=json.dumps({"weight": weight}))
+        self.wait_weight(host, weight)
+
+    def post(self, entry, name, headers=None, key=None):
+        """Returns the future of the answer."""
+        return self.clients.submit(fetch, entry.ingress_port, f"/{key or self.key}", "POST", headers, name, LONGEST_TURN)
+
+    def call(self, entry, method, path, body=None, headers=None):
+        """A call of the API that must succeed."""
+        answer = entry.get(path, method=method, body=body, headers=headers, timeout=WAIT_SECONDS)
+        self.assertLess(answer.status, 300, f"{method} {path} at {entry.name}: {answer.body}")
+        return answer
+
+    def close_gate(self, name):
+        self.gates[name] = threading.Event()
+        self.addCleanup(self.gates[name].set)
+
+    def run_of(self, name):
+        return self.wait(lambda: next((run for run in self.runs if run.name == name), None), f"the handler of {name} begins")
+
+    def begin(self, entry, name, headers=None, key=None):
+        """Like post, but returns when the handler waits at its gate."""
+        self.close_gate(name)
+        request = self.post(entry, name, headers, key)
+        self.run_of(name)
+        return request
+
+    def queue(self, entry, name, at, headers=None):
+        """Like post, but returns when the request has waited for a while at the host `at`."""
+        ran, waiting = self.ran(), metric(at, "ringside_turn_waiting") + 1
+        request = self.post(entry, name, headers)
+        self.wait(lambda: request.done() or metric(at, "ringside_turn_waiting") == waiting, f"{name} waits at {at.name}")
+        self.assert_only_ran(*ran)
+        self.assertIsNone(request.result() if request.done() else None)
+        return request
+
+    def ran(self):
+        return [f"{run.name} at {run.host}" for run in self.runs if run.key == self.key]
+
+    def assert_only_ran(self, *runs):
+        time.sleep(QUIET)
+        self.assertEqual(self.ran(), list(runs))
+
+    def assert_answer(self, request, host, count):
+        answer = request.result(WAIT_SECONDS)
+        self.assertEqual((answer.status, answer.body.decode(), answer["Ringside-Served-By"]), (200, str(count * self.has_store), host.name))
+
+    def assert_value(self, count):
+        self.assertEqual({state(host, self.key).body for host in self.cluster.hosts}, {str(count).encode()})
+
+    def check_turn_is_awaited(self, former, following, move, headers=None):
+        first = self.begin(following, "first", headers)
+        move()
+        second = self.queue(former, "second", at=following)
+        self.gates["first"].set()
+        self.assert_answer(first, former, 1)
+        self.assert_answer(second, following, 2)
+        self.assertEqual(self.ran(), [f"first at {former.name}", f"second at {following.name}"])
+
+
+class OneAppAtATime(MoveTest):
+    def test_a_turn_is_awaited_after_a_drain(self):
+        a, b = self.start()
+        self.check_turn_is_awaited(a, b, lambda: self.drain(a))
+
+    def test_a_turn_is_awaited_by_a_member_that_has_just_started(self):
+        a, b = self.start()
+        a.daemon.kill(signal.SIGTERM)
+        self.assertEqual(a.daemon.wait(WAIT_SECONDS), 0)
+        first = self.begin(b, "first")
+        self.cluster.start([a])
+        self.wait_weight(a, 1)
+        second = self.queue(b, "second", at=a)
+        self.gates["first"].set()
+        self.assert_answer(first, b, 1)
+        self.assert_answer(second, a, 2)
+
+    def test_a_turn_is_awaited_after_a_new_weight(self):
+        a, b = self.start()
+        keys = [self.key_of("a") for _ in range(10)]
+        self.weigh(b, 16)
+        self.key = next(key for key in keys if a.owner(key) == "b")
+        self.weigh(b, 1)
+        self.check_turn_is_awaited(a, b, lambda: self.weigh(b, 16))
+
+    def test_a_turn_is_awaited_after_two_moves(self):
+        a, b, c = self.start(names="abc")
+        self.check_turn_is_awaited(a, c, lambda: [self.drain(host) for host in (a, b)])
+
+    def test_with_turn_body_the_end_of_the_response_is_awaited(self):
+        a, b = self.start(turn="body")
+        self.drain(a)
+        self.check_turn_is_awaited(b, a, lambda: self.join(a), {"X-Stream": "1"})
+
+    def test_a_key_moves_and_returns_within_one_turn(self):
+        a, b = self.start()
+        first = self.begin(b, "first")
+        self.drain(a)
+        second = self.queue(b, "second", at=b)
+        self.join(a)
+        self.assert_only_ran("first at a")
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assert_answer(second, a, 2)
+        self.drain(a)
+        self.assert_answer(self.post(a, "third"), b, 3)
+
+    def test_a_request_with_an_idempotency_key_survives_two_moves(self):
+        a, b, c, entry = self.start(names="abcd")
+        self.drain(a)
+        self.drain(b)
+        look = self.begin(entry, "look", {"X-Look": "1"})
+        self.close_gate("pay")
+        pay = self.queue(entry, "pay", at=c, headers={"Idempotency-Key": "payment"})
+        self.join(b)
+        self.gates["look"].set()
+        self.assert_answer(look, c, 0)
+        self.run_of("pay")
+        self.join(a)
+        other = self.queue(entry, "other", at=a)
+        self.gates["pay"].set()
+        self.assert_answer(pay, b, 1)
+        self.assert_answer(other, a, 2)
+        self.assertEqual(self.ran(), ["look at c", "pay at b", "other at a"])
+
+    def check_stop_does_not_repeat(self, name):
+        a, b = self.cluster.hosts
+        self.run_of(name)
+        a.daemon.kill(signal.SIGTERM)
+        b.version_of_ring(1)
+        time.sleep(2)  # b looks for due messages once a second
+        self.assert_only_ran(f"{name} at a")
+        self.gates[name].set()
+        self.assertEqual(a.daemon.wait(WAIT_SECONDS), 0)
+        self.assert_answer(self.post(b, "next"), b, 2)
+        self.assert_only_ran(f"{name} at a", "next at b")
+
+    def test_a_running_message_is_not_started_again_by_a_deploy(self):
+        _, b = self.start()
+        self.close_gate("invoice")
+        self.call(b, "POST", f"/v1/send/{self.key}/", "invoice")
+        self.check_stop_does_not_repeat("invoice")
+        self.assertEqual(b.get("/v1/messages").json()["messages"], [])
+
+    def test_a_running_alarm_is_not_started_again_by_a_deploy(self):
+        _, b = self.start()
+        self.close_gate("alarm")
+        self.call(b, "PUT", f"/v1/state/{self.key}", "0", {"Ringside-Alarm": "0s"})
+        self.check_stop_does_not_repeat("alarm")
+
+    def test_the_wait_ends_with_the_deadline_of_the_turn(self):
+        seconds = 4
+        a, b = self.start("--forward-timeout", f"{seconds}s")
+        sent = time.monotonic()
+        first = self.begin(b, "first")
+        self.drain(a)
+        self.call(b, "POST", f"/v1/send/{self.key}/", "message")
+        self.assertGreater(self.run_of("message").began - sent, seconds - 0.1)
+        self.assertEqual(first.result(WAIT_SECONDS).status, 504)
+        self.gates["first"].set()
+        self.assert_answer(self.post(b, "next"), b, 2)
+
+
+class WithoutStore(MoveTest):
+    has_store = False
+
+    def test_a_turn_of_key_concurrency_is_awaited(self):
+        a, b = self.start("--app-key-concurrency", "1")
+        self.check_turn_is_awaited(a, b, lambda: self.drain(a))
+
+    def test_the_turn_of_a_route_is_awaited(self):
+        a, b = self.start("--app-key-concurrency", "1", turn="exclusive")
+        self.drain(a)
+        self.check_turn_is_awaited(b, a, lambda: self.join(a))
+
+    def test_with_turn_body_the_end_of_the_response_is_awaited(self):
+        a, b = self.start("--app-key-concurrency", "1", turn="body")
+        self.check_turn_is_awaited(a, b, lambda: self.drain(a), {"X-Stream": "1"})
+
+
+class DuringTheWait(MoveTest):
+    def test_other_keys_are_served_and_each_is_released_with_its_own_turn(self):
+        a, b = self.start()
+        idle, shorter, unmoved = self.key_of("a"), self.key_of("a"), self.key_of("b")
+        self.assert_answer(self.post(b, "idle", key=idle), a, 1)
+        self.begin(b, "first")
+        self.begin(b, "shorter", key=shorter)
+        self.drain(a)
+        self.queue(b, "second", at=b)
+        self.gates["shorter"].set()
+        for key, count in ((idle, 2), (shorter, 2), (unmoved, 1)):
+            self.assert_answer(self.post(b, "other", key=key), b, count)
+        self.assert_only_ran("first at a")
+
+    def test_a_call_from_the_turn_through_another_key_returns_to_the_former_owner(self):
+        a, b = self.start()
+        other = self.key_of("b")
+        first = self.begin(b, "first", {"X-Look": "1"})
+        self.drain(a)
+        second = self.queue(b, "second", at=b)
+        self.close_gate("there")
+        there = self.clients.submit(self.call, a, "POST", route(other), "there", self.run_of("first").chain)
+        self.assert_answer(self.clients.submit(self.call, b, "POST", route(self.key), "back", self.run_of("there").chain), a, 1)
+        self.gates["there"].set()
+        self.assert_answer(there, b, 1)
+        self.assert_only_ran("first at a", "back at a")
+        self.gates["first"].set()
+        self.assert_answer(first, a, 0)
+        self.assert_answer(second, b, 2)
+
+    def test_the_value_is_read_and_written_through_every_member(self):
+        a, b, _ = hosts = self.start(names="abc")
+        first = self.begin(b, "first", {"X-Look": "1"})
+        self.drain(a)
+        second = self.queue(b, "second", at=b)
+        for value, host in enumerate(hosts, start=10):
+            self.call(host, "PUT", f"/v1/state/{self.key}", str(value))
+            self.assert_value(value)
+        self.gates["first"].set()
+        self.assert_answer(first, a, 0)
+        self.assert_answer(second, b, 13)
+
+    def test_calls_with_the_chain_are_stored_with_the_turn(self):
+        a, b = self.start()
+        stream = f"/v1/stream/{self.key}"
+        self.call(b, "PUT", stream, "old", TEXT)
+        first = self.begin(b, "first", {"X-Look": "1"})
+        self.drain(a)
+        second = self.queue(b, "second", at=b)
+        chain = self.run_of("first").chain
+        self.call(a, "PUT", f"/v1/state/{self.key}", "10", chain)
+        self.call(a, "POST", stream, " and new", TEXT | chain)
+        self.assertEqual((state(b, self.key).status, self.call(b, "GET", stream).body), (404, b"old"))
+        self.gates["first"].set()
+        self.assert_answer(first, a, 0)
+        self.assert_answer(second, b, 11)
+        self.assertEqual(self.call(b, "GET", stream).body, b"old and new")
+
+    def test_a_message_is_accepted_and_runs_after_the_turn(self):
+        a, b = self.start()
+        first = self.begin(b, "first")
+        self.drain(a)
+        self.call(b, "POST", f"/v1/send/{self.key}/", "message")
+        self.assert_only_ran("first at a")
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assertEqual(self.run_of("message").host, "b")
+        self.assert_answer(self.post(b, "next"), b, 3)
+
+    def follow(self, host, stream):
+        """Reads events until the end of the test. Returns the list to which it appends their data."""
+        connection, received = http.client.HTTPConnection("127.0.0.1", host.api_port, timeout=LONGEST_TURN), []
+        connection.request("GET", f"{stream}?offset=-1&live=sse")
+
+        def read(response):
+            with response:
+                for before, line in itertools.pairwise(response):
+                    if before.split() == [b"event:", b"data"]:
+                        received.append(line.decode().removeprefix("data:").strip())
+
+        self.clients.submit(read, connection.getresponse())
+        return received
+
+    def test_live_readers_get_each_append_before_and_after_the_release(self):
+        a, b, c = hosts = self.start(names="abc")
+        stream, tokens = f"/v1/stream/{self.key}", []
+
+        def append_through_all():
+            for host in hosts:
+                tokens.append(f"{len(tokens)},")
+                self.call(host, "POST", stream, tokens[-1], TEXT)
+                self.assertEqual({self.call(each, "GET", stream).body.decode() for each in hosts}, {"".join(tokens)})
+                self.wait(lambda: all("".join(each) == "".join(tokens) for each in readers), f"all readers have {tokens}")
+
+        self.drain(a)
+        self.call(c, "PUT", stream, "", TEXT)
+        readers = [self.follow(host, stream) for host in (b, c)]
+        first = self.begin(c, "first")
+        self.join(a)
+        readers += [self.follow(host, stream) for host in hosts]
+        append_through_all()
+        self.gates["first"].set()
+        self.assert_answer(first, b, 1)
+        append_through_all()
+
+    def test_a_reader_that_renews_a_stream_does_not_fail_the_only_writer(self):
+        a, b = self.start()
+        self.call(b, "PUT", f"/v1/stream/{self.key}", "x", TEXT | {"Stream-TTL": "10"})
+        first = self.begin(b, "first")
+        self.drain(a)
+        time.sleep(1.5)  # a read renews the stream only when a part of its lifetime is over
+        self.call(b, "GET", f"/v1/stream/{self.key}")
+        self.assert_only_ran("first at a")
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+
+    def test_a_repeating_message_to_another_key_does_not_fail_the_only_writer(self):
+        a, b = self.start()
+        order = self.begin(b, "order")
+        self.call(a, "POST", f"/v1/send/{self.key_of('b')}/", "tick", self.run_of("order").chain | {"Ringside-Every": "1s"})
+        self.gates["order"].set()
+        self.assert_answer(order, a, 1)
+        first = self.begin(b, "first")
+        self.drain(a)
+        time.sleep(2)  # the message becomes due
+        self.gates["first"].set()
+        self.assert_answer(first, a, 2)
+        before = len(self.runs)
+        self.wait(lambda: len(self.runs) >= before + 2, "the message goes on repeating")
+
+    def test_the_wait_shows_in_the_slow_keys_and_in_server_timing(self):
+        a, b = self.start("--observability-server-timing", "true")
+        self.begin(b, "first")
+        self.drain(a)
+        second = self.queue(b, "second", at=b)
+        least = 900 * QUIET  # milliseconds
+        for host in (a, b):
+            self.assertCountEqual([(each["node"], each["step"]) for each in activity(host, self.key)["requests"]], [("a", "app"), ("b", "turn")])
+        slow = json.loads(cli(b, "top", "--times", "1", "--every", "100ms", "-o", "json")[1])["slow_keys"]
+        self.assertEqual([(each["key"], each["node"], each["waiting"]) for each in slow if each["longest_wait_ms"] > least], [(self.key, "b", 1)])
+        self.gates["first"].set()
+        self.assertGreater(steps_of(second.result(WAIT_SECONDS))["turn"], least)
+        self.assertEqual(metric(b, "ringside_turn_waiting"), 0)
+
+    def test_requests_count_in_the_queue_of_their_key(self):
+        a, b = self.start("--forward-queue-per-key", "1")
+        self.begin(a, "first")
+        self.drain(a)
+        self.queue(b, "second", at=b)
+        more = [self.post(b, "more") for _ in range(2)]  # each of the two workers has one place
+        self.assertEqual(next(concurrent.futures.as_completed(more, WAIT_SECONDS)).result()["Ringside-Error"], "key_queue_full")
+
+
+class ConfirmedChanges(MoveTest):
+    def test_a_read_shows_the_write_of_a_former_owner_that_has_stood_still(self):
+        a, b = self.start()
+        self.assert_answer(self.post(b, "first"), a, 1)
+        second = self.begin(b, "second")
+        self.drain(a)
+        self.assert_value(1)
+        a.daemon.kill(signal.SIGSTOP)
+        time.sleep(0.6)  # a question of b fails, but nobody is suspected
+        a.daemon.kill(signal.SIGCONT)
+        self.assert_only_ran("first at a", "second at a")
+        self.assert_value(1)
+        self.gates["second"].set()
+        self.assert_answer(second, a, 2)
+        self.assert_value(2)
+        self.assert_answer(self.post(b, "look", {"X-Look": "1"}), b, 2)
+
+    @pytest.mark.nightly
+    def test_the_changes_of_a_turn_of_66_s_are_seen_after_a_join(self):
+        a, b = self.start("--forward-timeout", "5m")
+        stream = f"/v1/stream/{self.key}"
+        self.drain(a)
+        self.call(b, "PUT", stream, "", TEXT)
+        first = self.begin(b, "first")
+        self.join(a)
+        for tokens in range(1, 67):
+            time.sleep(1)
+            self.call(b, "POST", stream, "x", TEXT)
+            self.assertEqual(len(self.call(a, "GET", stream).body), tokens)
+        self.gates["first"].set()
+        self.assert_answer(first, b, 1)
+        self.assert_value(1)
+
+
+class KeysThatStay(MoveTest):
+    def check_no_turn_is_cut(self, drain):
+        """Three clients keep the key busy, so that it is never idle."""
+        timeout = 6
+        a, b = self.start("--drain-timeout", f"{timeout}s", stay=True)
+        answers = []
+
+        def keep_busy():
+            while not any(run.host == "b" for run in self.runs):
+                answers.append(self.post(b, "step", {"X-Seconds": "0.4"}).result())
+
+        clients = [self.clients.submit(keep_busy) for _ in range(3)]
+        self.wait(lambda: answers, "the key stays")
+        began = time.monotonic()
+        drain(a)
+        for client in clients:
+            client.result(WAIT_SECONDS)
+        self.assertEqual([answer.body for answer in answers if answer.status != 200], [])
+        self.assertCountEqual([int(answer.body) for answer in answers], range(1, len(self.runs) + 1))
+        self.assertEqual([(run, later) for run, later in itertools.pairwise(self.runs) if later.began < run.ended], [])
+        self.assertGreater(next(run.began for run in self.runs if run.host == "b") - began, timeout / 2 - 0.1)
+
+    def test_a_drain_ends_between_two_turns(self):
+        self.check_no_turn_is_cut(self.drain)
+
+    def test_a_stop_ends_between_two_turns(self):
+        self.check_no_turn_is_cut(lambda host: host.daemon.kill(signal.SIGTERM))
