@@ -397,9 +397,9 @@ paths:
       tags: [streams]
       summary: Append to a stream, or close it
       description: >-
-        Answered once the data is stored. The Content-Type must be that of the stream. An append takes no turn, and raises
-        the key's version. If the owner dies, an append with a producer or an Idempotency-Key goes to the next owner, and
-        counts once. Any other append that was in flight gets an error with `executed: maybe`. The 409 for a gap in
+        Answered once the data is stored. The Content-Type must be that of the stream. An append takes no turn, and leaves
+        the version of the key's value alone. If the owner dies, the append goes to the next owner, and
+        counts once. The 409 for a gap in
         Producer-Seq has Producer-Expected-Seq and Producer-Received-Seq. The 409 of a closed stream has Stream-Closed.
         The 403 `stale_producer` has the current Producer-Epoch.
       parameters:

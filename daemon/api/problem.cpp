@@ -96,7 +96,8 @@ constexpr CodeRow table[] = {
      "Send it again in a moment; if it lasts, check the database that state.store names and the log "
      "of this node.",
      no, 1},
-    {Code::state_unconfirmed, "state_unconfirmed", 503, "The store failed before it confirmed the change",
+    {Code::state_unconfirmed, "state_unconfirmed", 503,
+     "The store or the key's owner has not confirmed the change",
      "Read the state once the store answers, because the change may still be stored; repeat the "
      "request if the app may run it twice.",
      maybe, 1},

@@ -20,7 +20,7 @@ std::string state_keys(const std::vector<store::Listed>& listed, std::string_vie
   for (const auto& [key, row, changed] : listed) {
     Json& each = keys.emplace_back();
     put_key(each, key);
-    each["version"] = keys::to_string(row.version);
+    each["version"] = keys::to_string(row.value_version);
     each["bytes"] = row.value ? row.value->bytes().size() : 0;
     each["changed"] = rfc3339(changed);
     if (row.value && !row.value->type().empty()) each["type"] = row.value->type();

@@ -407,6 +407,9 @@ inline constexpr auto store_crowded = 10s;            // how long the further wr
 inline constexpr std::size_t response_ids = 200'000;  // most ids of stored responses in memory, per key
 inline constexpr std::size_t response_ids_read = 32;  // most such ids that are read together with a key's row
 inline constexpr std::size_t response_listings = 16;  // most listings of such ids that wait for one server
+// A key's row has the records of so many calls, for so long (keys/calls.hpp). The time exceeds that of a failover.
+inline constexpr std::size_t recent_calls = 256;
+inline constexpr auto recent_call_time = 60s;
 // A stored response counts towards state.answers_per_key with its size, its key, and this many bytes.
 inline constexpr std::size_t response_overhead_bytes = 256;
 inline constexpr std::size_t response_groups = 32;  // a key sums up its responses in fewer groups, by expiry

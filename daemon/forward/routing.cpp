@@ -103,7 +103,7 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
     return try_owner(now, cluster);
   if (differs && subject_.hops > 0) {
     if (owned_lately(now, cluster)) return substitute();
-    // not_owner makes the entry node route and send again, which is unsafe if the request may have run.
+    // If the request may have run, not_owner would cost its sender a repeat. So this node tries on.
     if (!executed_maybe_) return give_up(Failure::not_owner);
   }
   if (subject_.pinned || (local_ && !policy_.asks_app_again)) return give_up(Failure::unreachable);

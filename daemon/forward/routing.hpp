@@ -14,6 +14,7 @@
 // - A node that receives a request for a key of another member passes it on while hops are left. At the hop
 //   limit it answers not_owner, and the entry looks the owner up again. A node that owned the key a moment
 //   ago (PastRings) serves the request instead, because the members do not agree yet.
+//   If the request may have run before not_owner, its sender gets Outcome::maybe_executed, and counts a repeat.
 // - If the owner refuses a request because its ring differs, the entry retries it for `ring_wait`. Any other
 //   node returns not_owner to the entry at once, unless an earlier attempt may have run.
 // - A sticky request (of a session) goes to one member. Once that member refuses, it is routed by its key.

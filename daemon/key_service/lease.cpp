@@ -143,7 +143,6 @@ void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& see
   transaction_.key = key;
   transaction_.is_delivery = is_delivery;
   transaction_.seen = seen;
-  transaction_.seen.given.fill(seen.version);
   transaction_.base = seen.outbox;
   transaction_.base_streams = seen.streams;
   with_ledger([this](Ledger& ledger) { ledger.open(ticket_, transaction_); });

@@ -23,6 +23,7 @@ class Leases final : net::Flushable {
     alone_since_ = alone_since;
   }
   void ring_changed();  // notifies the waiting leases, oldest first
+  [[nodiscard]] CallSlots& call_slots() { return call_slots_; }
 
  private:
   friend class Lease;
@@ -40,6 +41,7 @@ class Leases final : net::Flushable {
   ring::TenurePtr tenure_ = std::make_shared<const ring::Tenure>();
   std::int64_t alone_since_ = 0;
   boost::unordered_flat_map<std::uint64_t, Lease*> waiting_;  // by AccessId
+  CallSlots call_slots_;
 };
 
 // Holds one access to a key at a time (keys/access.hpp): the wait for the turn, the turn, and the commit.

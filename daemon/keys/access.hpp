@@ -2,7 +2,6 @@
 // for its key's turn, and ends with the commit result of its response.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -12,6 +11,7 @@
 #include "daemon/base/hex.hpp"
 #include "daemon/base/ids.hpp"
 #include "daemon/base/time.hpp"
+#include "daemon/keys/calls.hpp"
 #include "daemon/keys/outbox.hpp"
 #include "daemon/keys/stream.hpp"
 
@@ -51,18 +51,18 @@ struct Access {
 
 // The state that a request sees.
 struct Seen {
-  Version version;
+  Version version;  // Row::value_version
   ValuePtr value;
   WallTime alarm{};              // when the key's alarm is due (Row::alarm); WallTime{}: no alarm
   bool unchecked = false;        // served from memory without the required read: the store is unavailable
   StoredResponsePtr response{};  // the stored response of an earlier run; the request must not run again
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
   bool joins_turn = false;       // the request shares a turn that another one has already
+  bool has_row = false;          // the key has had a change of any kind
   OutboxPtr outbox{};            // Row::outbox
-  // For a call in a turn: earlier versions that the app was given. The commit checks that their value is the same.
-  std::array<Version, 2> given{};
-  StreamsPtr streams{};     // Row::streams
-  ResponseUse responses{};  // set only for a request with an Idempotency-Key
+  ValuePtr calls{};              // Row::calls
+  StreamsPtr streams{};          // Row::streams
+  ResponseUse responses{};       // set only for a request with an Idempotency-Key
 
   [[nodiscard]] bool has_message(RepeatId id) const {
     return id == alarm_id(alarm) || find_message(outbox, id);
@@ -70,20 +70,21 @@ struct Seen {
 };
 
 // A request's change to its key. A stale change is refused. What makes it stale depends on what it sets:
-// - The value: the key's version differs from `over`. `over` is ignored for the other kinds of change, and
-//   for a deletion after the request's own erasure.
+// - The value, if `is_conditional`: the value has changed while the request ran, or another member has changed
+//   the key. A deletion after the request's own erasure is not stale.
 // - The lifetime, but no value: an unrelated request has changed the value while this request ran.
 // - Only messages, the alarm or the stored response: another member has changed the key while this request ran.
 // - The removal of a message: it has been delivered, cancelled or replaced meanwhile. The request's own
 //   erasure of the message does not count.
 // - Messages of a read in a shared turn: other requests have filled the outbox meanwhile.
 // - Changes of streams: one of them no longer applies. Other appends are no obstacle.
+// - A `call`: it is no longer fresh.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged
   // Time until the value expires; 0: never. nullopt: the expiry is unchanged, or removed if `value` is set.
   std::optional<Millis> lifetime{};
-  std::optional<Version> over{};    // the change applies only if the key still has this version
+  bool is_conditional = false;      // `value` depends on the value that the request has seen
   std::optional<WallTime> alarm{};  // new alarm time; WallTime{} removes the alarm; nullopt: unchanged
   StoredResponsePtr response{};     // the response to store for repeats; null: repeats run again
   RepeatId
@@ -96,6 +97,8 @@ struct Change {
   std::vector<MessageChange> messages{};
   std::vector<StreamChange> streams{};
   StreamsPtr* streams_after = nullptr;  // if set, commit() puts the result of `streams` there
+  OwnCallId
+      call{};  // is recorded in Row::calls: as voided, unless the change has a value, an alarm, messages or streams
 };
 
 enum class Begun : std::uint8_t {
@@ -138,7 +141,7 @@ struct Moved {  // like Begun::moved
 struct Settled {  // reports the result of a commit that waited for the store; the access has ended
   AccessId id;
   CommitResult result;
-  Version version{};    // the version that the access created or saw
+  Version version{};    // the Row::version that the access created or saw
   std::string cause{};  // with `dropped` or `late`: why the row failed; empty: the whole store failed
 };
 using Event = std::variant<Runs, Refused, Moved, Settled>;

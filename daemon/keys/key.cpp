@@ -1,6 +1,7 @@
 #include "daemon/keys/key.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "daemon/base/assert.hpp"
@@ -12,6 +13,25 @@ std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list, Wal
   auto ids = std::make_unique<ResponseIds>(Version());
   ids->add_stored(Version(), {list, now});
   return ids;
+}
+
+// `row` has the version and the streams of the change, and still the former outbox.
+std::optional<CallResult> result_of_call(const Change& change, const Row& row) {
+  if (change.value) return CallResult{row.version.number, std::ssize(messages_of(row.outbox))};
+  if (!change.messages.empty()) {
+    const auto& message = change.messages.front().message;
+    const RepeatId id = message ? message->id : RepeatId();
+    return CallResult{static_cast<std::int64_t>(id.high), static_cast<std::int64_t>(id.low)};
+  }
+  if (!change.streams.empty()) {
+    const StreamPtr stream = find_stream(row.streams, change.streams.front().name);
+    return stream ? CallResult{stream->offset_id(), stream->length} : CallResult();
+  }
+  return change.alarm ? std::optional(CallResult()) : std::nullopt;
+}
+
+bool repeats_call(const Change& change, const Row& row) {
+  return change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh;
 }
 
 }  // namespace
@@ -78,8 +98,10 @@ bool Key::is_valid_for(const Access& access, const Settings& settings) const {
 }
 
 void Key::run(TurnQueue::Waiting& access, Now now, Seen& seen) {
-  seen = {row.version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
+  seen = {row.value_version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
+  seen.has_row = row.version != Version();
   seen.outbox = row.outbox;
+  seen.calls = row.calls;
   seen.streams = row.streams;
   if (responses && access.repeat && !access.is_message)
     seen.responses = responses->use(name.size(), now.wall);
@@ -147,7 +169,7 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
   } else if (change != nullptr && (!has_all_removed(cancellable, change->messages) ||
                                    (run.may_share && !has_room(row.outbox, change->messages)) ||
-                                   !apply_to_streams(*change, now.wall))) {
+                                   repeats_call(*change, row) || !apply_to_streams(*change, now.wall))) {
     committed = Committed::changed;
   } else if (change != nullptr) {
     apply(*change, run, now, context);
@@ -179,6 +201,8 @@ void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
   if (!has_unstored()) traffic->writes.stored_outbox = row.outbox;
   row.version = row.version.next(context.rng);
   row.value = row.value_at(now.wall - tombstone_time);  // a sweep may have removed it from the store
+  if (change.call) row.calls = with_call(row.calls, change.call, result_of_call(change, row));
+  if (row.calls) row.calls = without_old_calls(row.calls, now.wall);
   if (change.erases) {
     traffic->queue.note_erasure(change.callers, row.outbox);
     traffic->repeats.erase(row.version);
@@ -194,6 +218,7 @@ void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
   }
   if (change.value) {
     row.value = *change.value;
+    row.value_version = row.version;
     row.expires = {};
     if (row.value == nullptr) row.alarm = {};
   }

@@ -17,9 +17,9 @@
 
 namespace ringside::keys {
 
-// Identifies one value of one key, as in `17-a3f9c1`: the key's change count and 24 random bits. The random
-// bits keep versions distinct when two members change the same value. Stored as one number.
-// 0: the key has never had a value.
+// Identifies one state of one key's row, as in `17-a3f9c1`: the row's change count and 24 random bits. The random
+// bits keep versions distinct when two members change the same row. Stored as one number.
+// 0: the key has no row.
 struct Version {
   static constexpr int random_bits = 24;
 
@@ -81,7 +81,7 @@ inline constexpr auto tombstone_time = std::chrono::hours(24);
 using Generation = std::int64_t;
 
 struct Row {
-  Version version;
+  Version version;  // each change raises it, so it fences writers
   ValuePtr value;
   WallTime expires{};      // when the value expires or was deleted; the epoch: never
   WallTime alarm{};        // when the app gets an alarm request for the key; the epoch: never
@@ -89,6 +89,9 @@ struct Row {
   OutboxPtr outbox{};      // the other messages of the key
   StreamsPtr streams{};
   Generation generation = 0;  // of the store when the row was read, or found missing. A change keeps it
+  // The `version` that has last set or deleted the value; 0: none has. Apps see only this one (decisions/0106).
+  Version value_version{};
+  ValuePtr calls{};  // the recent calls that other members have forwarded (calls.hpp); null: none
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;

@@ -34,14 +34,6 @@ bool has_settings(const Stream& stream, const StreamChange& change) {
          stream.lifetime == change.lifetime && (stream.lifetime || stream.expires == change.expires);
 }
 
-void note_producer(std::string& producers, const Producer& producer) {
-  const std::string start = "\n" + producer.id + " ";
-  if (const auto at = producers.find(start); at != producers.npos)
-    producers.erase(at, producers.find('\n', at + 1) - at);
-  producers += start + std::to_string(producer.epoch) + " " + std::to_string(producer.seq);
-  while (producers.size() > limits::stream_producers_bytes) producers.erase(0, producers.find('\n', 1));
-}
-
 // Removes the first number from a text such as " 12 34", and returns it.
 std::int64_t take_listed_number(std::string_view& text) {
   take_prefix(text, " ");
@@ -79,6 +71,14 @@ void intrusive_ptr_add_ref(const Streams* streams) {
 }
 void intrusive_ptr_release(const Streams* streams) {
   boost::sp_adl_block::intrusive_ptr_release(streams);
+}
+
+void note_producer(std::string& producers, const Producer& producer) {
+  const std::string start = "\n" + producer.id + " ";
+  if (const auto at = producers.find(start); at != producers.npos)
+    producers.erase(at, producers.find('\n', at + 1) - at);
+  producers += start + std::to_string(producer.epoch) + " " + std::to_string(producer.seq);
+  while (producers.size() > limits::stream_producers_bytes) producers.erase(0, producers.find('\n', 1));
 }
 
 std::optional<Producer> Stream::producer(const std::string& producer_id) const {

@@ -55,6 +55,7 @@ struct Stream {
 };
 using StreamPtr = std::shared_ptr<const Stream>;
 
+void note_producer(std::string& producers, const Producer&);          // updates Stream::producers
 [[nodiscard]] std::string media_type(std::string_view content_type);  // in lower case, without parameters
 // Whether a reader would find no difference. Either may be null.
 [[nodiscard]] bool have_same_content(const StreamPtr&, const StreamPtr&);

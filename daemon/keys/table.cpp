@@ -8,7 +8,8 @@
 namespace ringside::keys {
 namespace {
 
-constexpr std::size_t record_overhead = 256;  // bytes in addition to key and value: Key, Value and Slot
+constexpr std::size_t record_overhead = 272;  // bytes in addition to key and value: Key, Value and Slot
+constexpr std::size_t calls_overhead = 32;    // the same for Row::calls
 constexpr std::size_t spare_traffic = 64;
 constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
@@ -53,6 +54,7 @@ void Table::rest(Key& key) {
   const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
                            (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
                            (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
+                           (key.row.calls ? calls_overhead + key.row.calls->bytes().size() : 0) +
                            (key.row.outbox ? key.row.outbox->bytes : 0) +
                            (key.row.streams ? key.row.streams->bytes : 0);
   bytes_ += size - key.bytes;

@@ -16,7 +16,7 @@ bool TurnQueue::Running::comes_too_late(const Change& change, Version latest) co
   if (has_erased() && change.value == ValuePtr()) return false;
   if (!change.value && change.lifetime) return changed > Changed::by_own_call;
   if (!change.value) return changed == Changed::elsewhere;  // another member may have stored a response
-  return change.over && *change.over != latest && (*change.over != saw || changed != Changed::no);
+  return change.is_conditional && changed != Changed::no && saw != latest;
 }
 
 bool TurnQueue::Count::have_room(bool shares, const Settings& settings) const {

@@ -12,7 +12,7 @@ namespace ringside::keys {
 void Transaction::refresh(const Row& row, WallTime now) {
   if (!change || !change->alarm) seen.alarm = row.alarm;
   if (!change || !change->value)
-    std::tie(seen.version, seen.value) = std::pair(row.version, row.value_at(now));
+    std::tie(seen.version, seen.value) = std::pair(row.value_version, row.value_at(now));
   if (std::exchange(base, row.outbox) != row.outbox)
     seen.outbox = change ? Outbox::with(base, change->messages, now) : base;
   // If a change of the turn no longer applies, its commit will fail.
@@ -43,7 +43,7 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   if (call->value) {
     all.value = seen.value = *call->value;
     all.lifetime = call->lifetime;
-    seen.given.fill({++seen.version.number});
+    ++seen.version.number;
     if (seen.value == nullptr && !call->alarm)
       call->alarm = WallTime{};  // a later PUT must not keep the alarm
   }

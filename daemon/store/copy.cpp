@@ -22,9 +22,9 @@ struct TableColumns {
 const std::vector<TableColumns>& copied_tables() {
   static const std::vector<TableColumns> all{
       {"ringside_state",
-       {"version", "was", "expires", "changed", "alarm", "next_message", "streams_until"},
+       {"version", "was", "expires", "changed", "alarm", "next_message", "streams_until", "value_version"},
        {"type"},
-       {"value", "alarm_trace"}},
+       {"value", "alarm_trace", "calls"}},
       {"ringside_answers", {"expires"}, {"id"}, {"answer"}},
       {"ringside_messages",
        {"number", "due", "every", "failures", "failing_since"},

@@ -52,8 +52,12 @@ class ResultRow {
 };
 using OnRow = std::function<void(const ResultRow&)>;
 
-keys::Row row_of(const ResultRow&);        // reads key, version, value, type, expires, alarm
-keys::Row whole_row_of(const ResultRow&);  // the same, alarm_trace, next_message, streams_until
+inline const std::string row_column_names = "key, version, value, type, expires, alarm, value_version";
+inline const std::string whole_row_column_names =
+    row_column_names + ", alarm_trace, next_message, streams_until, calls";
+inline constexpr int row_columns = 7, whole_row_columns = 11;
+keys::Row row_of(const ResultRow&);        // reads row_column_names
+keys::Row whole_row_of(const ResultRow&);  // reads whole_row_column_names
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
 
@@ -61,8 +65,8 @@ void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size
 void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
 
 // A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm, slice,
-// alarm_trace, next_message, streams_until.
-inline constexpr std::size_t columns = 12;
+// alarm_trace, next_message, streams_until, value_version, calls.
+inline constexpr std::size_t columns = 14;
 std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
 
 // The statements of both engines name these columns of ringside_messages, in this order.

@@ -262,11 +262,9 @@ class Postgres final : public SqlStore {
   }
 
   void send_read(const KeyArrays& wanted) {
-    connection().send_prepared(
-        "SELECT key, version, value, type, expires, alarm, alarm_trace, next_message, streams_until, was "
-        "FROM ringside_state WHERE " +
-            in_slices() + "key = ANY($2)",
-        PgParameters::of(wanted.slices, wanted.texts));
+    connection().send_prepared("SELECT " + whole_row_column_names + ", was FROM ringside_state WHERE " +
+                                   in_slices() + "key = ANY($2)",
+                               PgParameters::of(wanted.slices, wanted.texts));
   }
   // The session has learned its generation before the read, so no row is older than its generation says.
   std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) const {
@@ -312,7 +310,7 @@ class Postgres final : public SqlStore {
     const PgRows& rows = results->front();
     std::set<std::string_view> inserted;  // see insert_text()
     for (int i = 0; i < rows.size(); ++i)
-      if (rows.number(i, 9) != 0) inserted.insert(rows.text(i, 0));
+      if (rows.number(i, whole_row_columns) != 0) inserted.insert(rows.text(i, 0));
     std::vector<Written> found;
     auto whole = add_parts(keys, rows_in(rows, wanted));
     if (!whole) return std::move(whole).error();
@@ -470,13 +468,14 @@ class Postgres final : public SqlStore {
   // The CASE keeps an append from writing a large value again, as PostgreSQL then reuses its TOAST rows.
   [[nodiscard]] std::string insert_text(const std::string& rows) const {
     return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, "
-           "alarm_trace, next_message, streams_until) " +
+           "alarm_trace, next_message, streams_until, value_version, calls) " +
            rows + on_conflict("key") +
            R"(version = excluded.version, was = 0, type = excluded.type, streams_until = excluded.streams_until,
               value = CASE WHEN excluded.streams_until > 0 AND excluded.value = ringside_state.value
                            THEN ringside_state.value ELSE excluded.value END,
               expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
-              alarm_trace = excluded.alarm_trace, next_message = excluded.next_message
+              alarm_trace = excluded.alarm_trace, next_message = excluded.next_message,
+              value_version = excluded.value_version, calls = excluded.calls
               WHERE ringside_state.version = excluded.was RETURNING key, was)";
   }
   [[nodiscard]] std::string replace_answer() const {

@@ -25,7 +25,8 @@ std::vector<Part> all_parts(const ColumnTypes& types) {
                 "alarm bigint NOT NULL DEFAULT 0, alarm_trace " +
                 types.bytes +
                 ", next_message bigint NOT NULL DEFAULT 0, streams_until bigint NOT NULL DEFAULT 0, "
-                "PRIMARY KEY (key)"),
+                "value_version bigint NOT NULL DEFAULT 0, calls " +
+                types.bytes + ", PRIMARY KEY (key)"),
       index("ringside_state_expires", "ringside_state (expires) WHERE expires > 0"),
       index("ringside_state_alarm", "ringside_state (alarm, key) WHERE alarm > 0"),
       index("ringside_state_due", "ringside_state (slice, alarm, key) WHERE alarm > 0"),

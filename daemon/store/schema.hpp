@@ -13,6 +13,8 @@
 //     alarm_trace  bytes  the span that has set the alarm; null: none
 //     next_message  bigint  keys::next_due() of the key's outbox
 //     streams_until bigint  keys::Streams::expires; 0: the key has none
+//     value_version bigint  the `version` that has last set or deleted the value; 0: none has
+//     calls    bytes   the records of recent calls (keys/calls.cpp); null: none
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
 //   ringside_messages  one keys::Message for each row; `request` is described at MessageRows in engines.hpp
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
@@ -31,8 +33,8 @@
 namespace ringside::store {
 
 // Any change of the tables needs two new numbers. A store of another format is refused (decisions/0100).
-inline constexpr int plain_format = 3;
-inline constexpr int distributed_format = 4;  // each primary key includes the slice
+inline constexpr int plain_format = 5;
+inline constexpr int distributed_format = 6;  // each primary key includes the slice
 
 // The generation of a store while copy() fills it for the first time, and after that has failed.
 inline constexpr keys::Generation unfinished = -1;

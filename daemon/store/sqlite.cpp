@@ -104,9 +104,8 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
-    const Statement& query = cached(
-        "SELECT key, version, value, type, expires, alarm, alarm_trace, next_message, streams_until "
-        "FROM ringside_state WHERE key = ?1");
+    static const std::string sql = "SELECT " + whole_row_column_names + " FROM ringside_state WHERE key = ?1";
+    const Statement& query = cached(sql);
     const auto generation = read_generation();  // first, so that no row is older than its generation says
     if (!generation) return generation.error();
     std::vector<Row> rows;
@@ -337,12 +336,13 @@ class File final : public SqlStore, SqliteConnection {
   Answer<Written> write_one(const keys::Write& write, WallTime now) {
     constexpr const char* sql =
         R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, alarm_trace,
-                                       next_message, streams_until)
-           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)
+                                       next_message, streams_until, value_version, calls)
+           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)
            ON CONFLICT (key) DO UPDATE
            SET version = excluded.version, value = excluded.value, alarm_trace = excluded.alarm_trace,
                type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
-               next_message = excluded.next_message, streams_until = excluded.streams_until
+               next_message = excluded.next_message, streams_until = excluded.streams_until,
+               value_version = excluded.value_version, calls = excluded.calls
            WHERE ringside_state.version = excluded.was)";
     const Statement& change = cached(sql);
     if (!change) return failure();

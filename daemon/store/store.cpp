@@ -19,14 +19,17 @@ using keys::Written;
 keys::Row row_of(const ResultRow& row) {
   keys::Row found{.version = {row.number(1)}, .value = nullptr, .expires = row.time(4), .alarm = row.time(5)};
   if (!row.is_null(2)) found.value = keys::Value::make(row.text(2), row.text(3));
+  // Another program may have inserted a value without its version.
+  found.value_version = found.value && row.number(6) == 0 ? found.version : keys::Version{row.number(6)};
   return found;
 }
 
 keys::Row whole_row_of(const ResultRow& row) {
   keys::Row found = row_of(row);
-  if (!row.is_null(6)) found.alarm_trace = keys::Value::make(row.text(6));
-  if (row.number(7) > 0) found.outbox = new keys::Outbox();
-  if (row.number(8) > 0) found.streams = new keys::Streams();
+  if (!row.is_null(7)) found.alarm_trace = keys::Value::make(row.text(7));
+  if (row.number(8) > 0) found.outbox = new keys::Outbox();
+  if (row.number(9) > 0) found.streams = new keys::Streams();
+  if (!row.is_null(10)) found.calls = keys::Value::make(row.text(10));
   return found;
 }
 
@@ -103,7 +106,9 @@ std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_
           keys::slice_of(write.key),
           row.alarm_trace ? Bytes{row.alarm_trace->bytes()} : Bytes{},
           millis(keys::next_due(row.outbox)),
-          millis(streams_until)};
+          millis(streams_until),
+          row.value_version.number,
+          row.calls ? Bytes{row.calls->bytes()} : Bytes{}};
 }
 
 Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,
@@ -162,7 +167,7 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
 
 Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
                                            WallTime now) {
-  constexpr const char* sql = R"(SELECT key, version, value, type, expires, alarm, changed FROM ringside_state
+  const std::string sql = "SELECT " + row_column_names + R"(, changed FROM ringside_state
          WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
            AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)) OR next_message > 0 OR streams_until > 0)
          ORDER BY key LIMIT $6)";
@@ -170,8 +175,9 @@ Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_
   const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
   std::vector<Listed> found;
   auto done =
-      select(sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most},
-             [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row_of(row), row.time(6)}); });
+      select(sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most}, [&](const ResultRow& row) {
+        found.push_back({key_of(row.text(0)), row_of(row), row.time(row_columns)});
+      });
   if (!done) return std::move(done).error();
   return found;
 }

@@ -47,7 +47,7 @@ class Core:
                          (self.b, "POST", "/a%20b/c?d=e&f", body, "image/png", answer.json()["id"]))
         self.assertEqual([name for name in ("Authorization", "Cookie", "X-Own", *list(FORGED)[1:]) if name in got.headers], [])
 
-    def test_a_message_of_a_turn_names_its_sender_and_raises_both_versions(self):
+    def test_a_message_of_a_turn_names_its_sender_and_leaves_both_etags_alone(self):
         for host in (self.a, self.b):
             hold = Hold(self, after=lambda _: 200)
             key, receiver = self.key(self.a), self.key(host, hold)
@@ -56,10 +56,10 @@ class Core:
             got = hold.arrived()
             self.assertEqual((got.host, got.id, got.headers["Ringside-Sender"]), (host, message, key))
             self.assertEqual([self.listed(key, "id"), self.listed(key, "receiver"), self.listed(receiver)], [[message], [receiver], []])
-            self.assertNotEqual(state(self.a, key)["ETag"], tags[0])
+            self.assertEqual(state(self.a, key)["ETag"], tags[0])
             hold.release()
             self.wait_states(key)
-            self.assertNotEqual(state(self.a, receiver)["ETag"], tags[1])
+            self.assertEqual(state(self.a, receiver)["ETag"], tags[1])
 
     def test_a_refused_message_is_dead_blocks_nothing_and_is_out_of_order_when_retried(self):
         for status, to_itself in ((400, False), (302, False), (409, True)):

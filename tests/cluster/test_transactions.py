@@ -313,7 +313,7 @@ class Calls(Core, SharedMembers):
             hold.release()
             self.wait_states(key)
             self.sent(send(self.a, key, b"", Ringside_Delay="1h", Ringside_Name="outside"))
-            self.assertNotEqual(state(self.a, key)["ETag"], shown)
+            self.assertEqual(state(self.a, key)["ETag"], shown)
             self.sent(request.send(key, b"", Ringside_Delay="1h", Ringside_Name="inside"))
             return (200, {"Ringside-State": "new"}) if by_field else self.assertEqual(request.state("PUT", b"new", If_Match=shown).status, 202)
 

@@ -22,6 +22,7 @@ class Judge {
     for (const auto& [name, key] : keys_) {
       check_effects(key);
       check_linearizable(key);
+      check_etags(key);
       check_turns(key);
       check_single_runs(key);
       check_message_order(key);
@@ -34,6 +35,7 @@ class Judge {
     for (const Call& call : history_.calls) {
       check_served(call);
       check_error(call);
+      check_own_call(call);
     }
   }
 
@@ -117,6 +119,19 @@ class Judge {
       // A write cannot get here: a later value has seen it, and so was returned after it had begun.
       const Run& missed = *key.commits.at(position);
       report_outdated(history_, *call, {missed.span.begin, outdated_since}, missed.host, name_of(missed));
+    }
+  }
+
+  // No two runs write the same value, so each value has one ETag, and each ETag one value.
+  void check_etags(const Key& key) {
+    std::map<std::string, std::string> etags, values;
+    for (const Call* call : key.calls) {
+      const std::string etag = call->response.field("etag"), &value = call->response.body;
+      if (!call->response.is_success() || etag.empty()) continue;
+      if (etags.emplace(value, etag).first->second != etag)
+        report("wrong_etag", *call, " has a second ETag for the value " + value);
+      if (values.emplace(etag, value).first->second != value)
+        report("wrong_etag", *call, " has a second value for the ETag " + etag);
     }
   }
 
@@ -204,28 +219,52 @@ class Judge {
     if (setter != nullptr && has_settled_) report("lost_alarm", *setter, " has set an alarm that never came");
   }
 
-  // A record is "r" and a run, or "p" and the producer's number.
+  // A record is "r" and a run, "a" and the number of a plain append, or "p" and the producer's number.
   void check_stream(const std::string& name, const History::Stream& stream) {
     const auto broken = [&](const char* check, const std::string& text) {
       history_.violations.push_back({check, name, Plan::load_ends, text});
     };
     std::vector<Id> appended, committed;
     std::size_t produced = 0;
+    std::multiset<Id> plain;
     for (std::string_view rest = *stream.contents; !rest.empty();) {
       std::string_view record = take_until(rest, ';');
       if (take_prefix(record, "r"))
         appended.push_back(id_in(record));
+      else if (take_prefix(record, "a"))
+        plain.insert(id_in(record));
       else if (!take_prefix(record, "p") || id_in(record) != produced++)
         return broken("wrong_stream", "the producer's records are not 0, 1, 2 and so on");
     }
     if (!stream.contents->ends_with(';')) broken("reader_missed_data", "the last record is cut off");
     if (produced < stream.produced) broken("wrong_stream", "a confirmed append is missing");
+    for (Id number = 0; const Call* append : stream.plain) {
+      const std::size_t count = plain.count(number++);
+      if (count > 1 || (count == 0 ? append->response.is_success() : append->had_no_effect()))
+        report("wrong_stream", *append, " is stored " + std::to_string(count) + " times");
+    }
     for (const Run* run : keys_[name].commits)
       if (operation_of(*run).script.appends) committed.push_back(run->id);
     if (appended != committed)
       broken("wrong_stream", "the appends of turns are not those of the committed turns");
     for (const std::string& read : stream.read)
       if (read != *stream.contents) broken("reader_missed_data", "a reader's text differs from the stream");
+  }
+
+  // A call that ringside answers itself needs no app, and survives the kill of any member but its entry.
+  void check_own_call(const Call& call) {
+    const auto has = [&](const char* path) { return call.request.find(path) != std::string::npos; };
+    if (!call.has_failed() ||
+        !(has(" /v1/state/") || has(" /v1/send/") || has(" /v1/stream/") || has(" /v1/messages/")))
+      return;
+    if (call.response.field("ringside-error") == "app_error") report("wrong_error", call, " blames the app");
+    const auto excuses = [&](const Fault& fault) {
+      return !fault.is_planned() && (fault.kind != Fault::Kind::kill || fault.hits(call.entry));
+    };
+    // check_served() judges calls without a failure. The turn of an app's call may be lost with its own entry.
+    if (call.client_left || call.may_fail || call.caller != 0 || !history_.has_failure(call.span)) return;
+    if (!history_.has_fault(call.span, excuses))
+      report("own_call_failed", call, ": " + call.response.outcome() + " " + call.response.body);
   }
 
   // Trouble with the store has errors of its own, and they come soon.

@@ -61,6 +61,7 @@ void Clients::meet_faults() {
       begin_at(fault.at - 500ms, 4, &Clients::span_move);
       if (fault.lasts < Plan::load_ends - fault.at) begin_at(fault.at + fault.lasts, 4, &Clients::span_move);
     }
+    if (plan_.has(Work::state_calls)) begin_at(fault.at - calls_lead(), 3, &Clients::keep_calling);
     follows_failure |= !fault.is_planned();
     if (follows_failure) continue;  // the remaining stories check only what a planned change promises
     if (plan_.has(Work::stay) || plan_.has(Work::learn))
@@ -77,6 +78,7 @@ void Clients::make_load() {
     call({key}, {"PUT", "/v1/stream/" + key, {{"content-type", "text/plain"}}});
     history_.streams[key];
     start([this, key] { produce(key); });
+    start([this, key] { append_plainly(key); });
     for (int i = 0; i < 2; ++i) readers_.push_back(&spawn([this, key] { follow(key); }));
   }
 
@@ -259,10 +261,16 @@ const Call& Clients::read_state(const std::string& key) {
 
 // A change from outside would void a running turn, so the PUT has keys of its own.
 void Clients::read_and_put(const std::string& key_with_turns) {
-  const bool puts = rng_.chance(1, 2);
-  const std::string key = puts ? "put-" + key_with_turns : key_with_turns, target = "/v1/state/" + key;
+  if (rng_.chance(1, 2))
+    put_after_read("put-" + key_with_turns);
+  else
+    read_state(key_with_turns);
+}
+
+void Clients::put_after_read(const std::string& key) {
+  const std::string target = "/v1/state/" + key;
   const Call& got = read_state(key);
-  if (!puts || got.has_failed()) return;
+  if (got.has_failed()) return;
 
   const Id put = history_.add({Kind::state_put, key}).id;
   Run& run = history_.add(Run{put, "", id_in(got.response.body)});
@@ -300,6 +308,14 @@ bool Clients::append_record(const std::string& key, std::size_t padding) {
   ++confirmed;
   if (rng_.chance(1, 5)) call({key}, append);
   return true;
+}
+
+// These appends have no producer, and the client repeats none.
+void Clients::append_plainly(const std::string& key) {
+  for (auto& appends = history_.streams[key].plain; now() < Plan::load_ends; sleep(between(rng_, 0s, 2s))) {
+    const std::string record = "a" + to_string(appends.size()) + ";";
+    appends.push_back(&call({key}, {"POST", "/v1/stream/" + key, {{"content-type", "text/plain"}}, record}));
+  }
 }
 
 void Clients::follow(const std::string& key) {

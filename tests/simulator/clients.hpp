@@ -57,9 +57,11 @@ class Clients {
   void repeat(const std::string& key);
   const Call& read_state(const std::string& key);
   void read_and_put(const std::string& key);
+  void put_after_read(const std::string& key);
   void send_message(const std::string& key);
   void produce(const std::string& key);
   bool append_record(const std::string& key, std::size_t padding);  // false: it is not confirmed
+  void append_plainly(const std::string& key);
   void follow(const std::string& key);
 
   // Stories about where a key is served (stories_of_placement.cpp).
@@ -76,6 +78,10 @@ class Clients {
   void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);
   void expect_unknown(const std::string& key);
   void expect_holder(const std::string& key, const std::string& holder, const std::string& server);
+
+  // Stories about ringside's own calls (stories_of_calls.cpp).
+  void keep_calling(const std::string& key);
+  [[nodiscard]] Duration calls_lead() const;  // how long before a fault that story begins
 
   // Stories about messages (stories_of_messages.cpp).
   void withdraw_message(const std::string& key);

@@ -100,6 +100,7 @@ struct History {
 
   struct Stream {
     std::size_t produced = 0;             // confirmed appends of its producer
+    std::vector<const Call*> plain;       // the appends without a producer, by their number
     std::deque<std::string> read;         // what each reader has got
     std::optional<std::string> contents;  // at the end; missing if the cluster has not healed
   };

@@ -30,6 +30,7 @@ keys::Row write_as_rival(Cluster& cluster, const std::string& key,
   const keys::Row old = cluster.stored_row(key);
   cluster.change_row(key, [&](keys::Write& write) {
     write.row.value = keys::Value::make(std::string(bytes, 'x'));
+    write.row.value_version = write.row.version;
     for (const keys::RepeatId id : answered) write.answers.push_back(keys::erased({id, "", time + 1h}));
   });
   return old;
@@ -179,28 +180,27 @@ void Clients::obstruct_row(const std::string& key) {
 void Clients::contend(const std::string& key) {
   write_as_rival(cluster_, key);
   for (int round = 0; round < 8 && now() < Plan::load_ends; ++round) {
-    const keys::Version before = cluster_.stored_row(key).version;
+    const keys::Version before = cluster_.stored_row(key).value_version;
     const keys::Version named = rng_.chance(1, 4) ? before.next(rng_) : before;
     const Call* first = nullptr;
     const std::string value = "round " + std::to_string(round);
     Thread& client = spawn([&] { first = &call({key}, put_over(key, named, value)); });
     do cluster_.server().await_statement(key, 500ms);
-    while (first == nullptr && cluster_.stored_row(key).version == named && rng_.chance(7, 8));
+    while (first == nullptr && cluster_.stored_row(key).value_version == named && rng_.chance(7, 8));
 
     const bool was_stored = write_as_rival(cluster_, key).value->bytes() == value;
-    const keys::Version latest = cluster_.stored_row(key).version;
+    const keys::Version latest = cluster_.stored_row(key).value_version;
     const bool rejects = was_stored && rng_.chance(1, 2);
     if (rejects) cluster_.server().obstacles[key] = keys::Obstacle::rejected;
     const Call& second = call({.key = key, .may_fail = rejects}, put_over(key, latest, "second"));
-    if (second.response.status == 412 && cluster_.stored_row(key).version == latest)
+    if (second.response.status == 412 && cluster_.stored_row(key).value_version == latest)
       report("outdated_condition", key, "a PUT has named the stored version, and has got 412");
     Scheduler::get().join(client);
     cluster_.server().obstacles.erase(key);
 
-    // After another failure the entry may have repeated the PUT.
     const bool is_refused =
         first->response.status == 412 || first->response.field("ringside-error") == "state_not_stored";
-    if (was_stored && is_refused && !history_.has_failure_of_members(first->span))
+    if (was_stored && is_refused)
       report("refused_request_stored", key, "a PUT was stored, and has got " + first->response.outcome());
   }
 }

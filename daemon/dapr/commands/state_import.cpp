@@ -370,7 +370,8 @@ std::optional<std::vector<keys::Row>> read_versions(store::Store& target, dapr::
                           .value = nullptr,
                           .outbox = row.outbox,
                           .streams = row.streams,
-                          .generation = row.generation});
+                          .generation = row.generation,
+                          .calls = row.calls});
     }
   return is_free ? std::optional(std::move(versions)) : std::nullopt;
 }
@@ -387,12 +388,15 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
       if (document.stamp != 0) document.stamp = rng.next() | 1;
       const dapr::Reminder* const next = document.next_reminder();
       const Millis lifetime = document.lifetime(now);
+      const keys::Version version = was->version.next(rng);
       writes.push_back({.key = key,
-                        .row = {.version = was->version.next(rng),
+                        .row = {.version = version,
                                 .value = keys::Value::make(dapr::encode(document), dapr::document_type),
                                 .expires = lifetime == Millis::zero() ? WallTime{} : now + lifetime,
                                 .alarm = next == nullptr ? WallTime{} : next->due(),
-                                .generation = was->generation},
+                                .generation = was->generation,
+                                .value_version = version,
+                                .calls = was->calls},
                         .was = was->version,
                         .had = was->outbox,
                         .had_streams = was->streams});

@@ -88,7 +88,7 @@ void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
         fault_.reset();
         return (this->*edit)(seen);
       },
-      [this](const RowEdit::End& end) { settled(end); });
+      [this](const RowEdit::End& end) { settled(end); }, {.call = call_id()});
 }
 
 std::optional<keys::Change> ActorStorage::fail(std::string why) {
@@ -116,7 +116,7 @@ void ActorStorage::settled(const RowEdit::End& end) {
       lose_actor();
   }
   if (!end) return refuse(end.error());
-  if (fault_) return reply_error(*fault_);
+  if (fault_ && !row_.earlier()) return reply_error(*fault_);
   const int status = answer_.empty() ? 204 : 200;
   reply_with(status, std::move(answer_));
 }

@@ -105,7 +105,7 @@ std::optional<Document> document_in(const keys::Seen& seen) {
 
 keys::Change change_to(Document document, const std::string& key, const keys::Seen& seen, WallTime now,
                        Rng& rng) {
-  keys::Change change{.value = keys::ValuePtr(), .over = seen.version, .alarm = WallTime{}};
+  keys::Change change{.value = keys::ValuePtr(), .is_conditional = true, .alarm = WallTime{}};
   auto former = reminders_in(seen.outbox);
   for (Reminder& each : document.reminders) {
     const auto body = keys::Value::make(encode({.state = {}, .reminders = {each}}), document_type);

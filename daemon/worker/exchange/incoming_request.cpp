@@ -96,7 +96,7 @@ void IncomingRequest::keep_keys(bool names_key) {
     });
 }
 
-// Only reads of /v1/state are retried: a retried write could overwrite another write made in between.
+// A client must not repeat a change: it could overwrite another one made in between. Members can, by the call's id.
 void IncomingRequest::take_state_call() {
   metadata.of_state = true;
   metadata.repeatable = http::is_safe(http().method);
@@ -192,6 +192,12 @@ bool IncomingRequest::waits_for_events(const Context& context) const {
          (is_read() && !is_limited() && response_time(context) >= limits::timeout_max);
 }
 
+// A malformed change fails everywhere. One that the key's state refuses is voided in the row first.
+bool IncomingRequest::refuses_all_attempts(api::Code code) const {
+  if (!is_changing_call()) return metadata.of_state;
+  return api::row(code).status < 500 && code != api::Code::not_owner && code != api::Code::key_queue_full;
+}
+
 bool IncomingRequest::runs_in_circle(std::string_view own_name) const {
   const std::string_view via = metadata.via;
   if (via.size() < limits::via_same * own_name.size()) return false;
@@ -216,7 +222,8 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
   const forward::Subject subject{
       .key = key,
       .hops = metadata.hops,
-      .repeatable = metadata.repeatable && !waits_for_events(context) && (node.empty() || is_sticky),
+      .repeatable = (metadata.repeatable || metadata.of_state) && !waits_for_events(context) &&
+                    (node.empty() || is_sticky),
       .deadline = started + (is_limited() ? metadata.timeout : time),
       .pinned = here_only || (is_unchecked(context) && !metadata.stays),
       .named = {node, node_address},

@@ -74,6 +74,11 @@ struct IncomingRequest {
   [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
   [[nodiscard]] bool is_read() const { return http().method == "GET" || to_head(); }
 
+  // --- calls that ringside answers itself (keys/calls.hpp)
+  [[nodiscard]] bool is_changing_call() const { return metadata.of_state && !is_read(); }
+  // Whether this error's `executed: no` also holds for an earlier attempt that was lost in flight.
+  [[nodiscard]] bool refuses_all_attempts(api::Code) const;
+
   // --- messages (keys/outbox.hpp)
   [[nodiscard]] bool is_send() const { return metadata.of_state && http().target.starts_with(send_prefix); }
   // Whether this is a call of /v1/send or /v1/messages/{key}.
@@ -89,10 +94,6 @@ struct IncomingRequest {
   // Whether a member asks for a page for its readers. It asks again after a failure.
   [[nodiscard]] bool asks_for_page() const {
     return is_stream_call() && is_read() && (is_own_ || from_member);
-  }
-  // A stream would have recognised a producer's repeat. The producer needs the conflict, to reorder its appends.
-  [[nodiscard]] bool refuses_all_attempts(api::Code code) const {
-    return code == api::Code::stream_conflict && http::find(http().fields, "producer-id");
   }
 
   // --- sessions (routes/session.hpp)

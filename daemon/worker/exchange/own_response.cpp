@@ -7,6 +7,23 @@ namespace ringside::worker {
 using api::Code;
 using forward::Failure;
 
+namespace {
+
+// Corrects an error that says `executed: no`, although an earlier attempt may have run.
+void admit_earlier_attempt(api::Problem& problem, const IncomingRequest& request) {
+  // An outdated message keeps state_differs, because the Scheduler recognises it by that code.
+  const bool is_stale_message = request.is_delivery() && problem.code == Code::state_differs;
+  if (is_stale_message || request.refuses_all_attempts(problem.code)) return;
+  problem.detail = "an earlier attempt may have run; then " + problem.detail;
+  problem.remedy = {};
+  if (request.from_member && problem.code == Code::not_owner)
+    problem.has_reached_app = true;  // the sender can still repeat the request at the owner
+  else
+    problem.code = Code::app_error;
+}
+
+}  // namespace
+
 void send_whole(Downstream& downstream, const api::Response& response, bool to_head,
                 std::span<const http::Field> more) {
   http::ResponseHead head = head_of(response);
@@ -46,15 +63,10 @@ void forbid_retry(std::vector<http::Field>& fields, const IncomingRequest& reque
 void send_problem(Downstream& client, api::Problem problem, Context& context, const IncomingRequest& request,
                   const forward::Routing& routing, Pipeline& stages) {
   const api::View& view = *context.view;
-  // If an earlier attempt may have run, an error that says `executed: no` is replaced by app_error. An
-  // outdated message keeps state_differs, because the Scheduler recognises it by that code.
-  const bool is_stale_message = request.is_delivery() && problem.code == Code::state_differs;
-  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe && !is_stale_message &&
-      !request.refuses_all_attempts(problem.code)) {
-    problem.code = Code::app_error;
-    problem.detail = "an earlier attempt may have run; then " + problem.detail;
-    problem.remedy = {};
-  }
+  if (routing.executed_maybe() && !api::row(problem.code).executed_maybe)
+    admit_earlier_attempt(problem, request);
+  if (request.metadata.of_state && problem.code == Code::app_error)  // no app has had the call
+    problem.code = request.is_read() ? Code::peer_unreachable : Code::state_unconfirmed;
   problem.key = request.key;
   problem.owner = request.here_only ? view.name : routing.owner();
   problem.attempts = routing.attempts();
@@ -73,8 +85,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   const bool is_step =
       problem.code == Code::not_owner && (request.metadata.offer || http::find(fields, "ringside-holder"));
   if (!is_step && !request.asks_for_page())
-    (api::row(problem.code).executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no)
-        .add();
+    (problem.executed_maybe() ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),
              request.to_head(), fields);
 }

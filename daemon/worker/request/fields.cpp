@@ -144,6 +144,8 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     take_offer(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-state-call")) {
     metadata.of_state = true;
+  } else if (http::equals_ignore_case(name, "ringside-call-id")) {
+    metadata.call_id = value;
   } else if (http::equals_ignore_case(name, "ringside-node")) {
     metadata.node = value;
   } else if (http::equals_ignore_case(name, "ringside-message-id")) {
@@ -286,6 +288,7 @@ void Metadata::clear() {
   offer.reset();
   direct = Direct::no;
   holder.clear();
+  call_id.clear();
   state_ttl.clear();
   alarm.clear();
   callers.clear();

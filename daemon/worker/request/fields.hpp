@@ -78,6 +78,7 @@ struct Metadata {
   Millis stay_time = limits::stay_idle;  // how long the key stays while it is unused
   std::optional<Offer> offer;            // of the sender, to this member
   bool of_state = false;                 // a call for the key's state or messages, not for the app
+  std::string call_id;                   // Ringside-Call-Id of a state call (keys/calls.hpp); empty: none
   std::string state_ttl;                 // Ringside-State-TTL of a state call; empty: as configured
   std::string alarm;                     // Ringside-Alarm of a state call; empty: unchanged
   std::string callers;  // Ringside-Call-Chain: tickets of the requests that led to this one (keys::Access)

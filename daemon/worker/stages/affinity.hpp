@@ -279,7 +279,8 @@ class AffinityStage final : public Stage {
     const bool of_session = request_.is_sticky, is_detour = exchange_.attempt().is_detour;
     const auto retry = [&](forward::Outcome outcome) {
       stay_.end_attempt(keys::Stay::GrantEnd::unknown);
-      exchange_.failed(outcome, refusal.name);
+      // The key may have left that member after an attempt there.
+      exchange_.failed(notes.executed == "maybe" ? forward::Outcome::maybe_executed : outcome, refusal.name);
       return Next::stop;
     };
     const bool has_stopped = has_stopped_serving(code);

@@ -55,7 +55,7 @@ class TurnValue {
     if (!why_not.empty() || !(fields.any() || calls || request_.is_delivery()))
       return std::optional<keys::Change>();
 
-    auto change = change_of(fields, seen(), context_.config.state.ttl, context_.key_service->now().wall);
+    auto change = change_of(fields, context_.config.state.ttl, context_.key_service->now().wall);
     if (const auto refused = change ? objection_to(*change) : change.error()) {
       warn_of_field(exchange_, refused->name, "the response is refused: it " + refused->cause);
       return api::Problem{.code = api::Code::app_error,

@@ -19,8 +19,8 @@ class StateApiStage final : public Stage {
       : Stage(exchange), timing_(timing), stream_(stream), timer_(context_.timers, [this] { resume(); }) {}
 
   Next on_start() override {
-    if (request_.is_stream_call() && !request_.is_read())
-      route_stream_change();
+    if (request_.is_changing_call())
+      keep_body();
     else if (request_.is_stream_call() && !request_.from_member && !request_.is_own())
       return stream_.serve(api::encoded_stream_name(request_.http().target));
     if (request_.from_member || request_.metadata.callers.empty() || !request_.has_key() ||
@@ -35,14 +35,9 @@ class StateApiStage final : public Stage {
       return request_.is_read() ? Next::go : answer(turn_aborted(state));
     if (state == State::committed || (!request_.is_send() && scope_.key != request_.key)) return Next::go;
 
-    // The whole body is buffered, so that the call can still be forwarded if the turn ends during its upload.
     scope_.ticket = ticket;
     request_.here_only = true;
     exchange_.renew_routing();
-    const auto most =
-        std::max(static_cast<std::size_t>(context_.config.state.value_max),
-                 request_.is_stream_call() ? limits::stream_append_bytes : limits::message_bytes);
-    exchange_.request_body().begin(exchange_.body_finished(), most + 1);
     return Next::go;
   }
 
@@ -54,6 +49,20 @@ class StateApiStage final : public Stage {
     else
       request_.is_message_call() ? serve<MessageCall>() : serve<StateCall>();
     return Next::stop;
+  }
+
+  // A call gets its id when it first leaves its entry. One that is served there cannot be lost in flight.
+  void on_forward(UpstreamHead& head) override {
+    if (!request_.is_changing_call()) return;
+    const forward::Routing& routing = forwarding_.routing();
+    std::string& text = request_.metadata.call_id;
+    if (text.empty()) {
+      own_id_ = context_.leases->call_slots().take(routing.key_hash(), context_.key_service->now().wall,
+                                                   context_.rng);
+      text = to_string(own_id_);
+    }
+    if (routing.executed_maybe()) text = to_string(call_id_of(exchange_));
+    head.add("Ringside-Call-Id", text);
   }
 
   // The Downstream must not be re-entered from here.
@@ -72,10 +81,19 @@ class StateApiStage final : public Stage {
   void on_end() override {
     timer_.cancel();
     scope_ = {};
+    if (own_id_) context_.leases->call_slots().release(std::exchange(own_id_, {}));
   }
 
  private:
   using State = keys::Transaction::State;
+
+  // The whole body is kept for the key's next owner, or for its owner if the call's turn ends during the upload.
+  void keep_body() {
+    const auto most =
+        std::max(static_cast<std::size_t>(context_.config.state.value_max),
+                 request_.is_stream_call() ? limits::stream_append_bytes : limits::message_bytes);
+    exchange_.request_body().begin(exchange_.body_finished(), most + 1);
+  }
 
   template <class Call>
   void serve() {
@@ -83,19 +101,6 @@ class StateApiStage final : public Stage {
     if (!call) call = std::make_unique<Call>(exchange_);
     scope_.span = timing_.span();
     call->serve(scope_);
-  }
-
-  // The protocol's producers give up at the first error. So the whole body is kept for the key's next owner, which
-  // also gets a change that was in flight if it would recognise the repeat.
-  void route_stream_change() {
-    const http::RequestHead& head = request_.http();
-    const bool has_key = context_.config.state.answer_ttl > Millis::zero() &&
-                         !http::find(head.fields, http::Name::idempotency_key).value_or("").empty();
-    const bool is_recognised =
-        head.method == "POST" && (exchange_.body_finished() || http::find(head.fields, "producer-id"));
-    request_.metadata.repeatable = head.method == "PUT" || has_key || is_recognised;
-    exchange_.renew_routing();
-    exchange_.request_body().begin(exchange_.body_finished(), limits::stream_append_bytes + 1);
   }
 
   // A change takes no turn. It waits for its body, and then for the store.
@@ -136,7 +141,8 @@ class StateApiStage final : public Stage {
   TimingStage& timing_;
   StreamStage& stream_;
   CallScope scope_;
-  std::string turn_key_;  // memory for scope_.key
+  keys::OwnCallId own_id_;  // the id that this member has given the call
+  std::string turn_key_;    // memory for scope_.key
   // Each is made on first use, because thousands of exchanges may only wait for a page.
   std::tuple<std::unique_ptr<StateCall>, std::unique_ptr<MessageCall>, std::unique_ptr<StreamCall>,
              std::unique_ptr<PageCall>>

@@ -20,6 +20,12 @@ std::optional<api::Problem> objection_to_key(const HttpExchange& exchange) {
                                 " bytes in Ringside-Key"};
 }
 
+keys::OwnCallId call_id_of(HttpExchange& exchange) {
+  keys::OwnCallId id = keys::parse_call_id(exchange.request().metadata.call_id);
+  if (id && exchange.forwarding().routing().executed_maybe()) id.is_repeat = true;
+  return id;
+}
+
 void KeyCall::serve(const CallScope& scope) {
   if (auto objection = objection_to_key(owner_)) return owner_.answer(std::move(*objection));
   if (context_.store == nullptr) return owner_.answer(no_store());
@@ -80,7 +86,9 @@ void KeyCall::respond(Result<api::Response, api::Problem> result) {
 
 void KeyCall::refuse(api::Problem problem) {
   if (problem.code == api::Code::not_owner && !request().from_member)
-    return detach().failed(forward::Outcome::not_executed, problem.detail);
+    return detach().failed(
+        problem.executed_maybe() ? forward::Outcome::maybe_executed : forward::Outcome::not_executed,
+        problem.detail);
   detach().answer(std::move(problem));
 }
 

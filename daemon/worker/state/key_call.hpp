@@ -17,6 +17,9 @@ struct CallScope {
   std::string_view span{};   // the call's span at this node, as a traceparent; empty: it has none
 };
 
+// The id for the present attempt of a call; none if the call has not left its entry, or is a read.
+[[nodiscard]] keys::OwnCallId call_id_of(HttpExchange&);
+
 class KeyCall : public Upstream {
  public:
   ~KeyCall() override = default;
@@ -41,6 +44,7 @@ class KeyCall : public Upstream {
   void refuse(api::Problem);
   void respond(Result<api::Response, api::Problem>);  // by one of the two
   [[nodiscard]] const IncomingRequest& request() const { return owner_.request(); }
+  [[nodiscard]] keys::OwnCallId call_id() const { return call_id_of(owner_); }
 
   Context& context_;
   CallScope scope_;

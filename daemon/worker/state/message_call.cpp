@@ -118,7 +118,7 @@ void MessageCall::send() {
       outbox_key(), RowEdit::Kind::change,
       [this, repeat](const keys::Seen& seen) { return add(seen, repeat); },
       [this](const RowEdit::End& end) { on_end(end); },
-      {.rereads = false, .repeat = repeat, .turn = scope_.ticket});
+      {.rereads = false, .repeat = repeat, .turn = scope_.ticket, .call = call_id()});
 }
 
 // The stored response of an Idempotency-Key is a digest and the id of the first message. The digest omits the delay,
@@ -191,7 +191,7 @@ void MessageCall::change(std::string_view rest) {
     return std::nullopt;
   };
   row_.start(request().key, RowEdit::Kind::change, edit, [this](const RowEdit::End& end) { on_end(end); },
-             {.turn = scope_.ticket});
+             {.turn = scope_.ticket, .call = call_id()});
 }
 
 // --- the response
@@ -199,7 +199,10 @@ void MessageCall::change(std::string_view rest) {
 void MessageCall::on_end(const RowEdit::End& end) {
   message_.body.reset();
   if (!end) return refuse(end.error());
-  if (refusal_) return refuse(*refusal_);
+  if (const auto& earlier = row_.earlier())
+    message_.id = {static_cast<std::uint64_t>(earlier->first), static_cast<std::uint64_t>(earlier->second)};
+  else if (refusal_)
+    return refuse(*refusal_);
   http::ResponseHead head;
   head.status = request().is_send() || scope_.ticket != 0 ? 202 : 204;
   if (!request().is_send()) return reply(std::move(head), {});

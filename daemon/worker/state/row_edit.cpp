@@ -12,6 +12,8 @@ void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<vo
   edit_ = std::move(edit);
   on_end_ = std::move(on_end);
   options_ = options;
+  earlier_.reset();
+  is_unsure_ = false;
   options.turn != 0 ? join_turn() : run(false);
 }
 
@@ -62,14 +64,35 @@ void RowEdit::on_granted(keys::Seen&& seen) {
   run(is_reread_);
 }
 
+Result<std::optional<keys::Change>, api::Problem> RowEdit::change_for(const keys::Seen& seen) {
+  using enum keys::FoundCall::Is;
+  const keys::OwnCallId call = options_.call;
+  const keys::FoundCall found = call ? keys::find_call(seen.calls, call) : keys::FoundCall();
+  earlier_ = found.is == done ? std::optional(found.result) : std::nullopt;
+  if (found.is == unknown)
+    return api::Problem{api::Code::state_unconfirmed,
+                        "the key has had too many other calls to tell whether this one was made"};
+  std::optional<keys::Change> change = earlier_ ? std::nullopt : edit_(seen);
+  if (change && found.is == voided)
+    return api::Problem{api::Code::state_unconfirmed, "the response was lost, and the key has changed since"};
+  if (auto refusal = change && change->response ? refuse_new_response(context_, seen) : std::nullopt)
+    return std::move(*refusal);
+  // The first attempt may still be on its way. It must not change the key after this one has been answered.
+  if (!change && found.is == fresh && call.is_repeat) change.emplace();
+  if (change) change->call = call;
+  return change;
+}
+
 // A Kind::change that finds nothing to change runs again on a value freshly read from the store. The cached
 // value may be stale, and without a write the store would not check its version.
 void RowEdit::apply(const keys::Seen& seen) {
-  const auto change = edit_(seen);
-  if (auto refusal = change && change->response ? refuse_new_response(context_, seen) : std::nullopt) {
+  const auto wanted = change_for(seen);
+  if (!wanted) {
     lease_.release();
-    return end(std::move(*refusal));
+    return fail(wanted.error());
   }
+  const std::optional<keys::Change>& change = *wanted;
+  kept_version_ = change && change->value ? std::nullopt : std::optional(seen.version);
   changes_ = change.has_value();
   if (kind_ == Kind::change && !changes_ && !is_reread_ && options_.rereads) {
     lease_.release();
@@ -92,17 +115,29 @@ void RowEdit::apply(const keys::Seen& seen) {
 }
 
 void RowEdit::on_store_unavailable() {
-  end(store_unavailable(context_, key_));
+  fail(store_unavailable(context_, key_));
 }
 
 void RowEdit::on_moved() {
-  end(api::Problem{api::Code::not_owner, "the key has left " + context_.view->name});
+  end(api::Problem{.code = api::Code::not_owner,
+                   .detail = "the key has left " + context_.view->name,
+                   .has_reached_app = is_unsure_});
 }
 
 void RowEdit::on_settled(const keys::Settled& settled) {
-  if (settled.result == keys::CommitResult::stored) return end(settled.version);
+  if (settled.result == keys::CommitResult::stored) return end(kept_version_.value_or(settled.version));
   if (settled.result == keys::CommitResult::refused || !changes_) return run(true);
-  end(not_committed(context_, key_, settled));
+  if (settled.result == keys::CommitResult::unsure && options_.call) {
+    is_unsure_ = options_.call.is_repeat = true;  // the row tells whether the change was stored
+    return run(true);
+  }
+  fail(not_committed(context_, key_, settled));
+}
+
+// The failure of a repeat says nothing of the earlier attempt.
+void RowEdit::fail(api::Problem problem) {
+  if (options_.call.is_repeat) problem.code = api::Code::state_unconfirmed;
+  end(std::move(problem));
 }
 
 // Clears edit_ and on_end_ before the callback runs, because the callback may start another edit.

@@ -16,10 +16,11 @@ class RowEdit final : keys::Lease::Listener {
     bool rereads = true;      // a Kind::change that changes nothing is checked against the store's row
     keys::RepeatId repeat{};  // the edit gets Seen::response if one with this id is stored
     std::uint64_t turn = 0;   // the ticket of an open turn. The edit sees its state, and is committed with it
+    keys::OwnCallId call{};   // of all edits with this id, at most one changes the key
   };
   // RowEdit may call it several times, for example after a concurrent change. Only the last result is used.
   using Edit = keys::Edit;
-  // The stored version that was read or written, or an error. After store_unreachable and state_not_stored
+  // The version of the value that was read or set, or an error. After store_unreachable and state_not_stored
   // nothing has changed. After state_unconfirmed and state_changed the outcome is unknown.
   using End = Result<keys::Version, api::Problem>;
 
@@ -33,11 +34,16 @@ class RowEdit final : keys::Lease::Listener {
     start(key, kind, std::move(edit), std::move(on_end), Options());
   }
   void cancel() { lease_.release(); }  // a change that is already committed may still reach the store
+  // After the end: the result of another attempt of Options::call, which has made the change. It replaces whatever
+  // the Edit has found.
+  [[nodiscard]] const std::optional<keys::CallResult>& earlier() const { return earlier_; }
 
  private:
   void run(bool reread);
   void apply(const keys::Seen&);
   void join_turn();
+  [[nodiscard]] Result<std::optional<keys::Change>, api::Problem> change_for(const keys::Seen&);
+  void fail(api::Problem);
   void end(const End&);
   void on_granted(keys::Seen&&) override;
   void on_store_unavailable() override;
@@ -52,6 +58,9 @@ class RowEdit final : keys::Lease::Listener {
   Kind kind_ = Kind::read;
   Options options_;
   bool is_reread_ = false, was_guest_ = false, changes_ = false;
+  std::optional<keys::Version> kept_version_;  // of the value; nullopt: the change sets a new one
+  std::optional<keys::CallResult> earlier_;
+  bool is_unsure_ = false;  // a change of this edit may have been stored
   keys::Lease lease_;
 };
 

@@ -143,34 +143,38 @@ void StateCall::run() {
   row_.start(
       key_, writes() ? RowEdit::Kind::change : RowEdit::Kind::read,
       [this](const keys::Seen& seen) { return edit(seen); },
-      [this](const RowEdit::End& end) { end ? reply_settled(*end) : refuse(end.error()); },
-      {.turn = writes() ? turn_ : 0});
+      [this](const RowEdit::End& end) {
+        if (!end) return refuse(end.error());
+        if (const auto earlier = row_.earlier()) return reply_changed({earlier->first}, earlier->second);
+        reply_settled(*end);
+      },
+      {.turn = writes() ? turn_ : 0, .call = call_id()});
 }
 
-// The deliveries of a key's messages raise its version during a turn.
+bool StateCall::has_outdated_caller() const {
+  return context_.key_service->with_key(
+      key_, [this](const keys::Table& table) { return table.has_outdated_caller(key_, callers_); });
+}
+
+// A read that another read has overtaken gets no 412. Its commit is refused instead, and it runs again alone.
 bool StateCall::allowed(const keys::Seen& seen) const {
-  const auto is_named = [&](Version given) { return names(if_match_, {given, seen.value}); };
-  const bool matches = is_named(seen.version) || (turn_ != 0 && std::ranges::any_of(seen.given, is_named));
-  return (if_match_.empty() || matches) && (if_none_match_.empty() || !names(if_none_match_, seen));
+  const bool matches = if_match_.empty() || names(if_match_, seen) || (turn_ != 0 && has_outdated_caller());
+  return matches && (if_none_match_.empty() || !names(if_none_match_, seen));
 }
 
 std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   seen_ = seen;
   seen_.streams = nullptr;  // `seen_` outlives the request
+  seen_.calls = nullptr;
   differs_ = writes() && !allowed(seen);
   const bool has_any = seen.value != nullptr || seen.has_expired || seen.alarm != WallTime{};
   if (!writes() || differs_) return std::nullopt;
   // A read that deletes the value must be refused if another read has deleted it first, or both would use it.
-  const auto is_outdated = [this](const keys::Table& table) {
-    return table.has_outdated_caller(key_, callers_);
-  };
-  if (method_ == Method::remove && !has_any && turn_ == 0 &&
-      !context_.key_service->with_key(key_, is_outdated))
-    return std::nullopt;
+  if (method_ == Method::remove && !has_any && turn_ == 0 && !has_outdated_caller()) return std::nullopt;
 
   if (method_ == Method::put && !value_) value_ = keys::Value::make(std::exchange(body_, {}), type_);
   keys::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
-  if (!if_match_.empty() || !if_none_match_.empty()) change.over = seen.version;
+  change.is_conditional = !if_match_.empty() || !if_none_match_.empty();
   change.erases = method_ == Method::erase;
   change.span = span_;
   if (change.erases && context_.adapter != nullptr) context_.adapter->on_erase(key_);
@@ -179,19 +183,17 @@ std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
 
 // --- the response
 
+void StateCall::reply_changed(Version version, std::int64_t messages) {
+  if (method_ != Method::erase || messages == 0) return reply_with(204, {}, {}, version);
+  reply_with(200, "{\"messages\":" + std::to_string(messages) + "}\n", "application/json", version);
+}
+
 void StateCall::reply_settled(Version version) {
   if (differs_)
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state has the version " + to_string(version)});
   if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
-  if (method_ == Method::erase && seen_.outbox)
-    return reply_with(200, "{\"messages\":" + std::to_string(seen_.outbox->messages.size()) + "}\n",
-                      "application/json", version);
-  if (writes()) return reply_with(204, {}, {}, version);
-  if (turn_ != 0)
-    context_.key_service->with_turn(turn_, [version](keys::Transaction& turn) {
-      if (!turn.change || !turn.change->value) turn.seen.given.back() = version;
-    });
+  if (writes()) return reply_changed(version, std::ssize(keys::messages_of(seen_.outbox)));
   if (seen_.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});

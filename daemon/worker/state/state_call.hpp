@@ -35,6 +35,8 @@ class StateCall final : public KeyCall {
   [[nodiscard]] std::optional<keys::Change> edit(const keys::Seen&);
   [[nodiscard]] bool writes() const { return method_ != Method::get && method_ != Method::head; }
   [[nodiscard]] bool allowed(const keys::Seen&) const;
+  [[nodiscard]] bool has_outdated_caller() const;
+  void reply_changed(keys::Version, std::int64_t messages);  // `messages`: how many the key had
   void reply_settled(keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);

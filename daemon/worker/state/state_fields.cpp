@@ -30,12 +30,11 @@ void StateFields::read(const std::vector<http::Field>& fields) {
   }
 }
 
-Result<keys::Change, RefusedField> change_of(const StateFields& fields, const keys::Seen& seen,
-                                             Millis default_ttl, WallTime now) {
+Result<keys::Change, RefusedField> change_of(const StateFields& fields, Millis default_ttl, WallTime now) {
   if (!fields.conflict.empty())
     return RefusedField{fields.conflict, "is there twice, with different values",
                         "Let the app send it once."};
-  keys::Change change{.over = seen.version};
+  keys::Change change{.is_conditional = true};
   if (const auto text = fields.value) {
     if (text->size() > limits::state_header_bytes)
       return RefusedField{"Ringside-State",

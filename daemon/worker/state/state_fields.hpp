@@ -40,9 +40,9 @@ struct RefusedField {
   std::string_view remedy{};
 };
 
-// Returns the change that the fields ask for, based on the state `seen`. A `default_ttl` of 0 never expires.
-[[nodiscard]] Result<keys::Change, RefusedField> change_of(const StateFields&, const keys::Seen& seen,
-                                                           Millis default_ttl, WallTime now);
+// Returns the change that the fields ask for. A `default_ttl` of 0 never expires.
+[[nodiscard]] Result<keys::Change, RefusedField> change_of(const StateFields&, Millis default_ttl,
+                                                           WallTime now);
 
 // Whether the response is an error. Its state fields are then ignored, because frameworks still send those
 // that a handler set before it crashed. `trailers` is null while the response is incomplete.

@@ -151,7 +151,7 @@ bool is_final(int status) noexcept {
 
 bool is_stored_unchanged(int status, const keys::Seen& seen, std::int64_t answers_per_key) noexcept {
   if (!is_refusal(status)) return true;
-  return is_final(status) && seen.version != keys::Version() &&
+  return is_final(status) && seen.has_row &&
          (answers_per_key == 0 || seen.responses.bytes * limits::refusals_divisor < answers_per_key);
 }
 

@@ -50,8 +50,9 @@ void StreamCall::run() {
   const auto on_end = [this](const RowEdit::End& end) {
     if (!end && end.error().code == api::Code::state_changed && (change_.producer || record_.id))
       return run();
+    if (end && row_.earlier()) recall(*row_.earlier());
     auto result = end ? response() : end.error();
-    if (end && verdict_ == keys::StreamVerdict::applies && change_.data) {
+    if (end && !row_.earlier() && verdict_ == keys::StreamVerdict::applies && change_.data) {
       context_.metrics.stream_appends.add();
       context_.metrics.stream_appended_bytes.add(change_.bytes());
     }
@@ -59,7 +60,22 @@ void StreamCall::run() {
     respond(std::move(result));
   };
   row_.start(request().key, RowEdit::Kind::change, [this](const keys::Seen& seen) { return edit(seen); },
-             on_end, {.repeat = record_.id, .turn = scope_.ticket});
+             on_end, {.repeat = record_.id, .turn = scope_.ticket, .call = call_id()});
+}
+
+// Sets what response() needs to the state that an earlier attempt has left. The stream may have changed since.
+void StreamCall::recall(keys::CallResult result) {
+  verdict_ = keys::StreamVerdict::applies;
+  earlier_ = nullptr;
+  streams_ = nullptr;
+  if (change_.kind == keys::StreamChange::Kind::remove) return;
+  keys::Stream stream{.name = change_.name,
+                      .id = result.first,
+                      .type = change_.type,
+                      .length = result.second,
+                      .is_closed = change_.closes};
+  if (change_.producer) keys::note_producer(stream.producers, *change_.producer);
+  streams_ = keys::Streams::make({std::make_shared<const keys::Stream>(std::move(stream))});
 }
 
 std::optional<keys::Change> StreamCall::edit(const keys::Seen& seen) {

@@ -19,6 +19,7 @@ class StreamCall final : public KeyCall {
   void cancel() override;
 
   void run();
+  void recall(keys::CallResult);
   [[nodiscard]] std::optional<keys::Change> edit(const keys::Seen&);
   [[nodiscard]] Result<api::Response, api::Problem> response() const;
 

@@ -490,7 +490,7 @@ class Append final : Lease::Listener {
  private:
   void on_granted(Seen&& seen) override {
     const Change change{.value = Value::make(std::string(seen.value ? seen.value->bytes() : "") + text_),
-                        .over = seen.version};
+                        .is_conditional = true};
     if (lease_.commit(&change) != Committed::waits) work_.reset();
   }
   void on_store_unavailable() override { work_.reset(); }

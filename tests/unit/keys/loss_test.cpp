@@ -59,6 +59,7 @@ TEST_CASE_METHOD(Stored, "a read reveals a loss once, and memory then follows th
   }
   SECTION("another change with the same count") {
     row = {{had.number ^ 1}, Value::make("other")};
+    row.value_version = row.version;
   }
   CHECK(read_again() == Losses{{"k", had, row.version}});
   CHECK(seen.version == row.version);
@@ -132,6 +133,7 @@ TEST_CASE("a row that was evicted is not compared") {
   node.put_stored(1, "k", "x");
   REQUIRE(node.table.find("k") != nullptr);
   node.store.clear();
+  ++node.tenure;
   node.put_stored(2, "k", "y");
   CHECK(node.table.take_losses().empty() == evicts);
 }

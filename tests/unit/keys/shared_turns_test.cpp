@@ -30,7 +30,7 @@ struct SharingNode : Node {
     const std::string chain = hex(caller, 16);
     REQUIRE(begin(id, "k", {.takes_turn = false, .callers = chain}) == Begun::runs);
     Change change{.value = Value::make("of call " + std::to_string(id)), .callers = chain};
-    if (is_conditional) change.over = seen.version;
+    change.is_conditional = is_conditional;
     return table.commit("k", {id}, &change, now);
   }
   std::string stored_value() {

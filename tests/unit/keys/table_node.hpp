@@ -26,12 +26,10 @@ struct Node {
   Begun begin(std::uint64_t id, std::string_view key = "k", Access access = {}) {
     access.id = {id};
     if (access.tenure == 0) access.tenure = tenure;
-    const Begun begun = table.begin(key, access, now, seen);
-    if (begun == Begun::runs) saw[id] = seen.version;
-    return begun;
+    return table.begin(key, access, now, seen);
   }
   Committed change(std::uint64_t id, const std::string& value, std::string_view key = "k") {
-    const Change change{Value::make(value), {}, saw.at(id)};
+    const Change change{.value = Value::make(value), .is_conditional = true};
     return table.commit(key, {id}, &change, now);
   }
   Committed unchanged(std::uint64_t id, std::string_view key = "k") {
@@ -103,6 +101,7 @@ struct Node {
   void others_write(const std::string& value, const std::string& key = "k") {
     Row& row = store[key];
     row = {row.version.next(rng), Value::make(value), {}};
+    row.value_version = row.version;
   }
   // What the events since the last call say, as "1 runs, 2 stored".
   std::string events() {
@@ -112,7 +111,6 @@ struct Node {
       if (const auto* runs = std::get_if<Runs>(&event)) {
         text += std::to_string(runs->id.value) + " runs";
         seen = runs->seen;
-        saw[runs->id.value] = seen.version;
       } else if (const auto* refused = std::get_if<Refused>(&event)) {
         text += std::to_string(refused->id.value) + " refused";
       } else if (const auto* moved = std::get_if<Moved>(&event)) {
@@ -150,7 +148,6 @@ struct Node {
   std::int64_t tenure = 7;
   Rng rng{9};
   Seen seen;
-  std::map<std::uint64_t, Version> saw;  // by request
 };
 
 }  // namespace ringside::table_node

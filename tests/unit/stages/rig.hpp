@@ -303,6 +303,7 @@ class Rig : worker::Dispatcher, worker::Control {
   void put(const std::string& key, std::string_view value) {
     keys::Row& row = rows[key];
     row = {row.version.next(context.rng), keys::Value::make(value)};
+    row.value_version = row.version;
   }
   std::string value(const std::string& key = "k") {
     return std::string(rows[key].value ? rows[key].value->bytes() : "none");
