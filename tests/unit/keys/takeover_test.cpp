@@ -53,8 +53,8 @@ struct Owner {
   std::string actions() {
     std::string text;
     for (const auto& action : core.take_actions())
-      text +=
-          (text.empty() ? "" : ", ") + std::visit([this](const auto& each) { return take(each); }, action);
+      text += (text.empty() ? "" : ", ") +
+              std::visit([this](const auto& each) { return this->take(each); }, action);
     return text;
   }
   std::string take(const Takeover::AskForReport& ask) { return "ask " + (calls[ask.call.to] = ask.call).to; }
