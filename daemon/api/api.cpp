@@ -30,10 +30,10 @@ std::string app_reason(const View& view) {
 Response not_ready(const View& view, const std::vector<std::string>& reasons) {
   Response response =
       json_response({{"ready", false}, {"phase", phase_name(view.phase)}, {"reasons", reasons}}, 503);
-  const Code code = view.phase == Phase::draining  ? Code::draining
-                    : view.phase == Phase::joining ? Code::not_joined
-                    : view.name_conflict.empty()   ? Code::app_down
-                                                   : Code::name_conflict;
+  const Code code = view.phase == Phase::draining                                ? Code::draining
+                    : view.phase == Phase::joining || !view.phase_reason.empty() ? Code::not_joined
+                    : view.name_conflict.empty()                                 ? Code::app_down
+                                                                                 : Code::name_conflict;
   response.headers.emplace_back("Ringside-Error", row(code).name);
   response.headers.emplace_back("Retry-After", "1");
   return response;
@@ -46,7 +46,7 @@ Response live_page(const Call&) {
 Response ready_page(const Call& call) {
   const View& view = call.context.view;
   std::vector<std::string> reasons;
-  if (view.phase != Phase::ready) reasons.push_back(phase_reason(view));
+  if (view.phase != Phase::ready || !view.phase_reason.empty()) reasons.push_back(phase_reason(view));
   if (!view.name_conflict.empty()) reasons.push_back(view.name_conflict);
   if (auto reason = app_reason(view); !reason.empty()) reasons.push_back(std::move(reason));
   return reasons.empty() ? no_content() : not_ready(view, reasons);

@@ -109,6 +109,7 @@ bool still_serves(const View& view, const MemberView& member) noexcept {
   const AppView& app = view.app;
   const bool is_missing =
       app.state == AppState::down || (app.state == AppState::starting && !app.reason.empty());
+  if (member.self && view.gives_way) return false;
   if (member.self) return !has_drained(view.drain) && !(app.required && is_missing) && !view.store_differs;
   const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
                       (member.app == MemberApp::up || member.app == MemberApp::unknown);
@@ -126,7 +127,7 @@ bool may_use_keys(const MemberView& member) noexcept {
 }
 
 bool can_hold_keys(const View& view) noexcept {
-  if (view.drain.ends_stays) return false;
+  if (view.drain.ends_stays || view.gives_way) return false;
   if (view.store_differs || view.app.state == AppState::none) return false;
   return !view.app.required || view.app.state == AppState::up || view.app.state == AppState::restarting;
 }

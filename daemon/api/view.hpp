@@ -27,7 +27,7 @@
 namespace ringside::api {
 
 enum class Phase : std::uint8_t {
-  joining,  // the node has not joined the cluster yet; requests wait, or get 503 not_joined
+  joining,  // the node has not joined yet, or is outvoted; requests wait, or get 503 not_joined
   ready,
   draining,  // leaving; requests in flight are completed
 };
@@ -148,7 +148,6 @@ struct View : Process {
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
   // A row that was cached with a lower tenure is stale, because another node may have changed it. This rises above
   // all earlier tenures when a server joins, when this node refutes its death, and when a tenure would repeat.
-  // It is 0 while this node cannot reach most members, which may have taken over its keys.
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // round trips and flapping, by member address
@@ -183,6 +182,8 @@ struct View : Process {
   // The message for the operator if this node left the ring because a live member has its name; else empty.
   std::string name_conflict;
   bool store_differs = false;  // this node is out of the ring, because the other members have another store
+  // Other members serve this node's keys without its release: it is outvoted in a split, or it alone lacks the store.
+  bool gives_way = false;
   std::vector<Warning> warnings;
   std::string cluster_app;  // app.id of the cluster's members; empty: not known yet
 };

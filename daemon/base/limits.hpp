@@ -394,8 +394,17 @@ inline constexpr auto store_pause = 100ms;   // delay before a store that has fa
 inline constexpr auto store_timeout = 1s;    // a store that is silent this long counts as unavailable
 inline constexpr auto store_check = 1s;      // interval of the checks of a server and its connections
 inline constexpr auto clock_tolerance = 1s;  // a larger difference to the store's clock is logged
-inline constexpr auto state_pause = 750ms;   // if the process stalls longer, its keys may have moved
-inline constexpr auto state_doubt = 1s;      // time to distrust cached state after a stall (state_pause)
+inline constexpr auto state_pause = 750ms;   // if the process stalls longer, its reads only seem late
+// A member's lease lasts this long from the beginning of its renewal (keys/witness.hpp). Other members wait longer,
+// because the rates of clocks differ.
+inline constexpr auto member_lease = 2750ms;
+inline constexpr auto member_lease_wait = 3s;
+inline constexpr auto member_lease_patience = 6s;  // a write that waits longer for the lease has failed
+inline constexpr auto member_watch = 250ms;        // between reads of the members' rows while changes wait
+inline constexpr auto member_news_time = 750ms;    // in this time a new ring reaches all members and workers
+inline constexpr auto store_lost_time =
+    6s;  // a member that has no store for so long asks whether others have
+inline constexpr std::size_t store_witnesses = 5;  // the members that it asks each second
 // While this many other requests are about to change keys, transactions begin at most once in commit_period.
 // PostgreSQL's commit_siblings and commit_delay do the same.
 inline constexpr std::size_t commit_siblings = 8;

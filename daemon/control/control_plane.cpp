@@ -105,6 +105,7 @@ void ControlPlane::assemble() {
 
 void ControlPlane::start() {
   assemble();
+  silence_.start();
   workers_.key_service().on_release([this] { post([this] { holders_.on_release(); }); });
   if (!has_place())
     obs::log(obs::Level::info, "no_app",
@@ -139,7 +140,8 @@ void ControlPlane::on_join_timeout() {
   if (drain.active()) return;
   const auto& wanted = config.join.seeds;
   const bool alone = !wanted.empty() && !joining().joined && view->members.size() <= 1;
-  if (view->phase == api::Phase::ready && !alone) return;
+  const bool was_ready = view->phase == api::Phase::ready || !silence_.verdict().outvoted_by.empty();
+  if (was_ready && !alone) return;
   const std::string why =
       alone ? "none of the " + std::to_string(wanted.size()) + " seeds (join.seeds) has answered"
             : view->phase_reason;
@@ -196,6 +198,7 @@ void ControlPlane::log_join_failure(const swim::JoinRound& round) {
 
 void ControlPlane::on_notice(const swim::Notice& notice) {
   obs::note(notice, metrics);
+  silence_.on_notice(notice);
   if (const auto* round = std::get_if<swim::JoinRound>(&notice)) log_join_failure(*round);
   if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();
   if (std::holds_alternative<swim::HealDue>(notice)) heal_with_seeds(nullptr);
@@ -220,7 +223,7 @@ TicketId ControlPlane::ticket(TaskDone done) {
 void ControlPlane::on_app(bool is_urgent) {
   const bool absent = app->app().state == api::AppState::none && !config.ring.without_app;
   const bool has_state = other_setting != swim::SharedSetting::store && !store.lacks_connections &&
-                         (config.state.store.empty() || !store.id.empty());
+                         !silence_.verdict().lacks_store && (config.state.store.empty() || !store.id.empty());
   const auto place = absent                            ? swim::App::none
                      : !app->has_place() || !has_state ? swim::App::down
                      : other_setting                   ? swim::App::excluded
@@ -265,11 +268,12 @@ void ControlPlane::publish() {
   view_timer_.cancel();
   // Urgent in both directions: the ring has either two values, or has just lost its last member.
   if (const auto other = find_other_setting(); std::exchange(other_setting, other) != other) on_app(true);
-  const auto next =
-      view_maker.make(*node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app,
-                              other_setting, store.trouble, observer ? observer->view() : nullptr});
+  const auto next = view_maker.make(
+      *node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app, other_setting,
+              store.trouble, observer ? observer->view() : nullptr, silence_.verdict()});
   holders_.complete(*next);
   view = next;
+  silence_.on_view();
   if (statsd) statsd->on_ring(view->ring);
   ringpop_tools_.on_view(now().wall, *view);
   webhooks->on_view(view);
@@ -329,6 +333,7 @@ void ControlPlane::stop() {
        {&swim_timer_, &join_timer_, &first_member_timer_, &address_timer_, &drain_timer_, &view_timer_})
     timer->cancel();
   directory_.stop();
+  silence_.stop();
   drain_notice.reset();
   address_keeper.reset();
   observer.reset();

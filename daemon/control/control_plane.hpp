@@ -20,6 +20,7 @@
 #include "daemon/control/directory.hpp"
 #include "daemon/control/holder_query.hpp"
 #include "daemon/control/ringpop/ringpop_tools.hpp"
+#include "daemon/control/silence.hpp"
 #include "daemon/keys/handover.hpp"
 
 namespace ringside::keys {
@@ -136,6 +137,7 @@ class ControlPlane final : api::Admin, ControlState {
   friend class Directory;
   friend class HolderQuery;
   friend class RingpopTools;
+  friend class Silence;
 
   // Passes one input to the core (swim::Node) and executes the core's outputs. `input` is a function of
   // swim::Node that takes the time, `arguments` and an outbox.
@@ -254,6 +256,7 @@ class ControlPlane final : api::Admin, ControlState {
   RingpopTools ringpop_tools_{*this};
   HolderQuery holders_{*this, timers};
   Directory directory_{*this, timers};
+  Silence silence_{*this, timers};
   net::Timer swim_timer_{timers, [this] { step(&swim::Node::on_deadline); }};
   net::Timer join_timer_{timers, [this] { on_join_timeout(); }};
   net::Timer first_member_timer_{timers, [this] { publish(); }};

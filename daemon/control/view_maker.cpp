@@ -49,17 +49,6 @@ api::MemberView shown(const swim::MemberRow& row, const std::string& self, const
   return view;
 }
 
-// Whether more than half of the members that have not left are alive.
-bool is_in_touch(const std::vector<api::MemberView>& members) {
-  std::ptrdiff_t alive = 0, all = 0;
-  for (const auto& member : members) {
-    if (member.status == Status::leave || member.status == Status::tombstone) continue;
-    ++all;
-    if (member.status == Status::alive) ++alive;
-  }
-  return 2 * alive > all || all == 0;
-}
-
 void set_gauges(const std::vector<swim::MemberRow>& rows, const ring::Snapshot& ring,
                 obs::ControlMetrics& metrics) {
   const auto count = [&](Status status) {
@@ -81,6 +70,12 @@ std::string make_mark(const std::string& secret, const std::string& host) {
   std::string mark;
   for (std::size_t i = 0; i < routes::session_mark_length; ++i) mark += characters[digest[i] % 32];
   return mark;
+}
+
+std::string outvoted_text(const std::string& by) {
+  return "this node cannot reach " + by +
+         ", which uses the same store and whose side of the cluster goes on, so it serves no key; "
+         "mend the network between them, or correct join.seeds";
 }
 
 // join.alone would let each member serve all keys, so it is proposed only if no other cause is likely.
@@ -106,6 +101,7 @@ PhaseOutput judge_phase(const PhaseInput& input) {
     return {api::Phase::joining, "another member (" + input.address_taken_by +
                                      ") answers at the address that this one advertises; set a "
                                      "different advertise on each"};
+  if (!input.outvoted_by.empty()) return {api::Phase::joining, outvoted_text(input.outvoted_by)};
   if (input.was_ready) return {api::Phase::ready, ""};
   const std::string seeds = std::to_string(input.seeds) + " configured seeds (join.seeds)";
   if (!input.seeds_looked_up)
@@ -183,12 +179,13 @@ std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const Circums
   // A higher incarnation means that this node has refuted a report that it is suspect or dead.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) alone_since_ = ++latest_since_;
   if (last_ && last_->lacks_report) alone_since_ = ++latest_since_;
-  view->alone_since = is_in_touch(view->members) ? alone_since_ : 0;
+  view->alone_since = alone_since_;
   set_phase(node, circumstances, known, *view);
   warn_of_ringpop_node(*view);
   warn_of_shares(*view);
   warn_of_settings(rows, circumstances, *view);
   warn_of_self(node, circumstances, *view);
+  warn_of_silence(circumstances.silence, *view);
   set_gauges(rows, *ring_, metrics_);
   if (last_) {  // the first view keeps the index and the empty event log of `base`
     view->index = last_->index + (api::looks_the_same(*last_, *view) ? 0 : 1);
@@ -358,12 +355,28 @@ void ViewMaker::warn_of_self(const swim::Node& node, const Circumstances& circum
              "can connect to, publish the port, or open the firewall for it"});
 }
 
+void ViewMaker::warn_of_silence(const keys::Witness::Verdict& verdict, api::View& view) const {
+  view.gives_way = verdict.gives_way();
+  if (!verdict.outvoted_by.empty())
+    add_error(view, {"outvoted", outvoted_text(verdict.outvoted_by)});
+  else if (verdict.lacks_store)
+    add_error(view, {"store_lost_alone",
+                     "other members reach the store and this one does not, so it owns no keys; check its way "
+                     "to the store"});
+  else if (verdict.in_doubt)
+    view.warnings.push_back(
+        {"owners_in_doubt",
+         "some members of this store have not heard each other, so each read is checked against the store; "
+         "if that lasts, look for them in the table ringside_members"});
+}
+
 void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumstances, std::size_t known,
                           api::View& view) {
   PhaseInput input = circumstances.joining;
   input.draining = circumstances.drain.state != api::DrainState::none;
   input.leaving = circumstances.drain.leaving;
   input.was_ready = was_ready_;
+  input.outvoted_by = circumstances.silence.outvoted_by;
   input.round_done = node.first_round_done();
   input.seeds = config_.join.seeds.size();
   input.joined = input.joined || known > 1;
@@ -376,7 +389,11 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   const bool only_forwards =
       !owners.empty() && std::ranges::count(owners, view.address, &ring::Server::address) == 0;
   view.has_joined = was_ready_ || phase == api::Phase::ready || (input.draining && only_forwards);
+  if (!input.outvoted_by.empty()) view.has_joined = false;
   view.phase_reason = std::move(reason);
+  // Requests would be served, but their changes would wait. And this node may be about to be outvoted.
+  if (phase == api::Phase::ready && circumstances.silence.awaits_lease)
+    view.phase_reason = "this node waits for its lease in the store (state.store); try again in a moment";
   metrics_.ready.set(phase == api::Phase::ready ? 1 : 0);
   if (phase != api::Phase::ready || std::exchange(was_ready_, true)) return;
   obs::log(obs::Level::info, "serving", {{"address", view.address}, {"members", std::uint64_t{known}}});

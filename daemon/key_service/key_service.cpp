@@ -152,15 +152,6 @@ void KeyService::set_clock(std::chrono::sys_time<Duration> time, Instant asked, 
   clock_lead_ = std::clamp(lead, shown - answered.time_since_epoch(), shown - asked.time_since_epoch());
 }
 
-bool KeyService::was_paused(Instant now) const {
-  return now - awake_.load() > limits::state_pause || now < doubts_until_.load();
-}
-
-void KeyService::note_awake(Instant now) {
-  if (now - awake_.load() > limits::state_pause) doubts_until_ = now + limits::state_doubt;
-  awake_ = now;
-}
-
 Transaction::State KeyService::with_turn(std::uint64_t ticket, const std::function<void(Transaction&)>& use) {
   auto state = Transaction::State::unknown;
   for (std::size_t worker = 0; worker < ledgers_.size() && state == Transaction::State::unknown; ++worker)

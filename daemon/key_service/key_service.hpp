@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 
+#include "daemon/key_service/member_lease.hpp"
 #include "daemon/key_service/shared_loads.hpp"
 #include "daemon/keys/deadlock.hpp"
 #include "daemon/keys/table.hpp"
@@ -95,10 +96,6 @@ class KeyService {
   [[nodiscard]] static AccessId access_id(std::size_t worker, std::uint64_t number) {
     return {(std::uint64_t{worker} << worker_shift) | number};
   }
-  // Whether the process was paused recently. Other members may have taken over its keys during the pause, so
-  // cached values are not trusted until this node has had time to learn of a new ring.
-  [[nodiscard]] bool was_paused(Instant now) const;
-  void note_awake(Instant now);  // heartbeat for was_paused(); call three times per limits::state_pause
 
   // Calls `use` with the worker's locked ledger, and returns the result. `use` may lock a shard.
   auto with_ledger(std::size_t worker, const auto& use) {
@@ -158,6 +155,7 @@ class KeyService {
   // --- the store's threads
 
   StoreStatus store;
+  MemberLease member_lease;
   std::array<PendingShards, most_servers> to_read, to_write;  // by ServerId
   // Reports that the store's clock has shown `time` at a moment between `asked` and `answered`.
   void set_clock(std::chrono::sys_time<Duration> time, Instant asked, Instant answered);
@@ -203,10 +201,8 @@ class KeyService {
   std::atomic<std::size_t> awaited_ = 0;  // keys that await their release
   std::atomic<ShardSet> with_releases_ = 0;
   std::function<void()> on_release_ = [] {};
-  std::atomic<Instant> awake_ = never;  // time of the last note_awake(); never: no store thread has started
   std::atomic<Duration> clock_lead_ =
       Duration::min();  // the store's clock minus the steady one; min: unknown
-  std::atomic<Instant> doubts_until_ = Instant();
   std::atomic<std::size_t> untried_alarms_ = 0, granted_ = 0;
   PerLane<std::atomic<Instant>> armed_{{never, never}};  // when the scheduler next checks for due timers
 

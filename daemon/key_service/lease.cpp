@@ -67,9 +67,9 @@ Begun Lease::acquire(std::string_view key, Access access, bool reread, Seen& see
   const std::uint32_t hash = ring::fingerprint32(key);
   const Now now = all_.service_.now();
   owned_since_ = all_.tenure_->since(hash);
-  const bool is_unsure =
-      reread || owned_since_ == 0 || all_.alone_since_ == 0 || service.was_paused(now.steady);
-  access.tenure = is_unsure ? 0 : std::max(owned_since_, all_.alone_since_);
+  const auto epoch = service.member_lease.cache_epoch(now.steady);
+  const bool is_unsure = reread || owned_since_ == 0 || all_.alone_since_ == 0 || !epoch;
+  access.tenure = is_unsure ? 0 : std::max(owned_since_, all_.alone_since_) + *epoch;  // both terms only rise
   access.id = KeyService::access_id(all_.worker_, ++all_.last_);
   key_ = key;
   shard_ = service.shard_of(hash);

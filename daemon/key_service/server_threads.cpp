@@ -117,6 +117,15 @@ void ServerThreads::join() {
     for (auto& thread : std::exchange(*threads, {})) thread.join();
 }
 
+void ServerThreads::wake_maintainer() {
+  add_query([](const auto&) { return store::Answer<void>(); }, true);
+}
+
+void ServerThreads::resign() {
+  if (const auto& store = stores_[static_cast<std::size_t>(Role::maintainer)])
+    service_.member_lease.resign(*store);
+}
+
 bool ServerThreads::stops_within(Duration pause) {
   std::unique_lock lock(mutex_);
   return has_stopped_.wait_for(lock, pause, [this] { return stopping_.load(); });
@@ -222,6 +231,7 @@ ServerThreads::Shares ServerThreads::take_batch(Batch& batch, bool is_last, Inst
   ShardSet shards = stopping_ || is_failing()
                         ? all_shards
                         : service_.to_write[id_].take(std::min(status.retry_at.load(), idle_until));
+  if (shards != 0) service_.member_lease.await_before_write(id_);
   if (batch.writer != 0 && is_failing())
     service_.to_write[id_].add(std::exchange(shards, 0));
   else if (!is_last)
@@ -325,6 +335,9 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   const auto results = write(store, batch.writes);
   if (!results) return results.error();
   const Duration took = Clock::now() - begun;
+  // The lease may have ended during the write. The tables then treat it as one whose reply was lost.
+  if (!service_.member_lease.await_confirmation(id_))
+    return store::Failure{"this member cannot renew its lease in ringside_members, so it confirms no change"};
   shared_.health.count_writes(batch.writes, *results, took);
 
   const bool had_more = service_.to_write[id_].any();  // before any client can react to this batch
@@ -409,15 +422,18 @@ std::vector<ServerThreads::Query> ServerThreads::take_queries(std::size_t most, 
 // for this thread only in list_responses(). After a failed query the server is checked at once; if that fails too, the server has failed.
 void ServerThreads::maintain() {
   obs::LogPace query_failures;
+  bool has_failed = false;
   for (Instant due{}; !stopping_;) {
+    if (id_ == 0 && !has_failed) due = std::min(due, service_.member_lease.next_round());
     store::Answer<void> queried;
     for (const Query& query : take_queries(1, due)) queried = query(store_of(Role::maintainer));
     if (stopping_ || (queried && Clock::now() < due)) continue;
 
     const auto outcome = while_used(Role::maintainer, [this] {
-      const auto checked = check_server();
+      const auto checked = id_ == 0 ? check_and_renew() : check_server();
       return checked ? clean() : checked;
     });
+    has_failed = !outcome;
     due = Clock::now() + (outcome ? Duration(limits::store_check) : pause_after(outcome.error()));
     if (outcome) {
       if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
@@ -447,6 +463,17 @@ store::Answer<void> ServerThreads::check_server() {
     service_.to_read[id_].add(all_shards);  // wakes the reader
   }
   return {};
+}
+
+store::Answer<void> ServerThreads::check_and_renew() {
+  if (auto checked = check_server(); !checked) {
+    service_.member_lease.on_store_down();
+    return checked;
+  }
+  return ask(Role::maintainer, [this](store::Store& store) {
+    const auto failure = service_.member_lease.renew(store);
+    return failure ? *failure : store::Answer<void>();
+  });
 }
 
 store::Answer<void> ServerThreads::clean() {

@@ -31,6 +31,9 @@ class ServerThreads {
   void start();
   void stop();  // the threads store pending changes, and end
   void join();  // required after start() and stop()
+  // These two are for server 0, which has the lease of this member.
+  void wake_maintainer();  // MemberLease::next_round() has changed
+  void resign();           // after join()
 
   // Queues `run` for the maintenance thread, and passes its result to `on_result` on any thread. Only an
   // `is_urgent` query jumps the queue and is not limited by limits::state_lists; its caller must limit their number.
@@ -78,6 +81,7 @@ class ServerThreads {
   [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);
   void maintain();
   [[nodiscard]] store::Answer<void> check_server();
+  [[nodiscard]] store::Answer<void> check_and_renew();
   [[nodiscard]] store::Answer<void> clean();
   [[nodiscard]] bool stops_within(Duration);
 

@@ -13,6 +13,7 @@ StoreThreads::StoreThreads(KeyService& service, store::Connector connector, obs:
       shared_{service, health_, std::move(connector),
               [this](const store::Status& status) { follow(status); }} {
   servers_[0] = std::make_unique<ServerThreads>(shared_, 0);
+  service.member_lease.on_sooner([this] { servers_[0]->wake_maintainer(); });
 }
 
 Result<void, std::string> StoreThreads::start() {
@@ -21,7 +22,6 @@ Result<void, std::string> StoreThreads::start() {
   if (!opened && opened.error().is_lasting) return std::move(opened).error().text;
   if (!opened) health_.failed(0, Role::maintainer, opened.error());
   servers_[0]->start();
-  service_.note_awake(Clock::now());
   watch_ = std::thread(&StoreThreads::watch_time, this);
   return {};
 }
@@ -32,10 +32,13 @@ void StoreThreads::stop() {
     stopping_ = true;
   }
   has_stopped_.notify_all();
+  service_.member_lease.close();
   for (const auto step : {&ServerThreads::stop, &ServerThreads::join})
     for (const auto& server : servers_)
       if (server) (*server.*step)();
-  if (watch_.joinable()) watch_.join();
+  if (!watch_.joinable()) return;
+  watch_.join();
+  servers_[0]->resign();
 }
 
 void StoreThreads::follow(const store::Status& status) {
@@ -60,11 +63,12 @@ void StoreThreads::watch_time() {
     std::unique_lock lock(mutex_);
     return has_stopped_.wait_for(lock, limits::state_pause / 3, [this] { return stopping_; });
   };
-  while (!stops()) {
+  for (Instant awake = Clock::now(), resumed{}; !stops();) {
     const Now now = service_.now();
-    service_.note_awake(now.steady);
+    if (now.steady - std::exchange(awake, now.steady) > limits::state_pause) resumed = now.steady;
+    if (now.steady < resumed + limits::store_timeout) continue;
     const StoreStatus& store = service_.store;
-    for (ServerId id = 0; id < most_servers && !service_.was_paused(now.steady); ++id) {
+    for (ServerId id = 0; id < most_servers; ++id) {
       const auto is_late = [&] { return store.is_late(store.servers[id].reading_since, now.steady); };
       if (is_late())
         service_.in_shards(all_shards, [&](Table& table, std::size_t) {

@@ -33,6 +33,7 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
   }
 
   if (!before.layout.ring || !before.has_joined) {
+    for (auto& [address, member] : members_) abandon_keys(member);  // a member that was outvoted joins anew
     members_.clear();
     awaited_.former = {without_member(cluster_.layout, cluster_.self)};
     begin_round(now);

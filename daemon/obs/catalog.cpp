@@ -96,6 +96,8 @@ constexpr Row metric_catalog[] = {
     {"ringside_keys_placed",
      "These, and the keys whose holder it knows as their owner. The limit is 250,000.", &S::placed},
     {"ringside_state_store_up", "1 while the store of the keys' state answers.", &S::store_up},
+    {"ringside_state_cache_trusted",
+     "0 while each read is checked against the store, as in a split or without a lease.", &S::cache_trusted},
     {"ringside_state_servers", "Servers of the store: one, and each worker of Citus that has slices.",
      &S::servers},
     {"ringside_state_servers_failing", "Of these, servers that this member cannot read from or write to.",

@@ -101,6 +101,7 @@ struct WorkerMetrics {
 // Metrics of the keys' state. The store's threads write them. Other threads must use Gauge::add_shared().
 struct StateMetrics {
   Gauge store_up;
+  Gauge cache_trusted;  // written by the control thread
   Gauge servers, servers_failing;
   Gauge clock_offset;  // in seconds
   Counter lost;

@@ -133,6 +133,9 @@ class SqlStore : public Store {
                                                 WallTime now) final;
   Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,
                                                std::int64_t from) final;
+  Answer<keys::Renewal> renew_member(const keys::Presence&, bool inserts) final;
+  Answer<void> remove_member(const keys::Presence&) final;
+  Answer<std::vector<keys::Presence>> members() final;
 
  protected:
   // Reads the outboxes and the streams of rows that whole_row_of() has marked. They are never older than their row;
@@ -161,6 +164,8 @@ class SqlStore : public Store {
   // Runs a query. In `sql` $1, $2, ... must first appear in ascending order, since SQLite numbers them by first use.
   virtual Answer<void> select(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
   virtual Answer<void> modify(const std::string& sql, std::initializer_list<Parameter>) = 0;  // likewise
+  // Likewise, for a row of ringside_members. `sql` ends with a RETURNING clause. No other statement is sent.
+  virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
 };
 
 // Returns the path in Options::where; nullopt: the store is no file.

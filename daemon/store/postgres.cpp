@@ -210,6 +210,10 @@ class Postgres final : public SqlStore {
   Answer<void> modify(const std::string& sql, std::initializer_list<Parameter> values) override {
     return select(sql, values, {});
   }
+  Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter> values,
+                          const OnRow& on_row) override {
+    return session_.run_alone(sql, parameters_of(values), on_row);
+  }
 
   Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                               const OnRow& on_row) override {

@@ -89,7 +89,7 @@ Finding privileges(PgConnection& connection, const PgContents& has, bool distrib
            AND NOT coalesce(has_schema_privilege(current_schema(), 'CREATE'), false)
          UNION ALL SELECT 'the ownership of ' || relname FROM pg_class WHERE $1 = 1
            AND oid IN (to_regclass('ringside_state'), to_regclass('ringside_answers')) AND NOT pg_has_role(relowner, 'USAGE')
-         UNION ALL SELECT what || ' on ' || name FROM unnest(ARRAY['ringside_state', 'ringside_answers', 'ringside_store']) AS name,
+         UNION ALL SELECT what || ' on ' || name FROM unnest(ARRAY['ringside_state', 'ringside_answers', 'ringside_members', 'ringside_store']) AS name,
            unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS what WHERE NOT has_table_privilege(to_regclass(name), what))",
       PgParameters::of(changes ? 1 : 0));
   if (!lacking)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <thread>
 
+#include "daemon/store/postgres_rows.hpp"
+
 namespace ringside::store {
 namespace {
 
@@ -325,6 +327,20 @@ std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgCon
   }
   results->erase(results->begin(), first + 1);
   return results;
+}
+
+// The commit does not wait for a standby, which would also stop the queries of this connection. A standby that has a
+// later change of a key has this one too.
+Answer<void> PgSession::run_alone(const std::string& sql, const PgParameters& parameters,
+                                  const OnRow& on_row) {
+  if (auto there = connect(); !there) return there;
+  const char* const locally =
+      connection().is_cockroach() ? "" : ", set_config('synchronous_commit', 'local', true)";
+  connection().send_prepared(sql + locally, parameters);
+  const auto results = connection().results();
+  if (!results) return connection().failure();
+  for (int i = 0; i < results->back().size(); ++i) on_row(PgRow(results->back(), i));
+  return {};
 }
 
 void PgSession::begin_write(bool is_block, bool continues) {

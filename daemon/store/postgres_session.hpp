@@ -85,6 +85,8 @@ class PgSession {
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with
   // index scans. Returns their results; nullopt: see connection().failure().
   [[nodiscard]] std::optional<std::vector<PgRows>> run(const std::function<void(PgConnection&)>& send);
+  // Connects, and runs one statement that ends with a RETURNING clause, without the settings of run().
+  [[nodiscard]] Answer<void> run_alone(const std::string& sql, const PgParameters&, const OnRow&);
   // Sends what precedes a write, and limits its waits for locks. `is_block`: the write ends with a COMMIT.
   // `continues`: that COMMIT comes in a later round trip.
   void begin_write(bool is_block, bool continues);

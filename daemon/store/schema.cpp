@@ -51,6 +51,11 @@ std::vector<Part> all_parts(const ColumnTypes& types) {
       table("ringside_chunks", of_key + "name " + types.key + " NOT NULL, start bigint NOT NULL, bytes " +
                                    types.bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
       index("ringside_streams_expires", "ringside_streams (expires) WHERE expires > 0"),
+      table("ringside_members",
+            "id text PRIMARY KEY, cluster text NOT NULL, name text NOT NULL, address text NOT NULL, "
+            "role bigint NOT NULL, ring bigint NOT NULL, settled bigint NOT NULL, doubts bigint NOT NULL, "
+            "beat bigint NOT NULL"),
+      index("ringside_members_doubts", "ringside_members (doubts) WHERE doubts > 0"),
       // The primary key lets only one of several starting members insert the row.
       table("ringside_store",
             "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL, generation bigint NOT NULL "
@@ -124,6 +129,9 @@ Finding describe_tables(const Contents& has, const std::vector<std::string>& mis
     return {Finding::Level::ok,
             store + " has all its tables" +
                 (copied == 0 ? "" : "; it was copied or restored at " + rfc3339(WallTime(Millis(copied))))};
+  if (!has.parts.contains("ringside_members"))
+    return {Finding::Level::warning,
+            store + " lacks ringside_members, which the next member that starts creates"};
   return {Finding::Level::warning,
           store + " lacks an index, which the next member that starts builds while all writes wait: " +
               missing.front()};

@@ -21,6 +21,7 @@
 //                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks.
 //                      `forks` is written only with a new generation
 //   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
+//   ringside_members   one keys::Presence for each running member. It is not copied
 //   ringside_store     one row: the store's random id, its format, the app that owns it, and its generation
 #pragma once
 
@@ -68,7 +69,7 @@ struct Expected {
 
 // Returns the statements that create what the store lacks, except the row of ringside_store. Fails if this
 // ringside must not use the store. `where` describes it for messages. A store that has the row may lack only
-// indexes, unless it is replaced.
+// indexes and ringside_members, unless it is replaced.
 [[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, const ColumnTypes&,
                                                              const std::string& where, const Expected&);
 

@@ -207,9 +207,13 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<void> modify(const std::string& sql, std::initializer_list<Parameter> parameters) override {
+    return modify_row(sql, parameters, {});
+  }
+  Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter> parameters,
+                          const OnRow& on_row) override {
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
-    return execute(cached(sql), parameters) ? Answer<void>() : failure_with_rows();
+    return execute(cached(sql), parameters, on_row) ? Answer<void>() : failure_with_rows();
   }
 
   Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,

@@ -17,6 +17,7 @@
 #include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/keys/outbox.hpp"
+#include "daemon/keys/presence.hpp"
 #include "daemon/keys/stream.hpp"
 
 namespace ringside::store {
@@ -121,6 +122,10 @@ class Store {
   // database refuses to delete a row, the result is a Failure with an obstacle. With several servers, only
   // the shards of these slices are cleaned.
   virtual Answer<Millis> maintain(WallTime now, const keys::Slices&) = 0;
+  // The leases of the members, at server 0. Without `inserts` a missing row stays missing.
+  virtual Answer<keys::Renewal> renew_member(const keys::Presence&, bool inserts) = 0;
+  virtual Answer<void> remove_member(const keys::Presence&) = 0;  // unless the row has another beat by now
+  virtual Answer<std::vector<keys::Presence>> members() = 0;
   // Returns the random name that the store was given at its creation.
   [[nodiscard]] virtual const std::string& id() const = 0;
 };

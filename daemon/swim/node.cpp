@@ -74,6 +74,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
     take_vouched(now, changes, how, sender, out);
   }
   heal_clock_.set_lonely(now.steady, members_.faulty_count() > members_.living_count());
+  if (members_.pingable_count() == 0) isolated_since_ = never;
   note_refused(applied.refused, out);
   if (how == Learned::by_gossip) take_confirmations(changes);
   if (applied.ring_changed) out.notices.emplace_back(RingInputChanged{});
@@ -218,6 +219,7 @@ void Node::detect_pause(Now now, Outbox& out) {
   if (!config_.lifeguard.oversleep) return;
   const Duration late = pauses_.late(now.steady, std::min(next_deadline(), prober_.answer_due()));
   if (late == Duration{}) return;
+  isolated_since_ = never;
   transitions_.paused(now.steady, late, 2 * config_.period);
   health_.add(1);
   out.notices.emplace_back(Overslept{std::chrono::duration_cast<Millis>(late).count()});
@@ -255,6 +257,8 @@ Instant Node::next_deadline() const {
 void Node::on_request(Now now, ReplyId id, const ringpop::Request& request, Outbox& out) {
   detect_pause(now, out);
   heard_at_ = now.steady;
+  if (std::visit([this](const auto& body) { return members_.pingable(body.source); }, request))
+    isolated_since_ = never;
   std::visit([&](const auto& body) { serve(now, id, body, out); }, request);
 }
 
@@ -264,6 +268,7 @@ void Node::on_response(Now now, CallId id, Result<ringpop::Response> answer, Out
   if (item.empty()) return;  // a late or second answer
   if (answer) heard_at_ = now.steady;
   const Call& call = item.mapped();
+  if (answer && members_.pingable(call.to)) isolated_since_ = never;
   (this->*call.on_answer)(now, call, answer, out);
 }
 

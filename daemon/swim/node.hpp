@@ -59,6 +59,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Reports a broken or refused connection, so that the member at `address` is probed at once. Repeated calls
   // start no second probe while the first one runs.
   void connection_lost(Now, const std::string& address, Outbox&);
+  // Suspects a member on evidence from outside gossip. It gets the shortest time to refute.
+  void accuse(Now, const std::string& address, Outbox&);
   // Changes this node's address to this ip:port.
   void move(Now, const std::string& address, Outbox&);
   // Sets this node's status to `leave`. Gossip goes on until the shell stops driving the node.
@@ -123,6 +125,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] std::size_t pending_changes() const { return dissemination_.size(); }  // changes to gossip
   [[nodiscard]] int health() const { return health_.score(); }      // Lifeguard's local score; 0 is healthy
   [[nodiscard]] bool gossips() const { return prober_.started(); }  // whether protocol periods are run
+  // Since when probes have been inconclusive, without a message from any member of the ring; else `never`.
+  [[nodiscard]] Instant isolated_since() const { return isolated_since_; }
   // The durations of the last protocol periods.
   [[nodiscard]] std::span<const Duration> period_times() const { return prober_.times(); }
 
@@ -204,6 +208,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   HelperSays take_help(Now now, const Call& call, const Answer& answer, Outbox& out);
   void ask_helpers(Now now, std::uint64_t probe, Outbox& out);
   void conclude(Now now, Prober::Outcome outcome, Outbox& out);
+  void on_inconclusive(Now now, const std::string& address, Outbox& out);
   void on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out);
   void on_left_silent(Now now, const std::string& address, Outbox& out);
@@ -293,6 +298,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   LocalHealth health_{config_.lifeguard.health_max};
   PauseDetector pauses_;
   Instant heard_at_;  // when the last message from any peer arrived
+  Instant isolated_since_ = never;
 
   // Dissemination
   Dissemination dissemination_;

@@ -104,7 +104,7 @@ void Node::advance(Now now, const std::string& address, DeathProbe& probe, Death
   death_probes_.erase(address);
   if (next == Next::inconclusive) {
     health_.add(ended.silent_helpers());
-    out.notices.emplace_back(ProbeInconclusive{address});
+    on_inconclusive(now, address, out);
   } else if (next == Next::unreachable) {
     health_.add(alone_with(address) ? 1 : ended.silent_helpers());
     declare(now, address, ringpop::Status::suspect, ended.incarnation(), out);

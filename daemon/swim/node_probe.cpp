@@ -180,13 +180,31 @@ void Node::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
   if (!reached) health_.add(prober_.silent_helpers());
   const Prober::Target target = prober_.target();
   end_period(now, out, reached);
-  if (outcome == Prober::Outcome::inconclusive) out.notices.emplace_back(ProbeInconclusive{target.address});
+  if (outcome == Prober::Outcome::inconclusive) on_inconclusive(now, target.address, out);
   if (outcome != Prober::Outcome::unreachable) return;
   declare(now, target.address, ringpop::Status::suspect, target.incarnation, out);
   // A helper that also failed to reach the target confirms the suspicion (Lifeguard). So the suspicion
   // does not have to wait until the helper probes the target in its own rotation.
   for (const std::string& witness : prober_.witnesses())
     transitions_.confirm(target.address, target.incarnation, witness);
+}
+
+// The last member that runs has no helper, so all its probes are inconclusive. It cannot tell that from being cut off.
+// So it waits long, and its suspicions have no confirmation and last long too.
+void Node::on_inconclusive(Now now, const std::string& address, Outbox& out) {
+  out.notices.emplace_back(ProbeInconclusive{address});
+  isolated_since_ = std::min(isolated_since_, now.steady);
+  if (now.steady - isolated_since_ < 3 * config_.suspect_timeout) return;
+  for (const MemberRow& row : members_.as_rows())
+    if (row.status == ringpop::Status::alive && row.address != self())
+      declare(now, row.address, ringpop::Status::suspect, row.incarnation, out);
+}
+
+void Node::accuse(Now now, const std::string& address, Outbox& out) {
+  if (!members_.pingable(address)) return;
+  const std::int64_t incarnation = members_.find(address)->incarnation;
+  declare(now, address, ringpop::Status::suspect, incarnation, out);
+  transitions_.confirm_all(address, incarnation);
 }
 
 void Node::on_left_silent(Now now, const std::string& address, Outbox& out) {

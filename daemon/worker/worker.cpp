@@ -138,7 +138,8 @@ struct Worker::State {
     if (view->ring != context.view->ring && context.view->has_joined)
       context.past_rings.note(Clock::now(), context.view->ring);
     // past_rings lets this node serve keys that it owned recently. That needs the app and the right store.
-    if (view->store_differs || (view->app.required && view->app.state != api::AppState::up))
+    if (view->store_differs || view->gives_way ||
+        (view->app.required && view->app.state != api::AppState::up))
       context.past_rings.forget();
     const bool new_routes = view->routes != context.view->routes;
     const bool app_moved = view->app_at != context.view->app_at;

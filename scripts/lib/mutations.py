@@ -142,6 +142,16 @@ STATE_MUTATIONS = [
      "<= latest_since_) alone_since_ = ++latest_since_;", "<= latest_since_) alone_since_ = latest_since_;"),
 ]
 
+# Faults in the verdict on silence, also in daemon/keys.
+SILENCE_MUTATIONS = [
+    ("a member trusts its cache while another one doubts", "witness.cpp",
+     "if (doubt_ || renewal_ == Renewal::in_doubt) return permit;", "if (doubt_) return permit;"),
+    ("the cache is trusted after the lease has ended", "witness.cpp", "permit.quiet_until : permit.confirms_until;", "permit.quiet_until : never;"),
+    ("each side of a split goes on", "witness.cpp", "if (side.beats(*best)) best = &side;", "if (side.beats(side)) best = &side;"),
+    ("the store confirms no suspicion", "witness.cpp", "  accuse(now);\n", ""),
+    ("a member that alone lacks the store keeps its keys", "witness.cpp", "if (!asks_peers(now)) return;", "if (asks_peers(now)) return;"),
+]
+
 # Faults in the placement of keys, also in daemon/keys.
 PLACEMENT_MUTATIONS = [
     ("the holder is ignored", "placement.cpp", "if (!known.holder.address.empty())", "if (false)"),
@@ -281,7 +291,7 @@ def main():
     for folder, mutations, *_ in SUITES.values():
         for mutation in mutations:
             planted_in(folder, mutation)
-    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS:
+    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS:
         planted_in("daemon/keys", mutation)
     if options.fit:
         return

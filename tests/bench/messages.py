@@ -227,8 +227,8 @@ def rows_read(server):
     """Rows of tables and entries of indexes. A session reports its counts when it ends."""
     wait_until(lambda: server.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ringside'") == "0", 60,
                "the member's sessions have ended")
-    return int(server.sql("""SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables WHERE relname <> 'ringside_store') +
-                                    (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relname <> 'ringside_store')"""))
+    return int(server.sql("""SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables WHERE relname !~ '_(store|members)$') +
+                                    (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relname !~ '_(store|members)$')"""))
 
 
 def watch_member(options, keys, in_postgres):

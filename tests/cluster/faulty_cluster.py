@@ -82,7 +82,7 @@ class FaultyCluster(ClusterTest):
         host.daemon.kill(signal.SIGCONT)
 
     def cut_off(self, host):
-        """It reaches its app, its clients and the store, but no other member. So its keys have two owners."""
+        """It reaches its app, its clients and the store, but no other member. So its keys have two owners until it is outvoted."""
         self.assertEqual(host.get("/v1/faults/*", method="PUT", body=b'{"drop": true}').status, 200)
         self.wait_given_up(host)
         self.go_on()

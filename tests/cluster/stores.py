@@ -21,7 +21,7 @@ TABLES = ("ringside_state", "ringside_answers", "ringside_messages", "ringside_s
 
 
 def drop_tables(server):
-    server.sql(f"DROP TABLE IF EXISTS ringside_store, {', '.join(TABLES)}")
+    server.sql(f"DROP TABLE IF EXISTS ringside_store, ringside_members, {', '.join(TABLES)}")
 
 
 def new_server(fsync=True):

@@ -21,7 +21,7 @@ from postgres import programs
 from processes import Process, free_port
 
 pytestmark = [pytest.mark.data_plane, pytest.mark.keyed, pytest.mark.sanitized]
-PAUSE = 1  # seconds; more than limits::state_pause
+PAUSE = 3  # seconds; more than limits::member_lease
 COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 
 
@@ -473,7 +473,7 @@ class StoreAway(ClusterTest):
         self.assertEqual({answer.status for answer in answers}, {503})
         self.assertTrue(any("64 lists are waiting" in answer.json()["detail"] for answer in answers))
 
-    def test_a_slow_store_is_no_pause_of_the_process_so_values_in_memory_stay_valid(self):
+    def test_values_come_from_memory_while_the_store_is_silent_and_are_read_once_afterwards(self):
         self.assertEqual(count(self.host, "known"), 1)
         reads = metric(self.host, "ringside_state_reads_total")
         self.server.pause()
@@ -482,8 +482,10 @@ class StoreAway(ClusterTest):
         self.assertEqual((known.status, known.body), (200, b"1"))
         self.server.resume()
         wait_until(lambda: metric(self.host, "ringside_state_store_up") == 1, WAIT_SECONDS, "the store answers", [self.host.daemon])
-        self.assertEqual(count(self.host, "known"), 2)
+        wait_until(lambda: metric(self.host, "ringside_state_cache_trusted"), WAIT_SECONDS, "the lease runs", [self.host.daemon])
         self.assertEqual(metric(self.host, "ringside_state_reads_total"), reads)
+        self.assertEqual([count(self.host, "known") for _ in range(2)], [2, 3])
+        self.assertEqual(metric(self.host, "ringside_state_reads_total"), reads + 1)
 
     def test_a_store_that_opens_slowly_is_no_pause_of_the_process(self):
         self.host.daemon.kill(signal.SIGTERM)

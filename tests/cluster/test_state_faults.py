@@ -11,6 +11,8 @@ import unittest
 import pytest
 
 from faulty_cluster import FaultyCluster
+from keyed import state
+from store_case import FileTest
 from stores import new_server, store_of
 from support import ROOT, route, wait_until
 from postgres import programs
@@ -88,27 +90,22 @@ class Return(FaultyCluster):
         self.check(self.stop_ringside)
 
 
-class TwoOwners(FaultyCluster):
-    """A member that is cut off still has the former state of its keys in memory. It must not take that for a reason to change nothing."""
+class OutdatedMemory(FileTest):
+    """The store has newer rows than the member's memory. The member must not take its memory for a reason to change nothing."""
 
-    def go_on(self):
-        former, new = self.cluster.hosts[:2]
-        changed = new.get(self.state(0), method="PUT", body=b"new")
-        self.assertEqual(former.get(self.state(0), method="PUT", body=b"newer", headers={"If-Match": changed["ETag"]}).status, 204)
-        self.assertEqual(new.get(self.state(1), method="PUT", body=b"new").status, 204)
-        self.assertEqual(former.get(self.state(1), method="DELETE").status, 204)
-        self.assertEqual([each["key"] for each in new.get("/v1/state").json()["keys"]], [self.keys[0]])
-
-    def state(self, number):
-        return f"/v1/state/{self.keys[number]}"
+    def change_in_store(self, host, key):
+        """Gives the key the row of another one. Returns its ETag."""
+        etags = [state(host, f"newer-{key}", "PUT", value)["ETag"] for value in (b"1", b"2")]
+        self.execute(f"UPDATE OR REPLACE ringside_state SET key = '{key}' WHERE key = 'newer-{key}'")
+        return etags[-1]
 
     def test_a_condition_and_a_deletion_are_decided_by_the_store(self):
-        self.start(store_of(self.folder))
-        former = self.cluster.hosts[0]
-        self.keys = [key for key in KEYS if former.owner(key) == former.name][:2]
-        self.assertEqual(former.get(self.state(0), method="PUT", body=b"old").status, 204)
-        self.assertEqual(former.get(self.state(1)).status, 404)
-        self.cut_off(former)
+        host = self.start_alone()
+        self.assertEqual((state(host, "changed", "PUT", b"old").status, state(host, "deleted").status), (204, 404))
+        self.assertEqual(state(host, "changed", "PUT", b"newest", If_Match=self.change_in_store(host, "changed")).status, 204)
+        self.change_in_store(host, "deleted")
+        self.assertEqual(state(host, "deleted", "DELETE").status, 204)
+        self.assertEqual([each["key"] for each in host.get("/v1/state").json()["keys"]], ["changed"])
 
 
 class Comparison(unittest.TestCase):

@@ -49,9 +49,9 @@ class Linearizable(FaultyCluster):
         histories.check(self.checker, history)
         self.check_reads_have_met(history)
 
-    def test_changes_have_one_order_while_a_member_is_cut_off_from_the_others(self):
+    def test_the_state_of_a_key_is_linearizable_while_a_member_is_cut_off_from_the_others(self):
         history = self.operate(lambda: [self.cut_off(host) for host in self.cluster.hosts[:2]])
-        histories.check(self.checker, [each for each in history if each["Do"] != "read"])
+        histories.check(self.checker, history)
         self.check_reads_have_met(history)
 
     def check_reads_have_met(self, history):

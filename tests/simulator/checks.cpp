@@ -110,15 +110,14 @@ class Judge {
         continue;
       }
       const std::size_t position = value == 0 ? 0 : positions_[value];
-      // The first value that was missed shows the cause. A later one may have met a known failure by chance.
-      Time outdated_since = operation.began;
-      for (const auto& [earlier, its_position] : results)
-        if (its_position > position) outdated_since = std::min(outdated_since, earlier->span.end);
+      const bool is_outdated = std::ranges::any_of(results, [&](const auto& earlier) {
+        return earlier.second > position && earlier.first->span.end < operation.began;
+      });
       results.emplace_back(call, position);
-      if (outdated_since == operation.began) continue;
+      if (!is_outdated) continue;
       // A write cannot get here: a later value has seen it, and so was returned after it had begun.
       const Run& missed = *key.commits.at(position);
-      report_outdated(history_, *call, {missed.span.begin, outdated_since}, missed.host, name_of(missed));
+      report_outdated(history_, *call, name_of(missed));
     }
   }
 
@@ -308,8 +307,7 @@ void check_history(History& history, const std::function<std::string(const std::
   Judge(history, has_settled).check(stored_value);
 }
 
-void report_outdated(History& history, const Call& read, Span write, const std::string& writer,
-                     const std::string& what) {
+void report_outdated(History& history, const Call& read, const std::string& what) {
   const std::string owner =
       read.response.field("ringside-served-by");  // the entry may have named a former one
   // A statement that has begun during the fault fails up to 3 s later, and the next try follows a pause.
@@ -317,16 +315,8 @@ void report_outdated(History& history, const Call& read, Span write, const std::
     if (fault.is_of_store() && fault.kind != Fault::Kind::renewal && fault.hits(owner) &&
         read.span.overlaps({span.begin, span.end + 5s}))
       return;
-  // After a long pause the others have declared the member faulty, as in a split.
-  const auto splits = [](const Fault& fault) {
-    return fault.is_silence() && (fault.kind != Fault::Kind::pause || fault.lasts > 5s);
-  };
-  const bool has_two_owners = owner != writer && history.has_move({Plan::load_begins, write.end});
-  const char* const check = !has_two_owners                    ? "outdated_read"
-                            : history.has_fault(write, splits) ? "outdated_read_in_split"
-                                                               : "outdated_read";
   history.violations.push_back(
-      {check, read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});
+      {"outdated_read", read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});
 }
 
 Duration clock_error(const History& history, Span span) {

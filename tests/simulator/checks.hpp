@@ -10,10 +10,9 @@ namespace ringside::simulator {
 void check_history(History&, const std::function<std::string(const std::string& key)>& stored_value,
                    bool has_settled);
 
-// Reports a read that has missed `what`, which the member `writer` was writing during `write`.
+// Reports a read that has missed `what`.
 // Only an owner may miss it whose store is slow or does not answer.
-void report_outdated(History&, const Call& read, Span write, const std::string& writer,
-                     const std::string& what);
+void report_outdated(History&, const Call& read, const std::string& what);
 
 // By how much members may misjudge the store's clock. They read it over connections with delays.
 [[nodiscard]] Duration clock_error(const History&, Span);

@@ -40,6 +40,18 @@ std::string peer_address(std::size_t member) {
 
 }  // namespace
 
+std::string metrics_of(const Host& host) {
+  return fetch({host.ip, untraced_port}, {"GET", "/metrics"}, 5s).body;
+}
+
+std::size_t value_of(std::string_view metrics, const std::string& gauge) {
+  const std::string name = "\nringside_" + gauge + " ";
+  const std::size_t at = metrics.find(name);
+  if (at == metrics.npos) return at;
+  const std::string_view text = metrics.substr(at + name.size());
+  return text.starts_with('-') ? text.npos : id_in(text);
+}
+
 struct Cluster::Member {
   std::size_t index;
   Host& host;
@@ -199,12 +211,6 @@ void Cluster::play(Fault fault) {
       if (hit[member.index]) end(member, fault);
   }
   span.end = now();
-}
-
-void Cluster::end_lasting_faults() {
-  for (const auto& [fault, span] : history_.faults)
-    for (Member& member : members_)
-      if (fault.lasts == forever && fault.members[member.index]) end(member, fault);
 }
 
 bool Cluster::is_spared(const Member& member, const Fault& fault) const {

@@ -6,6 +6,10 @@
 
 namespace ringside::simulator {
 
+[[nodiscard]] std::string metrics_of(const Host&);
+// A gauge that is missing or negative has the largest value.
+[[nodiscard]] std::size_t value_of(std::string_view metrics, const std::string& gauge);
+
 class Cluster {
  public:
   // Starts the first members. Call on a simulated thread. `folder` is an empty real one, for the store.
@@ -15,7 +19,6 @@ class Cluster {
   // Blocks from the beginning of the fault to its end. A member is spared if an earlier fault has stopped it, or if it
   // is the last one.
   void play(Fault);
-  void end_lasting_faults();  // starts the members again that a fault has stopped for good
   // Stops all daemons with SIGTERM, and waits for their exit.
   void stop();
 

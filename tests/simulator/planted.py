@@ -14,10 +14,11 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path += [str(ROOT / "scripts" / "lib"), str(ROOT)]
-from mutations import BUILDS, HANDOVER_MUTATIONS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run  # noqa: E402
+from mutations import (BUILDS, HANDOVER_MUTATIONS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS, SILENCE_MUTATIONS,  # noqa: E402
+                       STATE_MUTATIONS, build, copy_sources, run)
 from tests.monkey import planted as monkey  # noqa: E402
 
-FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS, *HANDOVER_MUTATIONS]
+FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS, *HANDOVER_MUTATIONS, *SILENCE_MUTATIONS]
 TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS]
 BEYOND_REACH = {"a request that ends changes the table without the lock":
                 "a data race, and simulated threads switch only at locks; tests/monkey/planted.py finds it"}

@@ -121,6 +121,11 @@ class RemoteStore final : public store::Store {
   Answer<Millis> maintain(WallTime time, const keys::Slices& slices) override {
     return ask(&Store::maintain, time, slices);
   }
+  Answer<keys::Renewal> renew_member(const keys::Presence& own, bool inserts) override {
+    return ask(&Store::renew_member, own, inserts);
+  }
+  Answer<void> remove_member(const keys::Presence& row) override { return ask(&Store::remove_member, row); }
+  Answer<std::vector<keys::Presence>> members() override { return ask(&Store::members); }
   [[nodiscard]] const std::string& id() const override { return engine_->id(); }
 
  private:

@@ -14,6 +14,7 @@
 #include "tests/simulator/checks.hpp"
 #include "tests/simulator/clients.hpp"
 #include "tests/simulator/kernel/sanitizer.hpp"
+#include "tests/simulator/silence.hpp"
 
 namespace ringside::simulator {
 namespace {
@@ -40,17 +41,12 @@ class Director {
         sleep(fault.at - now());
         cluster_.play(fault);
       }));
+    faults.push_back(&spawn([this] { check_silence(plan_, history_, cluster_); }));
     sleep(Plan::load_begins - now());
     clients_.make_load();
     for (Thread* fault : faults) Scheduler::get().join(*fault);
 
-    bool has_healed = within(healing_time, &Director::unhealed);
-    if (!has_healed) {  // that may be a known failure, which must not suspend the other checks
-      for (auto& [fault, span] : history_.faults)
-        if (!fault.is_planned() && !fault.is_of_store()) span.end = now();  // its effect has lasted until now
-      cluster_.end_lasting_faults();
-      has_healed = within(healing_time, &Director::unhealed);
-    }
+    const bool has_healed = within(healing_time, &Director::unhealed);
     bool has_settled = false;
     if (has_healed) {
       clients_.await_work();
@@ -76,27 +72,13 @@ class Director {
     }
   }
 
-  static std::string metrics_of(const Host& host) {
-    return fetch({host.ip, untraced_port}, {"GET", "/metrics"}, 5s).body;
-  }
-  // A gauge that is missing or negative has the largest value.
-  static std::size_t value_of(std::string_view metrics, const std::string& gauge) {
-    const std::string name = "\nringside_" + gauge + " ";
-    const std::size_t at = metrics.find(name);
-    if (at == metrics.npos) return at;
-    const std::string_view text = metrics.substr(at + name.size());
-    return text.starts_with('-') ? text.npos : id_in(text);
-  }
-
   Trouble unhealed() {
     const auto running = cluster_.running();
     for (const Host* host : running) {
       const std::string metrics = metrics_of(*host);
       const std::size_t servers = value_of(metrics, "ring_servers");
-      const bool is_alone = running.size() == 1 && servers > 1 && servers <= most_members &&
-                            history_.has_failure_of_members({0s, now()});
       if (servers != running.size() || history_.rings[host->name] != history_.rings[running.front()->name])
-        return Violation{is_alone ? "lone_survivor_not_healed" : "not_healed", "", now(),
+        return Violation{"not_healed", "", now(),
                          "the ring of " + host->name + " is not that of the running members"};
       if (value_of(metrics, "ready") != 1)
         return Violation{"not_healed", "", now(), host->name + " is not ready"};

@@ -53,8 +53,7 @@ void Clients::erase(const std::string& key) {
   for (const std::string& target : {value, stream}) {
     sleep(between(rng_, 0s, 3s));
     if (const Call& read = call({key}, {"GET", target}); read.response.is_success())
-      report_outdated(history_, read, erasure.span, erasure.response.field("ringside-served-by"),
-                      "the erasure");
+      report_outdated(history_, read, "the erasure");
   }
 }
 
@@ -66,7 +65,7 @@ void Clients::expire(const std::string& key) {
     const Call& read = call({key}, {"GET", "/v1/state/" + key});
     const Duration error = clock_error(history_, read.span);
     if (read.response.status == 404 && read.span.end < put.span.begin + 4s - error)
-      report_outdated(history_, read, put.span, put.response.field("ringside-served-by"), "the PUT");
+      report_outdated(history_, read, "the PUT");
     if (read.response.is_success() && read.span.begin > put.span.end + 4s + error)
       report("expired_value_read", key, "a value with a TTL of 4 s is still there");
   }
@@ -264,7 +263,7 @@ void Clients::begin_keys(const std::string& prefix) {
       const Call& put = call({key}, {"PUT", read.target, {}, "first"});
       if (!put.response.is_success()) return;
       if (const Call& after = call({key}, read); after.response.status == 404)
-        report_outdated(history_, after, put.span, put.response.field("ringside-served-by"), "the PUT");
+        report_outdated(history_, after, "the PUT");
     });
 }
 

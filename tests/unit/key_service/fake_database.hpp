@@ -136,6 +136,9 @@ class FakeDatabase {
                                                  std::int64_t) override {
       return unsupported_;
     }
+    Answer<keys::Renewal> renew_member(const keys::Presence&, bool) override { return unsupported_; }
+    Answer<void> remove_member(const keys::Presence&) override { return unsupported_; }
+    Answer<std::vector<keys::Presence>> members() override { return unsupported_; }
 
    private:
     // Waits while `mode` is `hangs`, and returns whether it is `works` then.

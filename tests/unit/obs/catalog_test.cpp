@@ -197,7 +197,8 @@ const std::vector<Counter StateMetrics::*> state_counters = {
 const std::vector<Gauge StateMetrics::*> state_gauges = {
     &StateMetrics::store_up,     &StateMetrics::keys,    &StateMetrics::bytes,
     &StateMetrics::unstored,     &StateMetrics::servers, &StateMetrics::servers_failing,
-    &StateMetrics::clock_offset, &StateMetrics::held,    &StateMetrics::placed};
+    &StateMetrics::clock_offset, &StateMetrics::held,    &StateMetrics::placed,
+    &StateMetrics::cache_trusted};
 
 }  // namespace
 

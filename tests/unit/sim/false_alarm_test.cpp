@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t nodes = 32;
 constexpr std::size_t slow_nodes = 8;  // the last ones
 
-// Runs without helpers. Ringpop ignores silent helpers, so a member that hears nobody accuses nobody, with or
+// Runs without helpers. Ringpop ignores silent helpers, so a member that hears nobody is slow to accuse, with or
 // without Lifeguard. That rule would leave nothing to compare.
 std::size_t false_alarms(std::uint64_t seed, const swim::Lifeguard& lifeguard, Duration time) {
   World world(seed);

@@ -16,7 +16,8 @@ Names all_but(const std::string& name = {}) {
               "ringside_state_due",       "ringside_state_next",       "ringside_answers",
               "ringside_answers_expires", "ringside_answers_key",      "ringside_messages",
               "ringside_messages_id",     "ringside_messages_failing", "ringside_streams",
-              "ringside_streams_expires", "ringside_chunks",           "ringside_store"};
+              "ringside_streams_expires", "ringside_chunks",           "ringside_store",
+              "ringside_members",         "ringside_members_doubts"};
   names.erase(name);
   return names;
 }

@@ -55,7 +55,7 @@ TEST_CASE("the ping timeout is ten times the usual response time, within its bou
   }
 }
 
-TEST_CASE("a member that hears nobody pings somebody every second and accuses nobody") {
+TEST_CASE("a member that hears nobody pings somebody every second, and gives all up within a minute") {
   Config config = quiet();
   config.ping_timeout_min = 300ms;
   Bench bench(config);
@@ -65,6 +65,8 @@ TEST_CASE("a member that hears nobody pings somebody every second and accuses no
   std::vector<Instant> calls;
   std::vector<Send> unanswered;
   while (bench.now.steady < cut + 60s) {
+    if (bench.now.steady < cut + 20s)
+      for (const std::string& address : five) REQUIRE(bench.status(address) == Status::alive);
     const auto due = std::ranges::min_element(unanswered, {}, &Send::deadline);
     if (due != unanswered.end() && due->deadline <= bench.node.next_deadline()) {
       const Send send = *due;
@@ -79,7 +81,7 @@ TEST_CASE("a member that hears nobody pings somebody every second and accuses no
       unanswered.push_back(send);
     }
   }
-  for (const std::string& address : five) CHECK(bench.status(address) == Status::alive);
+  for (const std::string& address : five) CHECK(bench.status(address) == Status::faulty);
   Duration longest{};
   for (std::size_t i = 1; i < calls.size(); ++i) {
     if (calls[i - 1] > cut + 20s) longest = std::max(longest, calls[i] - calls[i - 1]);

@@ -1,0 +1,170 @@
+#include "daemon/control/silence.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/control/control_plane.hpp"
+#include "daemon/control/peer_calls.hpp"
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/obs/log.hpp"
+
+namespace ringside::control {
+namespace {
+
+keys::Hearsay::Status hearsay_of(const swim::MemberRow& row) {
+  using enum keys::Hearsay::Status;
+  if (swim::is_gone(row.labels)) return gone;
+  if (row.status == ringpop::Status::suspect) return suspect;
+  const bool is_dead = row.status == ringpop::Status::faulty || row.status == ringpop::Status::tombstone;
+  return is_dead || row.silent ? absent : heard;
+}
+
+keys::Stance::Role role_in(const api::View& view, bool is_settled) {
+  using enum keys::Stance::Role;
+  if (view.ring->find_address(view.address)) return owner;
+  const bool may_stand_in = view.drain.leaving && view.ring->servers().empty();
+  if (api::has_drained(view.drain)) return may_stand_in ? holder : idle;
+  const bool may_hold = view.drain.state != api::DrainState::none || api::can_hold_keys(view);
+  return may_hold || (!is_settled && view.app.state != api::AppState::none) ? holder : idle;
+}
+
+}  // namespace
+
+void Silence::start() {
+  is_active_ = !plane_.config.state.store.empty();
+  if (!is_active_) return;
+  verdict_.awaits_lease = true;
+  plane_.workers_.key_service().member_lease.open(plane_.instance,
+                                                  [this] { plane_.post([this] { follow(); }); });
+  timer_.after(limits::store_check);
+}
+
+void Silence::stop() {
+  timer_.cancel();
+  if (std::exchange(is_active_, false)) plane_.workers_.key_service().member_lease.mute();
+}
+
+void Silence::use(const std::function<void(keys::Witness&)>& use) const {
+  if (is_active_) plane_.workers_.key_service().member_lease.use(use);
+}
+
+void Silence::on_view() {
+  if (!is_active_) return;
+  const api::View& view = *plane_.view;
+  keys::Hearsay next{.self = {.cluster = view.cluster,
+                              .name = view.name,
+                              .address = view.address,
+                              .ring = view.ring->checksum()},
+                     .has_joined = hearsay_.has_joined || view.has_joined,
+                     .isolated_since = plane_.node->isolated_since()};
+  bool have_keys_moved = next.self.ring != hearsay_.self.ring;
+  for (const swim::MemberRow& row : plane_.node->members()) {
+    if (row.address == view.address) continue;
+    const auto status = hearsay_of(row);
+    const bool has_store = swim::label_of(row.labels, swim::store_label) == plane_.store.id;
+    next.peers[row.address] = {status, has_store && reachable(row.status)};
+    // The keys of a holder move without a change of the ring.
+    constexpr auto absent = keys::Hearsay::Status::absent;
+    if ((status == absent) != (hearsay_.peers[row.address].status == absent)) have_keys_moved = true;
+  }
+  if (have_keys_moved) unsettled_at_ = Clock::now();
+  next.self.is_settled = hearsay_.self.is_settled && !have_keys_moved;
+  next.self.role = role_in(view, next.self.is_settled);
+  hearsay_ = std::move(next);
+  use([this](keys::Witness& witness) { witness.hear(Clock::now(), hearsay_); });
+  plane_.post([this] { follow(); });  // it may publish another view
+}
+
+void Silence::on_notice(const swim::Notice& notice) {
+  if (const auto* death = std::get_if<swim::DeathProved>(&notice))
+    use([death](keys::Witness& witness) { witness.on_proof_of_death(death->address); });
+  if (std::holds_alternative<swim::ProbeInconclusive>(notice))
+    use([](keys::Witness& witness) { witness.on_inconclusive(Clock::now()); });
+}
+
+// The workers get a new view a moment later, so the turns of that moment count too.
+bool Silence::has_earlier_turns() const {
+  keys::KeyService& service = plane_.workers_.key_service();
+  const Now time = service.now();
+  const Duration age = time.steady - (unsettled_at_ + limits::member_news_time);
+  bool found = age < Duration::zero();
+  const auto is_earlier = [&](const keys::TurnQueue::Running& run) {
+    return (run.takes_turn || !run.reads_only) && time.wall - run.began >= age;
+  };
+  service.scan(keys::Table::List::in_use, [&](keys::Table&, const keys::Key& key) {
+    const bool is_stuck =
+        key.has_unstored() && service.store.cannot_write(time.steady, service.store.server_of(key.hash));
+    found = found || is_stuck || (key.traffic && std::ranges::any_of(key.traffic->queue.running, is_earlier));
+  });
+  return found;
+}
+
+void Silence::tick() {
+  timer_.after(limits::store_check);
+  if (!hearsay_.self.is_settled) hearsay_.self.is_settled = !has_earlier_turns();
+  on_view();
+  bool asks = false;
+  use([&asks](const keys::Witness& witness) { asks = witness.asks_peers(Clock::now()); });
+  if (asks) ask_for_store();
+  // Gossip looks for the other side more and more seldom, but this member serves nothing until it is found.
+  if (const api::MemberView* winner = api::find_member(*plane_.view, verdict_.outvoted_by))
+    plane_.heal_with({winner->address}, nullptr);
+}
+
+void Silence::follow() {
+  std::vector<std::string> probes, accused;
+  keys::Witness::Verdict verdict;
+  use([&](keys::Witness& witness) {
+    probes = witness.take_probes();
+    accused = witness.take_accused();
+    verdict = witness.verdict(Clock::now());
+    plane_.all_metrics.state.cache_trusted.set(Clock::now() < witness.permit().trusts_until ? 1 : 0);
+  });
+  for (const std::string& address : probes) probe(address);
+  for (const std::string& address : accused) plane_.step(&swim::Node::accuse, address);
+  if (verdict != verdict_) take(std::move(verdict));
+}
+
+// ViewMaker logs why this member gives way.
+void Silence::take(keys::Witness::Verdict verdict) {
+  const auto before = std::exchange(verdict_, std::move(verdict));
+  if (before.in_doubt != verdict_.in_doubt)
+    obs::log(obs::Level::info, verdict_.in_doubt ? "owners_in_doubt" : "owners_agree",
+             {{"meaning", verdict_.in_doubt ? "each read is checked against the store"
+                                            : "reads come from memory again"}});
+  if (before.gives_way() && !verdict_.gives_way()) obs::log(obs::Level::info, "serving_again", {});
+  plane_.on_app();
+}
+
+// Gossip does not carry a proof of death, so each member gets its own.
+void Silence::probe(const std::string& address) {
+  plane_.peers->call(address, json_call(net::ringside_service, has_store_endpoint, "{}"),
+                     Clock::now() + limits::store_check, [this, address](const net::CallResult& result) {
+                       if (!result && result.error().code == make_error_code(Errc::refused))
+                         use([&](keys::Witness& witness) { witness.on_proof_of_death(address); });
+                     });
+}
+
+// Asks some members at once, because the neighbours of this one may have lost the store too.
+void Silence::ask_for_store() {
+  const auto& servers = plane_.view->ring->servers();
+  for (std::size_t left = std::min(servers.size(), limits::store_witnesses); left > 0; --left) {
+    const std::size_t index = asked_peer_++ % servers.size();
+    if (servers[index].address == plane_.self) continue;
+    plane_.peers->call(servers[index].address, json_call(net::ringside_service, has_store_endpoint, "{}"),
+                       Clock::now() + limits::store_check, [this, index](const net::CallResult& result) {
+                         if (!is_active_ || !result || result->code != 0 || result->arg3 != "true") return;
+                         asked_peer_ = index;
+                         use([](keys::Witness& witness) { witness.on_peer_has_store(Clock::now()); });
+                         follow();
+                       });
+  }
+}
+
+void Silence::receive(const net::IncomingCall& call) const {
+  bool vouches = false;
+  use([&vouches](const keys::Witness& witness) { vouches = witness.vouches(Clock::now()); });
+  call.responder.answer(0, vouches ? "true" : "false");
+}
+
+}  // namespace ringside::control

@@ -1,0 +1,119 @@
+#include "daemon/key_service/member_lease.hpp"
+
+#include "daemon/base/limits.hpp"
+#include "daemon/obs/log.hpp"
+#include "daemon/store/store.hpp"
+
+namespace ringside::keys {
+namespace {
+
+store::Answer<Renewal> run_round(store::Store& store, const Witness::Round& round,
+                                 std::vector<Presence>& rows) {
+  auto renewal = store.renew_member(round.own, round.inserts);
+  if (!renewal) return renewal;
+  for (const Presence& row : round.removes) {
+    if (auto removed = store.remove_member(row); !removed) return std::move(removed).error();
+    obs::log(obs::Level::info, "lease_ended", {{"member", row.name}, {"address", row.address}});
+  }
+  if (!round.reads) return renewal;
+  auto found = store.members();
+  if (!found) return std::move(found).error();
+  rows = std::move(*found);
+  return renewal;
+}
+
+}  // namespace
+
+void MemberLease::open(std::string id, std::function<void()> on_news) {
+  const std::lock_guard lock(mutex_);
+  witness_.emplace(std::move(id));
+  on_news_ = std::move(on_news);
+  is_open_ = true;
+  publish();
+}
+
+void MemberLease::mute() {
+  const std::lock_guard lock(mutex_);
+  on_news_ = nullptr;
+}
+
+void MemberLease::close() {
+  const std::lock_guard lock(mutex_);
+  is_open_ = false;
+  changed_.notify_all();
+}
+
+void MemberLease::use(const std::function<void(Witness&)>& use) {
+  std::unique_lock lock(mutex_);
+  const Instant before = next_round_;
+  use(*witness_);
+  publish();
+  const bool is_sooner = next_round() < before;
+  lock.unlock();
+  if (is_sooner && sooner_) sooner_();
+}
+
+// The epoch is written first and read last, so that a worker never trusts the rows of an earlier one.
+void MemberLease::publish() {
+  permit_ = witness_->permit();
+  epoch_ = permit_.epoch;
+  trusts_until_ = permit_.trusts_until;
+  next_round_ = witness_->next_round();
+  changed_.notify_all();
+}
+
+std::optional<store::Failure> MemberLease::renew(store::Store& store) {
+  if (Clock::now() < next_round()) return std::nullopt;
+  std::unique_lock lock(mutex_);
+  const Witness::Round round = witness_->begin_round(Clock::now());
+  lock.unlock();
+  std::vector<Presence> rows;
+  const auto renewal = run_round(store, round, rows);
+  if (renewal && *renewal == Renewal::removed)
+    obs::log(obs::Level::warn, "lease_lost",
+             {{"cause", "another member has declared this one dead, as after a pause or without the store"},
+              {"meaning", "changes of keys wait here for some seconds"}});
+
+  lock.lock();
+  if (renewal)
+    witness_->end_round(Clock::now(), round, *renewal, rows);
+  else
+    witness_->on_failure(false);
+  publish();
+  if (round.reads && on_news_) on_news_();
+  return renewal ? std::nullopt : std::optional(renewal.error());
+}
+
+void MemberLease::on_store_down() {
+  const std::lock_guard lock(mutex_);
+  if (!witness_) return;
+  witness_->on_failure(true);
+  publish();
+}
+
+// A row that stays is removed by the next member that reads it, so the exit does not wait for a store that fails.
+void MemberLease::resign(store::Store& store) {
+  std::unique_lock lock(mutex_);
+  const auto row = witness_ && !witness_->is_failing() ? witness_->own_row() : std::nullopt;
+  lock.unlock();
+  if (const auto removed = row ? store.remove_member(*row) : store::Answer<void>(); !removed)
+    obs::log(obs::Level::info, "lease_left_behind", {{"cause", removed.error().text}});
+}
+
+bool MemberLease::may_confirm(ServerId server) const {
+  const Instant now = Clock::now();
+  return !is_open_ || now < permit_.confirms_until || (server != 0 && now < permit_.quiet_until);
+}
+
+void MemberLease::await_before_write(ServerId server) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_for(lock, limits::member_lease_patience,
+                    [&] { return may_confirm(server) || witness_->is_failing(); });
+}
+
+bool MemberLease::await_confirmation(ServerId server) {
+  std::unique_lock lock(mutex_);
+  return changed_.wait_for(lock, limits::member_lease_patience, [&] { return may_confirm(server); });
+}
+
+}  // namespace ringside::keys

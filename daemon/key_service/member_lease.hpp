@@ -1,0 +1,68 @@
+// Shares this member's keys::Witness among threads. The control thread tells it what gossip says, the maintenance thread
+// of server 0 runs its rounds, workers ask whether they may trust the cache, and writers whether they may confirm a change.
+// Until open() everything is permitted.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <functional>
+#include <mutex>
+
+#include "daemon/keys/slice.hpp"
+#include "daemon/keys/witness.hpp"
+
+namespace ringside::store {
+class Store;
+struct Failure;
+}  // namespace ringside::store
+
+namespace ringside::keys {
+
+class MemberLease {
+ public:
+  // --- the control thread
+
+  // `on_news` is called on any thread after a round that has read other rows. It must not call this object.
+  void open(std::string id, std::function<void()> on_news);
+  void mute();  // `on_news` is not called any more
+  void use(const std::function<void(Witness&)>&);
+
+  // --- workers
+
+  // Rows that were cached in another epoch are invalid. nullopt: all are.
+  [[nodiscard]] std::optional<std::int64_t> cache_epoch(Instant now) const {
+    return now < trusts_until_.load() ? std::optional(epoch_.load()) : std::nullopt;
+  }
+
+  // --- the store's threads
+
+  // Sets the callback for when next_round() has become earlier. Call before open().
+  void on_sooner(std::function<void()> sooner) { sooner_ = std::move(sooner); }
+  [[nodiscard]] Instant next_round() const { return next_round_; }
+  [[nodiscard]] std::optional<store::Failure> renew(store::Store&);  // runs a round, if one is due
+  void on_store_down();
+  void close();                // call when no response is sent any more
+  void resign(store::Store&);  // removes this member's row; call after its last write
+
+  // Both wait until changes may be confirmed, for at most limits::member_lease_patience. The first does not wait for a
+  // store that fails, so that the write reports that failure.
+  void await_before_write(ServerId);
+  [[nodiscard]] bool await_confirmation(ServerId);
+
+ private:
+  void publish();
+  [[nodiscard]] bool may_confirm(ServerId) const;
+
+  std::atomic<Instant> trusts_until_ = never, next_round_ = never;
+  std::atomic<std::int64_t> epoch_ = 0;
+  std::function<void()> sooner_;
+
+  std::mutex mutex_;  // guards the rest
+  std::condition_variable changed_;
+  std::optional<Witness> witness_;
+  Witness::Permit permit_;
+  std::function<void()> on_news_;
+  bool is_open_ = false;
+};
+
+}  // namespace ringside::keys

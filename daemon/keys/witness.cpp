@@ -1,0 +1,305 @@
+#include "daemon/keys/witness.hpp"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "daemon/base/limits.hpp"
+
+namespace ringside::keys {
+namespace {
+
+// The owners that have the same ring.
+struct SplitSide {
+  std::size_t size = 0;
+  std::pair<std::string, std::string> first{};  // the lowest name, and its address
+
+  void add(const Stance& member) {
+    const std::pair named(member.name, member.address);
+    if (++size == 1 || named < first) first = named;
+  }
+  [[nodiscard]] bool beats(const SplitSide& other) const {
+    return std::tie(size, other.first) > std::tie(other.size, first);
+  }
+};
+
+}  // namespace
+
+// --- gossip
+
+void Witness::hear(Instant now, Hearsay hearsay) {
+  using enum Hearsay::Status;
+  for (const auto& [address, before] : hearsay_.peers) {
+    const auto found = hearsay.peers.find(address);
+    const auto status = found == hearsay.peers.end() ? absent : found->second.status;
+    if (!hearsay_.has_joined || status == before.status || before.status == gone) continue;
+    if (status == suspect || status == absent) is_urgent_ = true;
+    if (status != absent) continue;
+    Lost& lost = lost_[address];
+    lost.beat = beat_;
+    if (!lost.is_dead) probes_.push_back(address);
+  }
+  if (hearsay.self.role != hearsay_.self.role || hearsay.self.address != hearsay_.self.address)
+    is_urgent_ = true;
+  if (now < awake_until_) awake_until_ = now + limits::member_lease;
+  hearsay_ = std::move(hearsay);
+}
+
+void Witness::on_inconclusive(Instant now) {
+  inconclusive_until_ = now + 2 * limits::member_lease_wait;
+}
+
+void Witness::on_proof_of_death(const std::string& address) {
+  if (!hearsay_.has_joined) return;
+  lost_[address] = {beat_, true};
+  for (auto& [id, each] : watched_)
+    if (each.row.address == address) each.is_refusing = true;
+  is_urgent_ = true;
+}
+
+// This member now gives up keys whose changes it cannot store. Those changes may still be stored later.
+void Witness::on_peer_has_store(Instant now) {
+  if (!asks_peers(now)) return;
+  peers_have_store_until_ = now + limits::store_lost_time;
+  begin_doubt(true);
+}
+
+std::vector<std::string> Witness::take_probes() {
+  return std::exchange(probes_, {});
+}
+
+std::vector<std::string> Witness::take_accused() {
+  return std::exchange(accused_, {});
+}
+
+bool Witness::asks_peers(Instant now) const {
+  return hearsay_.has_joined && is_failing() && now >= renewed_ + limits::store_lost_time;
+}
+
+// After an outage of the whole store, the member that asks gets time to connect again.
+bool Witness::vouches(Instant now) const {
+  return hearsay_.self.role == Stance::Role::owner && now < permit().confirms_until &&
+         now - held_since_ >= limits::store_lost_time;
+}
+
+// --- other members
+
+// A member that has said goodbye owns no keys. So an owner at its address is a new process.
+Hearsay::Status Witness::status_of(const Presence& row) const {
+  using enum Hearsay::Status;
+  const auto peer = hearsay_.peers.find(row.address);
+  if (peer == hearsay_.peers.end()) return absent;
+  return peer->second.status == gone && row.role == Stance::Role::owner ? absent : peer->second.status;
+}
+
+bool Witness::may_serve(const Watched& each) const {
+  return each.row.role != Stance::Role::idle && !each.is_dead() &&
+         status_of(each.row) != Hearsay::Status::gone;
+}
+
+// Whether that member and this one may serve the same key.
+bool Witness::is_rival(const Watched& each) const {
+  return may_serve(each) && (each.was_lost || status_of(each.row) == Hearsay::Status::absent);
+}
+
+bool Witness::has_rivals() const {
+  return std::ranges::any_of(lost_, [](const auto& each) { return !each.second.is_dead; }) ||
+         std::ranges::any_of(watched_, [this](const auto& each) { return is_rival(each.second); });
+}
+
+// A member that is only late keeps its row unless that prolongs a doubt, because its return would begin one.
+bool Witness::is_removable(const Watched& each) const {
+  const bool is_given_up = each.was_lost || status_of(each.row) >= Hearsay::Status::gone;
+  return each.is_dead() || (each.has_ended && (is_given_up || each.row.doubts || doubt_));
+}
+
+bool Witness::all_agree() const {
+  return hearsay_.self.is_settled && std::ranges::all_of(watched_, [this](const auto& each) {
+           const Presence& row = each.second.row;
+           return !may_serve(each.second) || (status_of(row) == Hearsay::Status::heard &&
+                                              row.ring == hearsay_.self.ring && row.is_settled);
+         });
+}
+
+// This member's side has at least all owners with its ring. So the best of all sides never gives way.
+std::string Witness::larger_side() const {
+  SplitSide own;
+  if (hearsay_.self.role == Stance::Role::owner) own.add(hearsay_.self);
+  std::map<std::int64_t, SplitSide> others;
+  for (const auto& [id, each] : watched_) {
+    const Presence& row = each.row;
+    if (each.has_ended || row.role != Stance::Role::owner || row.cluster != hearsay_.self.cluster) continue;
+    if (status_of(row) != Hearsay::Status::absent)
+      own.add(row);
+    else if (each.lives)
+      others[row.ring].add(row);
+  }
+  const SplitSide* best = &own;
+  for (const auto& [ring, side] : others)
+    if (side.beats(*best)) best = &side;
+  return best == &own ? std::string() : best->first.first;
+}
+
+// --- rounds
+
+Instant Witness::next_round() const {
+  if (!hearsay_.has_joined) return never;
+  if (is_urgent_ || is_failing()) return began_;
+  return began_ + (holds_changes() ? Duration(limits::member_watch) : limits::store_check);
+}
+
+bool Witness::wants_rows(Instant now) const {
+  const auto is_suspect = [](const auto& each) { return each.second.status == Hearsay::Status::suspect; };
+  const auto is_open = [this](const auto& each) {
+    return each.second.was_lost || status_of(each.second.row) == Hearsay::Status::absent;
+  };
+  return awaits_lease_ || renewal_ != Renewal::calm || doubt_ || !lost_.empty() ||
+         now < inconclusive_until_ || std::ranges::any_of(hearsay_.peers, is_suspect) ||
+         std::ranges::any_of(watched_, is_open);
+}
+
+Witness::Round Witness::begin_round(Instant now) {
+  began_ = now;
+  is_urgent_ = false;
+  Round round{.own = {hearsay_.self, id_, ++beat_, doubt_.has_value()},
+              .inserts = renewal_ == Renewal::removed,
+              .reads = wants_rows(now)};
+  for (const auto& [id, each] : watched_)
+    if (is_removable(each)) round.removes.push_back(each.row);
+  return round;
+}
+
+void Witness::end_round(Instant now, const Round& round, Renewal renewal, const std::vector<Presence>& rows) {
+  contact_ = Contact::works;
+  // A doubt may have come and gone during a gap.
+  const bool has_gap = round.inserts || now >= renewed_ + limits::member_lease;
+  if (has_gap || renewal == Renewal::in_doubt) ++epoch_;
+  if (has_gap) held_since_ = now;
+  renewal_ = renewal;
+  if (renewal == Renewal::removed) {
+    doubt_.reset();  // no row has shown it meanwhile
+    return begin_doubt(true);
+  }
+  renewed_ = began_;
+  awake_until_ = std::max(awake_until_, renewed_ + limits::member_lease);
+  if (doubt_ && round.own.doubts) doubt_->stored_at = std::min(doubt_->stored_at, now);
+  if (!round.reads) return watched_.clear();
+  watch(now, rows);
+  accuse(now);
+  review_doubt(now);
+  awaits_lease_ = awaits_lease_ && holds_changes();
+  const auto is_due = [this](const auto& each) { return is_removable(each.second); };
+  if (round.removes.empty() && std::ranges::any_of(watched_, is_due)) is_urgent_ = true;
+}
+
+// The others may not have reached the store either, so their leases are timed anew.
+void Witness::on_failure(bool is_store_down) {
+  contact_ = is_store_down ? Contact::store_down : Contact::fails;
+  for (auto& [id, each] : watched_) each.beat_since = never;
+}
+
+void Witness::watch(Instant now, const std::vector<Presence>& rows) {
+  auto before = std::exchange(watched_, {});
+  for (const Presence& row : rows) {
+    if (row.id == id_) continue;
+    Watched& each = watched_[row.id] = std::move(before[row.id]);
+    const bool has_renewed = std::exchange(each.row, row).beat != row.beat;
+    if (has_renewed || each.beat_since == never) each.beat_since = now;
+    each.has_ended =
+        !has_renewed && (each.has_ended || began_ >= each.beat_since + limits::member_lease_wait);
+    if (const auto lost = lost_.find(row.address); lost != lost_.end()) {
+      each.was_lost = each.is_probed = true;
+      each.is_refusing = each.is_refusing || lost->second.is_dead;
+    }
+    if (row.address == hearsay_.self.address) each.is_refusing = each.is_probed = true;  // an earlier process
+
+    const auto status = status_of(row);
+    if (status == Hearsay::Status::heard && !each.was_lost) {
+      each = {.row = row, .beat_since = each.beat_since, .has_ended = each.has_ended};
+      continue;
+    }
+    // Gossip needs a moment to tell of a member that has just started.
+    each.unheard_since = std::min(each.unheard_since, now);
+    if (has_renewed && now >= each.unheard_since + limits::member_news_time) each.lives = true;
+    if (status == Hearsay::Status::absent && !std::exchange(each.is_probed, true))
+      probes_.push_back(row.address);
+  }
+  std::erase_if(lost_, [this](const auto& each) { return each.second.beat < beat_; });
+}
+
+void Witness::accuse(Instant now) {
+  std::set<std::string> with_row, running, doubting;
+  for (const auto& [id, each] : watched_) {
+    with_row.insert(each.row.address);
+    if (!each.has_ended) running.insert(each.row.address);
+    if (each.row.doubts) doubting.insert(each.row.address);
+  }
+  const bool is_isolated = hearsay_.isolated_since <= now - limits::member_lease_wait;
+  accused_.clear();
+  for (const auto& [address, peer] : hearsay_.peers) {
+    if (peer.status > Hearsay::Status::suspect || (!peer.owes_row && !with_row.contains(address))) continue;
+    const bool is_suspect = peer.status == Hearsay::Status::suspect;
+    const bool has_died = !running.contains(address) && (is_suspect || now < inconclusive_until_);
+    // A suspect that is merely slow still hears the others, and so has no doubts.
+    if (is_isolated || has_died || (is_suspect && doubting.contains(address))) accused_.push_back(address);
+  }
+}
+
+// A doubt begins with the suspicion, so that the wait of rule 3 is usually over when the keys are taken.
+void Witness::review_doubt(Instant now) {
+  // The changes that have waited get a second to be stored.
+  const bool has_lasted =
+      doubt_ && (!doubt_->has_intruded || has_doubted_for(limits::member_lease_wait + limits::store_check));
+  if (has_lasted && !has_rivals() && now >= peers_have_store_until_ && all_agree()) doubt_.reset();
+  for (auto& [id, each] : watched_) {
+    if (!each.lives || each.has_ended) continue;
+    if (may_serve(each)) begin_doubt(is_rival(each));
+    each.was_lost = false;
+  }
+}
+
+void Witness::begin_doubt(bool has_intruded) {
+  if (!doubt_) {
+    doubt_ = Doubt();
+    is_urgent_ = true;
+    ++epoch_;
+  }
+  doubt_->has_intruded = doubt_->has_intruded || has_intruded;
+}
+
+// --- results
+
+bool Witness::has_doubted_for(Duration time) const {
+  return doubt_ && doubt_->stored_at <= renewed_ - time;
+}
+
+bool Witness::holds_changes() const {
+  return (has_rivals() || (doubt_ && doubt_->has_intruded)) && !has_doubted_for(limits::member_lease_wait);
+}
+
+std::optional<Presence> Witness::own_row() const {
+  if (renewal_ == Renewal::removed) return std::nullopt;
+  return Presence{hearsay_.self, id_, beat_};
+}
+
+Witness::Permit Witness::permit() const {
+  Permit permit{.epoch = epoch_};
+  if (renewal_ == Renewal::removed || holds_changes()) return permit;
+  permit.confirms_until = renewed_ + limits::member_lease;
+  if (doubt_ || renewal_ == Renewal::in_doubt) return permit;
+  if (hearsay_.isolated_since == never) permit.quiet_until = awake_until_;
+  // Without its store a member answers from memory.
+  permit.trusts_until = contact_ == Contact::store_down ? permit.quiet_until : permit.confirms_until;
+  return permit;
+}
+
+// A member that has its store again returns when it may confirm changes.
+Witness::Verdict Witness::verdict(Instant now) const {
+  return {.outvoted_by = larger_side(),
+          .lacks_store = now < peers_have_store_until_ && (is_failing() || holds_changes()),
+          .in_doubt = doubt_ || renewal_ == Renewal::in_doubt,
+          .awaits_lease = awaits_lease_};
+}
+
+}  // namespace ringside::keys

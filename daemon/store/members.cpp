@@ -1,0 +1,53 @@
+// The statements for ringside_members, for both engines. With Citus the table is only at the coordinator.
+#include "daemon/store/engines.hpp"
+
+namespace ringside::store {
+
+// A statement that was abandoned may still run, so none may lower `beat`.
+Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool inserts) {
+  static const std::string
+      change =
+          R"( SET cluster = $1, name = $2, address = $3, role = $4, ring = $5, settled = $6, doubts = $7, beat = $8
+                   WHERE ringside_members.id = $9 AND ringside_members.beat < $8
+                   RETURNING (SELECT doubts FROM ringside_members AS other WHERE other.doubts > 0 AND other.id <> $9 LIMIT 1))",
+      update = "UPDATE ringside_members" + change,
+      insert = R"(INSERT INTO ringside_members (cluster, name, address, role, ring, settled, doubts, beat, id)
+                  VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (id) DO UPDATE)" +
+               change;
+  auto renewal = keys::Renewal::removed;
+  auto done =
+      modify_row(inserts ? insert : update,
+                 {key_text(own.cluster), key_text(own.name), own.address, static_cast<std::int64_t>(own.role),
+                  own.ring, std::int64_t{own.is_settled}, std::int64_t{own.doubts}, own.beat, own.id},
+                 [&](const ResultRow& row) {
+                   renewal = row.is_null(0) ? keys::Renewal::calm : keys::Renewal::in_doubt;
+                 });
+  if (!done) return std::move(done).error();
+  if (inserts && renewal == keys::Renewal::removed)
+    return Failure{"the database has skipped this member's row; check the triggers of ringside_members"};
+  return renewal;
+}
+
+Answer<void> SqlStore::remove_member(const keys::Presence& row) {
+  return modify_row("DELETE FROM ringside_members WHERE id = $1 AND beat = $2 RETURNING beat",
+                    {row.id, row.beat}, [](const ResultRow&) {});
+}
+
+Answer<std::vector<keys::Presence>> SqlStore::members() {
+  std::vector<keys::Presence> found;
+  auto done =
+      select("SELECT cluster, name, address, role, ring, settled, id, beat, doubts FROM ringside_members", {},
+             [&](const ResultRow& row) {
+               const keys::Stance stance{.cluster = key_of(row.text(0)),
+                                         .name = key_of(row.text(1)),
+                                         .address = std::string(row.text(2)),
+                                         .role = static_cast<keys::Stance::Role>(row.number(3)),
+                                         .ring = row.number(4),
+                                         .is_settled = row.number(5) != 0};
+               found.push_back({stance, std::string(row.text(6)), row.number(7), row.number(8) != 0});
+             });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+}  // namespace ringside::store

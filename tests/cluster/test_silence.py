@@ -1,0 +1,85 @@
+"""Members that cannot hear each other ask the store (config/guide/splits.md). Gossip has its default timeouts."""
+import signal
+
+import pytest
+
+from keyed import state
+from store_case import ServerTest, keys_of, logged
+from support import metric, wait_until
+from test_state import count
+
+pytestmark = pytest.mark.keyed
+TAKEOVER_SECONDS, STORE_LOSS_SECONDS = 20, 15  # as the guide promises
+
+
+def ring_of(host):
+    return "".join(sorted(member["name"] for member in host.ring()["members"]))
+
+
+class Silence(ServerTest):
+    def begin(self):
+        hosts = [self.add(name, None, "--dev") for name in "abc"]
+        self.start()
+        return hosts
+
+    def rows(self):
+        return self.select("SELECT string_agg(name, '' ORDER BY name) FROM ringside_members")
+
+    def wait_trusted(self, *hosts):
+        self.wait(lambda: all(metric(host, "ringside_state_cache_trusted") for host in hosts), "reads come from memory")
+
+    def test_the_last_of_three_hosts_takes_over(self):
+        a, b, c = self.begin()
+        key, = keys_of(b, 1)
+        self.assertEqual(count(a, key), 1)
+        for host in b, c:
+            host.daemon.kill(signal.SIGSTOP)
+        wait_until(lambda: ring_of(a) == "a", TAKEOVER_SECONDS, "a owns all keys", [a.daemon])
+        self.assertEqual((count(a, key), self.rows()), (2, "a"))
+        self.wait_trusted(a)
+        b.daemon.kill(signal.SIGCONT)
+        self.assertEqual(state(b, key).body, b"2")
+        self.wait_logged(b, "lease_lost")
+
+    def test_a_member_that_alone_lacks_the_store_gives_up_its_keys_and_returns(self):
+        self.start([first := self.add("b")])  # it creates the tables
+        self.start([a := self.add("a", self.role(self.server, "unlucky"))])
+        key, = keys_of(a, 1)
+        self.assertEqual(count(first, key), 1)
+        self.execute("ALTER ROLE unlucky NOLOGIN")
+        self.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'unlucky'")
+        wait_until(lambda: ring_of(a) == ring_of(first) == "b", STORE_LOSS_SECONDS, "a has left the ring", [a.daemon])
+        self.assertEqual([count(host, key) for host in (first, a)], [2, 3])
+        self.wait_logged(a, "store_lost_alone")
+        self.execute("ALTER ROLE unlucky LOGIN")
+        self.wait(lambda: ring_of(a) == ring_of(first) == "ab", "a has returned")
+        self.assertEqual(self.count_when_served(a, key), 4)
+
+    def test_a_member_that_is_cut_off_serves_no_old_values_and_then_no_key(self):
+        a, b, c = self.begin()
+        changed, erased = keys_of(a, 2)
+        self.assertEqual([count(a, key) for key in (changed, erased)], [1, 1])
+        self.assertEqual(a.get("/v1/faults/*", method="PUT", body=b'{"drop": true}').status, 200)
+        self.wait(lambda: ring_of(b) == ring_of(c) == "bc", "the others have taken its keys")
+        self.assertEqual((count(b, changed), state(b, erased, "DELETE").status), (2, 204))
+
+        def is_outvoted():
+            answers = [state(a, key) for key in (changed, erased)]
+            self.assertNotIn(b"1", [answer.body for answer in answers])
+            return all(answer["Ringside-Error"] == "not_joined" for answer in answers)
+
+        self.wait(is_outvoted, "a serves no key")
+        self.assertEqual([host.get("/v1/readyz").status for host in (a, b, c)], [503, 204, 204])
+        self.wait_logged(a, "outvoted", "cannot reach b")
+        self.assertEqual(a.get("/v1/faults/*", method="DELETE").status, 200)
+        self.cluster.wait_agreed(30)
+        self.wait_trusted(a, b, c)
+        self.assertEqual((count(a, changed), state(a, erased).status), (3, 404))
+
+    def test_a_killed_and_a_stopped_member_leave_no_row_and_no_doubt(self):
+        a, b, c = self.begin()
+        self.assertEqual(self.rows(), "abc")
+        b.daemon.stop()
+        c.daemon.kill(signal.SIGTERM)
+        self.wait(lambda: self.rows() == "a", "their rows are gone")
+        self.assertEqual(logged(a, "owners_in_doubt"), [])

@@ -1,0 +1,266 @@
+// Several witnesses share a table. The test plays gossip and the clock.
+#include "daemon/keys/witness.hpp"
+
+#include <algorithm>
+#include <catch2/catch.hpp>
+
+namespace ringside::witness_test {
+namespace {
+
+using namespace std::chrono_literals;
+using keys::Renewal;
+using Status = keys::Hearsay::Status;
+using Addresses = std::vector<std::string>;
+
+// A member's letter is its name, its address and its id.
+struct World {
+  struct Member {
+    keys::Witness witness;
+    keys::Hearsay hearsay;
+    bool runs = true, has_store = true;
+  };
+
+  explicit World(const std::string& names) {
+    start(names);
+    pass(10s);
+  }
+
+  // These members know only each other.
+  void start(const std::string& names) {
+    for (const char name : names) {
+      const std::string text(1, name);
+      members.emplace(name, Member{keys::Witness(text),
+                                   {{"shop", text, text, keys::Stance::Role::owner, 0, true}, true}});
+    }
+    tell(names, names, Status::heard);
+  }
+
+  void tell(const std::string& hearers, const std::string& about, Status status) {
+    for (const char name : hearers) {
+      keys::Hearsay& hearsay = at(name).hearsay;
+      for (const char other : about)
+        if (other != name) hearsay.peers[{other}] = {status, true};
+      hearsay.self.ring = 1 << (name - 'a');
+      for (const auto& [address, peer] : hearsay.peers)
+        if (peer.status <= Status::suspect) hearsay.self.ring |= 1 << (address[0] - 'a');
+      at(name).witness.hear(now, hearsay);
+    }
+  }
+
+  void split(const std::string& left, const std::string& right, Status status = Status::absent) {
+    tell(left, right, status);
+    tell(right, left, status);
+  }
+
+  void run_round(keys::Witness& witness) {
+    const auto round = witness.begin_round(now);
+    ++rounds;
+    reads += round.reads;
+    const bool has_row =
+        std::erase_if(rows, [&](const auto& row) { return row.id == round.own.id; }) > 0 || round.inserts;
+    const auto others =
+        std::ranges::any_of(rows, &keys::Presence::doubts) ? Renewal::in_doubt : Renewal::calm;
+    if (has_row) rows.push_back(round.own);
+    for (const auto& row : round.removes) std::erase(rows, row);
+    witness.end_round(now, round, has_row ? others : Renewal::removed, round.reads ? rows : decltype(rows)());
+  }
+
+  void pass(Duration time) {
+    for (const Instant end = now + time; now < end; now += 50ms)
+      for (auto& [name, member] : members) {
+        if (!member.runs) continue;
+        member.witness.hear(now, member.hearsay);
+        if (!member.has_store)
+          member.witness.on_failure(true);
+        else if (member.witness.next_round() <= now)
+          run_round(member.witness);
+      }
+  }
+
+  // Lets time pass while both serve the same key.
+  void pass_as_rivals(Duration time, char one, char other) {
+    for (const Instant end = now + time; now < end; pass(50ms))
+      REQUIRE_FALSE(((confirms(one) && trusts(other)) || (confirms(other) && trusts(one))));
+  }
+
+  Member& at(char name) { return members.at(name); }
+  bool trusts(char name) { return now < at(name).witness.permit().trusts_until; }
+  bool confirms(char name) { return now < at(name).witness.permit().confirms_until; }
+  std::int64_t epoch(char name) { return at(name).witness.permit().epoch; }
+  keys::Witness::Verdict verdict(char name) { return at(name).witness.verdict(now); }
+  std::string serving() {
+    std::string names;
+    for (const auto& [name, member] : members)
+      if (member.runs && !verdict(name).gives_way() && !verdict(name).awaits_lease) names += name;
+    return names;
+  }
+
+  Instant now = Instant() + 1h;
+  std::map<char, Member> members;
+  std::vector<keys::Presence> rows;
+  int rounds = 0, reads = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a calm member renews its lease once a second, and reads no other row") {
+  World world("abc");
+  const auto epoch = world.epoch('a');
+  world.rounds = world.reads = 0;
+  world.tell("ab", "c", Status::gone);
+  world.pass(10s);
+  CHECK(world.rounds == 30);
+  CHECK(world.reads == 0);
+  CHECK((world.trusts('a') && world.confirms('a') && world.epoch('a') == epoch));
+}
+
+TEST_CASE("a late renewal costs only the cache") {
+  World world("abc");
+  const auto epoch = world.epoch('a');
+  world.at('a').runs = false;
+  world.tell("bc", "a", Status::suspect);
+  world.pass(20s);
+  CHECK_FALSE((world.trusts('a') || world.confirms('a')));
+  world.at('a').runs = true;
+  world.tell("bc", "a", Status::heard);
+  world.pass(50ms);
+  CHECK((world.trusts('a') && world.confirms('a') && world.epoch('a') > epoch));
+  CHECK(world.serving() == "abc");
+}
+
+TEST_CASE("the keys of a silent member change only after its lease, and its own changes wait when it wakes") {
+  World world("abc");
+  const auto epoch = world.epoch('b');
+  world.at('a').runs = false;
+  world.tell("bc", "a", Status::absent);
+  world.pass_as_rivals(3200ms, 'a', 'b');
+  CHECK((world.confirms('b') && world.trusts('b') && world.epoch('b') == epoch));
+  world.at('a').runs = true;
+  world.pass_as_rivals(10s, 'a', 'b');
+  CHECK((world.confirms('a') && world.confirms('b')));
+}
+
+TEST_CASE("proof of death ends the wait for a lease, unless the member has shown that it lives") {
+  World world("ab");
+  const bool lives = GENERATE(false, true);
+  world.at('a').runs = lives;
+  world.tell("b", "a", Status::absent);
+  CHECK(world.at('b').witness.take_probes() == Addresses{"a"});
+  world.pass(2s);
+  world.at('b').witness.on_proof_of_death("a");
+  CHECK(world.confirms('b') == !lives);
+  world.pass(50ms);
+  CHECK(world.rows.size() == (lives ? 2 : 1));
+}
+
+TEST_CASE("a new process does not wait for an earlier one at its address") {
+  World world("a");
+  world.rows.front().id = "earlier";
+  world.members.clear();
+  world.start("a");
+  world.pass(100ms);
+  CHECK((world.confirms('a') && world.rows.size() == 1));
+}
+
+TEST_CASE(
+    "a doubt begins with the suspicion, and ends when the rings are equal and the earlier turns are over") {
+  World world("abc");
+  const auto epoch = world.epoch('a');
+  world.tell("bc", "a", Status::suspect);
+  world.pass(5s);
+  world.tell("bc", "a", Status::absent);
+  CHECK(world.confirms('b'));
+  world.at('c').hearsay.self.is_settled = false;
+  world.pass_as_rivals(10s, 'a', 'b');
+  world.tell("bc", "a", Status::heard);
+  world.pass_as_rivals(10s, 'a', 'c');
+  world.at('c').hearsay.self.is_settled = true;
+  world.pass(4s);
+  CHECK((world.trusts('a') && world.trusts('b') && world.epoch('a') > epoch));
+}
+
+TEST_CASE("a member that refutes its death at once still loses its cache") {
+  World world("ab");
+  world.at('b').hearsay.self.is_settled = false;
+  world.tell("b", "a", Status::absent);
+  world.tell("b", "a", Status::heard);
+  world.pass_as_rivals(6s, 'a', 'b');
+  CHECK(world.confirms('b'));
+}
+
+TEST_CASE("the largest side goes on, or that with the lowest name, until the split ends or that side dies") {
+  using Sides = std::pair<std::string, std::string>;
+  const auto [winners, losers] = GENERATE(Sides{"bcd", "a"}, Sides{"ad", "bc"});
+  World world("abcd");
+  world.split(winners, losers);
+  world.pass_as_rivals(10s, winners[0], losers[0]);
+  CHECK(world.serving() == winners);
+  CHECK(world.verdict(losers[0]).outvoted_by == winners.substr(0, 1));
+  SECTION("it ends") {
+    world.split(winners, losers, Status::heard);
+    CHECK(world.serving() == "abcd");
+  }
+  SECTION("it dies") {
+    for (const char name : winners) world.at(name).runs = false;
+    world.pass(8s);
+    CHECK(world.serving() == losers);
+    CHECK(world.trusts(losers[0]));
+  }
+}
+
+TEST_CASE("members without keys have no vote, and their silence delays no change") {
+  World world("abc");
+  for (const char name : {'a', 'b'}) world.at(name).hearsay.self.role = keys::Stance::Role::idle;
+  world.pass(50ms);
+  world.split("ab", "c");
+  world.pass(50ms);
+  CHECK(world.confirms('c'));
+  world.pass(10s);
+  CHECK(world.serving() == "c");
+}
+
+TEST_CASE("a member that starts during a split finds the other side in the store") {
+  World world("bc");
+  world.start("a");
+  for (int i = 0; i < 100; ++i) {
+    REQUIRE(world.serving() == "bc");
+    world.pass_as_rivals(100ms, 'a', 'b');
+  }
+}
+
+TEST_CASE("a member without helpers accuses those whose leases have ended, and later all that have rows") {
+  World world("abc");
+  world.at('a').hearsay.peers["ringpop"] = {};
+  world.at('b').runs = false;
+  world.at('a').witness.on_inconclusive(world.now);
+  world.pass(2s);
+  CHECK(world.at('a').witness.take_accused().empty());
+  world.pass(2s);
+  CHECK(world.at('a').witness.take_accused() == Addresses{"b"});
+  world.at('a').hearsay.isolated_since = world.now - 4s;
+  world.pass(1s);
+  CHECK(world.at('a').witness.take_accused() == Addresses{"b", "c"});
+}
+
+TEST_CASE("a member gives way only while it alone lacks the store") {
+  World world("ab");
+  const auto pass_asking = [&](int seconds) {
+    for (; seconds > 0; --seconds) {
+      world.pass(1s);
+      if (world.at('b').witness.vouches(world.now)) world.at('a').witness.on_peer_has_store(world.now);
+    }
+  };
+  world.at('a').has_store = world.at('b').has_store = false;
+  pass_asking(30);
+  CHECK((world.serving() == "ab" && world.trusts('a')));
+  world.at('b').has_store = true;
+  pass_asking(4);
+  CHECK(world.serving() == "ab");
+  pass_asking(4);
+  CHECK((world.serving() == "b" && !world.trusts('a')));
+  world.at('a').has_store = true;
+  pass_asking(4);
+  CHECK((world.serving() == "ab" && world.confirms('a')));
+}
+
+}  // namespace ringside::witness_test
