@@ -56,7 +56,8 @@ void Silence::on_view() {
                               .address = view.address,
                               .ring = view.ring->checksum()},
                      .has_joined = hearsay_.has_joined || view.has_joined,
-                     .isolated_since = plane_.node->isolated_since()};
+                     .isolated_since = plane_.node->isolated_since(),
+                     .lacks_report = view.lacks_report};
   bool have_keys_moved = next.self.ring != hearsay_.self.ring;
   for (const swim::MemberRow& row : plane_.node->members()) {
     if (row.address == view.address) continue;

@@ -178,7 +178,6 @@ std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const Circums
   view->tenure = tenure_;
   // A higher incarnation means that this node has refuted a report that it is suspect or dead.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) alone_since_ = ++latest_since_;
-  if (last_ && last_->lacks_report) alone_since_ = ++latest_since_;
   view->alone_since = alone_since_;
   set_phase(node, circumstances, known, *view);
   warn_of_ringpop_node(*view);

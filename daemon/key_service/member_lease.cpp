@@ -63,7 +63,7 @@ void MemberLease::publish() {
 }
 
 std::optional<store::Failure> MemberLease::renew(store::Store& store) {
-  if (Clock::now() < next_round()) return std::nullopt;
+  if (Clock::now() < next_round() || is_in_round_.exchange(true)) return std::nullopt;
   std::unique_lock lock(mutex_);
   const Witness::Round round = witness_->begin_round(Clock::now());
   lock.unlock();
@@ -80,6 +80,7 @@ std::optional<store::Failure> MemberLease::renew(store::Store& store) {
   else
     witness_->on_failure(false);
   publish();
+  is_in_round_ = false;
   if (round.reads && on_news_) on_news_();
   return renewal ? std::nullopt : std::optional(renewal.error());
 }

@@ -38,8 +38,9 @@ class MemberLease {
 
   // Sets the callback for when next_round() has become earlier. Call before open().
   void on_sooner(std::function<void()> sooner) { sooner_ = std::move(sooner); }
-  [[nodiscard]] Instant next_round() const { return next_round_; }
-  [[nodiscard]] std::optional<store::Failure> renew(store::Store&);  // runs a round, if one is due
+  [[nodiscard]] Instant next_round() const { return is_in_round_ ? never : next_round_.load(); }
+  [[nodiscard]] std::optional<store::Failure> renew(
+      store::Store&);  // runs a round, if one is due and none runs
   void on_store_down();
   void close();                // call when no response is sent any more
   void resign(store::Store&);  // removes this member's row; call after its last write
@@ -55,6 +56,7 @@ class MemberLease {
 
   std::atomic<Instant> trusts_until_ = never, next_round_ = never;
   std::atomic<std::int64_t> epoch_ = 0;
+  std::atomic<bool> is_in_round_ = false;
   std::function<void()> sooner_;
 
   std::mutex mutex_;  // guards the rest

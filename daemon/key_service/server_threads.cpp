@@ -249,6 +249,7 @@ void ServerThreads::serve_writes() {
   };
   ServerStatus& status = service_.store.servers[id_];
   for (Instant idle_until{};;) {
+    if (id_ == 0) renew_if_late();
     const bool is_last = stopping_, is_failing = status.writes_fail_since.load() != never;
     Batch batch{.server = id_};
     const Shares shares = take_batch(batch, is_last, idle_until);
@@ -268,6 +269,18 @@ void ServerThreads::serve_writes() {
     write_failed(0, outcome.error());
     if (stops_within(pause_after(outcome.error()))) return;
   }
+}
+
+// A slow listing or sweep keeps the maintenance thread from the lease, without which no change is confirmed.
+void ServerThreads::renew_if_late() {
+  if (is_checking_ || stopping_ || Clock::now() - limits::member_watch < service_.member_lease.next_round())
+    return;
+  ServerStatus& status = service_.store.servers[id_];
+  const auto& store = stores_[static_cast<std::size_t>(Role::writer)];
+  if (!store || status.writes_fail_since.load() != never) return;
+  status.writing_since[0] = Clock::now();  // changes wait for this as for a batch
+  if (const auto failure = service_.member_lease.renew(*store)) write_failed(0, *failure);
+  status.writing_since[0] = never;
 }
 
 bool ServerThreads::is_crowded() const {
@@ -335,6 +348,8 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   const auto results = write(store, batch.writes);
   if (!results) return results.error();
   const Duration took = Clock::now() - begun;
+  service_.store.servers[id_].writing_since[batch.writer] =
+      never;  // a wait for the lease is no failure of the store
   // The lease may have ended during the write. The tables then treat it as one whose reply was lost.
   if (!service_.member_lease.await_confirmation(id_))
     return store::Failure{"this member cannot renew its lease in ringside_members, so it confirms no change"};
@@ -430,7 +445,9 @@ void ServerThreads::maintain() {
     if (stopping_ || (queried && Clock::now() < due)) continue;
 
     const auto outcome = while_used(Role::maintainer, [this] {
+      is_checking_ = true;
       const auto checked = id_ == 0 ? check_and_renew() : check_server();
+      is_checking_ = !checked;
       return checked ? clean() : checked;
     });
     has_failed = !outcome;

@@ -69,6 +69,7 @@ class ServerThreads {
   void serve_writes();
   void serve_as_further_writer(std::size_t writer);
   [[nodiscard]] bool write_while_crowded(store::Store&, std::size_t writer);
+  void renew_if_late();
   void note_crowd(Duration took);
   [[nodiscard]] bool is_crowded() const;
   [[nodiscard]] Shares take_batch(Batch&, bool is_last, Instant idle_until);
@@ -90,7 +91,9 @@ class ServerThreads {
   const ServerId id_;
   std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
   std::atomic<bool> stopping_ = false;
-  std::atomic<std::size_t> listings_ = 0;    // queries of list_responses() that are queued or running
+  std::atomic<std::size_t> listings_ = 0;  // queries of list_responses() that are queued or running
+  std::atomic<bool> is_checking_ =
+      false;  // the maintenance thread checks the server, or its check has failed
   std::atomic<bool> has_restarted_ = false;  // the reader has yet to handle a new incarnation
 
   // --- of the writers

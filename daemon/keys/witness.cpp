@@ -35,6 +35,8 @@ void Witness::hear(Instant now, Hearsay hearsay) {
     const auto status = found == hearsay.peers.end() ? absent : found->second.status;
     if (!hearsay_.has_joined || status == before.status || before.status == gone) continue;
     if (status == suspect || status == absent) is_urgent_ = true;
+    // A proof of death says nothing of the next process at that address.
+    if (status == heard && lost_.contains(address) && lost_[address].is_dead) lost_.erase(address);
     if (status != absent) continue;
     Lost& lost = lost_[address];
     lost.beat = beat_;
@@ -44,6 +46,7 @@ void Witness::hear(Instant now, Hearsay hearsay) {
     is_urgent_ = true;
   if (now < awake_until_) awake_until_ = now + limits::member_lease;
   hearsay_ = std::move(hearsay);
+  if (hearsay_.lacks_report) begin_doubt(true);
 }
 
 void Witness::on_inconclusive(Instant now) {
@@ -103,6 +106,11 @@ bool Witness::is_rival(const Watched& each) const {
   return may_serve(each) && (each.was_lost || status_of(each.row) == Hearsay::Status::absent);
 }
 
+bool Witness::has_suspects() const {
+  return std::ranges::any_of(hearsay_.peers,
+                             [](const auto& each) { return each.second.status == Hearsay::Status::suspect; });
+}
+
 bool Witness::has_rivals() const {
   return std::ranges::any_of(lost_, [](const auto& each) { return !each.second.is_dead; }) ||
          std::ranges::any_of(watched_, [this](const auto& each) { return is_rival(each.second); });
@@ -115,7 +123,8 @@ bool Witness::is_removable(const Watched& each) const {
 }
 
 bool Witness::all_agree() const {
-  return hearsay_.self.is_settled && std::ranges::all_of(watched_, [this](const auto& each) {
+  return hearsay_.self.is_settled && !hearsay_.lacks_report &&
+         std::ranges::all_of(watched_, [this](const auto& each) {
            const Presence& row = each.second.row;
            return !may_serve(each.second) || (status_of(row) == Hearsay::Status::heard &&
                                               row.ring == hearsay_.self.ring && row.is_settled);
@@ -150,13 +159,11 @@ Instant Witness::next_round() const {
 }
 
 bool Witness::wants_rows(Instant now) const {
-  const auto is_suspect = [](const auto& each) { return each.second.status == Hearsay::Status::suspect; };
   const auto is_open = [this](const auto& each) {
     return each.second.was_lost || status_of(each.second.row) == Hearsay::Status::absent;
   };
   return awaits_lease_ || renewal_ != Renewal::calm || doubt_ || !lost_.empty() ||
-         now < inconclusive_until_ || std::ranges::any_of(hearsay_.peers, is_suspect) ||
-         std::ranges::any_of(watched_, is_open);
+         now < inconclusive_until_ || has_suspects() || std::ranges::any_of(watched_, is_open);
 }
 
 Witness::Round Witness::begin_round(Instant now) {
@@ -288,7 +295,7 @@ Witness::Permit Witness::permit() const {
   if (renewal_ == Renewal::removed || holds_changes()) return permit;
   permit.confirms_until = renewed_ + limits::member_lease;
   if (doubt_ || renewal_ == Renewal::in_doubt) return permit;
-  if (hearsay_.isolated_since == never) permit.quiet_until = awake_until_;
+  if (hearsay_.isolated_since == never && !has_suspects()) permit.quiet_until = awake_until_;
   // Without its store a member answers from memory.
   permit.trusts_until = contact_ == Contact::store_down ? permit.quiet_until : permit.confirms_until;
   return permit;

@@ -36,6 +36,7 @@ struct Hearsay {
   bool has_joined = false;              // false: this member has never served a key, and needs no row yet
   std::map<std::string, Peer> peers{};  // by address
   Instant isolated_since = never;       // as swim::Node::isolated_since()
+  bool lacks_report = false;  // this member has taken keys from one that it hears, without a handover
 };
 
 class Witness {
@@ -122,6 +123,7 @@ class Witness {
   [[nodiscard]] Hearsay::Status status_of(const Presence&) const;
   [[nodiscard]] bool may_serve(const Watched&) const;
   [[nodiscard]] bool is_rival(const Watched&) const;
+  [[nodiscard]] bool has_suspects() const;
   [[nodiscard]] bool has_rivals() const;
   [[nodiscard]] bool is_removable(const Watched&) const;
   [[nodiscard]] bool has_doubted_for(Duration) const;

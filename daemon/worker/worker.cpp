@@ -129,7 +129,7 @@ struct Worker::State {
   }
 
   void take_view(api::ViewPtr view) {
-    leases.set_tenure(view->tenure, view->lacks_report ? 0 : view->alone_since);
+    leases.set_tenure(view->tenure, view->alone_since);
     context.view = std::move(view);
     context.take_self_address();
   }

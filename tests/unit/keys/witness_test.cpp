@@ -114,6 +114,36 @@ TEST_CASE("a calm member renews its lease once a second, and reads no other row"
   CHECK((world.trusts('a') && world.confirms('a') && world.epoch('a') == epoch));
 }
 
+TEST_CASE("keys that are taken without a report are in doubt until it comes") {
+  World world("ab");
+  world.at('a').hearsay.lacks_report = true;
+  world.tell("a", "b", Status::heard);
+  world.pass_as_rivals(20s, 'a', 'b');
+  CHECK(world.confirms('a'));
+  world.at('a').hearsay.lacks_report = false;
+  world.pass(5s);
+  CHECK((world.trusts('a') && world.trusts('b')));
+}
+
+TEST_CASE("a proof of death does not count against the next process at that address") {
+  World world("ab");
+  const auto epoch = world.epoch('b');
+  world.at('a').witness.on_proof_of_death("b");
+  world.tell("a", "b", Status::absent);
+  world.tell("a", "b", Status::heard);
+  world.pass(5s);
+  CHECK(world.epoch('b') == epoch);
+}
+
+TEST_CASE("a member without a lease trusts its cache only while it suspects nobody") {
+  World world("abc");
+  world.at('a').has_store = false;
+  world.pass(10s);
+  CHECK(world.trusts('a'));
+  world.tell("a", "c", Status::suspect);
+  CHECK_FALSE(world.trusts('a'));
+}
+
 TEST_CASE("a late renewal costs only the cache") {
   World world("abc");
   const auto epoch = world.epoch('a');
