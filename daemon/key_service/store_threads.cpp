@@ -22,6 +22,7 @@ Result<void, std::string> StoreThreads::start() {
   if (!opened && opened.error().is_lasting) return std::move(opened).error().text;
   if (!opened) health_.failed(0, Role::maintainer, opened.error());
   servers_[0]->start();
+  service_.store.note_awake(Clock::now());
   watch_ = std::thread(&StoreThreads::watch_time, this);
   return {};
 }
@@ -57,19 +58,16 @@ void StoreThreads::follow(const store::Status& status) {
   for (ServerThreads* server : added) server->start();
 }
 
-// After a pause of the process a read only seems late, because its thread was paused too.
 void StoreThreads::watch_time() {
   const auto stops = [this] {
     std::unique_lock lock(mutex_);
     return has_stopped_.wait_for(lock, limits::state_pause / 3, [this] { return stopping_; });
   };
-  for (Instant awake = Clock::now(), resumed{}; !stops();) {
+  while (!stops()) {
     const Now now = service_.now();
-    if (now.steady - std::exchange(awake, now.steady) > limits::state_pause) resumed = now.steady;
-    if (now.steady < resumed + limits::store_timeout) continue;
-    const StoreStatus& store = service_.store;
+    service_.store.note_awake(now.steady);
     for (ServerId id = 0; id < most_servers; ++id) {
-      const auto is_late = [&] { return store.is_late(store.servers[id].reading_since, now.steady); };
+      const auto is_late = [&] { return service_.store.is_read_late(now.steady, id); };
       if (is_late())
         service_.in_shards(all_shards, [&](Table& table, std::size_t) {
           if (is_late()) table.reads_are_late(now, id);

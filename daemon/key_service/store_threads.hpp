@@ -1,6 +1,6 @@
 // Connects the keys with the store. Each of its servers gets threads of its own (server_threads.hpp), so a
 // server that fails stops only the keys of its slices. The slices and the clock follow what server 0 reports.
-// One more thread watches the time: it detects reads that take too long.
+// One more thread watches the time: it detects pauses of the process, and reads that take too long.
 #pragma once
 
 #include <array>

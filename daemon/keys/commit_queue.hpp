@@ -48,6 +48,9 @@ struct StoreStatus {
   // May change at any time, and may be outdated: each server passes on the work for slices that it lacks.
   std::array<std::atomic<ServerId>, slice_count> map{};
 
+  // The last note_awake(), and the last one that followed a pause of the process.
+  std::atomic<Instant> awake_at = never, resumed_at = Instant::min();
+
   [[nodiscard]] ServerId server_of(std::uint32_t hash) const {
     return map[static_cast<std::size_t>(slice_of(hash))];
   }
@@ -55,8 +58,18 @@ struct StoreStatus {
   [[nodiscard]] bool is_late(Instant since, Instant now) const {
     return since != never && now - since > timeout;
   }
+  // Call three times in limits::state_pause.
+  void note_awake(Instant now) {
+    if (awake_at.load() < now - limits::state_pause) resumed_at = now;
+    awake_at = now;
+  }
+  // After a pause of the process a read only seems late, and the rows in memory are most likely to be outdated.
+  [[nodiscard]] bool is_read_late(Instant now, ServerId server) const {
+    return is_late(servers[server].reading_since, now) && awake_at.load() >= now - limits::state_pause &&
+           resumed_at.load() < now - timeout;
+  }
   [[nodiscard]] bool cannot_read(Instant now, ServerId server = 0) const {
-    return servers[server].read_failed || is_late(servers[server].reading_since, now);
+    return servers[server].read_failed || is_read_late(now, server);
   }
   [[nodiscard]] bool cannot_write(Instant now, ServerId = 0) const;
   // Returns an empty batch. If it has `retries_locked`, fill it from all shards: any may have locked rows.

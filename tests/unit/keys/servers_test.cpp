@@ -121,6 +121,20 @@ TEST_CASE_METHOD(TwoServers,
 
 // --- late reads
 
+TEST_CASE("a pause of the process does not count towards the time of a read") {
+  using namespace std::chrono_literals;
+  keys::StoreStatus store;
+  const Instant paused = Instant() + 1h, resumed = paused + 5s;
+  store.note_awake(paused);
+  store.servers[0].reading_since = paused;
+  CHECK_FALSE(store.cannot_read(resumed));
+  for (Instant time = resumed; time <= resumed + 1s; time += 250ms) {
+    store.note_awake(time);
+    CHECK_FALSE(store.cannot_read(time));
+  }
+  CHECK(store.cannot_read(resumed + 1100ms));
+}
+
 TEST_CASE("late reads refuse the requests of the batch and those behind it, and the reads still complete") {
   Node node;
   node.others_write("x", "a");
