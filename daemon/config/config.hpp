@@ -219,6 +219,10 @@ struct Config {
   } observability;
 };
 
+[[nodiscard]] inline bool has_turns(const Config& config) {
+  return !config.state.store.empty() || config.app.key_concurrency > 0;
+}
+
 // Returns the addresses on which the Dapr adapter listens. Empty: the adapter is off.
 [[nodiscard]] inline const std::vector<std::string>& adapter_addresses(const Config& config) {
   return config.listen.dapr;

@@ -60,7 +60,7 @@ void ControlPlane::leave(Millis timeout) {
 
 // Nobody waits for the releases of a faulty member. So one with turns evicts itself only in place of its goodbye.
 bool ControlPlane::evicts_at_once() const {
-  return config.drain.status == config::GoodbyeStatus::faulty && !view_maker.base.has_turns;
+  return config.drain.status == config::GoodbyeStatus::faulty && !has_turns(config);
 }
 
 void ControlPlane::leave_ring() {

@@ -86,7 +86,7 @@ struct ControlState {
                .telling = limits::leave_periods * config.gossip.period,
                .app_first = config.drain.app_first,
                .prepare = config.drain.app_path.empty() ? Millis::zero() : config.drain.app_timeout,
-               .has_turns = view_maker.base.has_turns}};
+               .has_turns = has_turns(config)}};
   std::optional<AskOnce> drain_notice;  // the POST that tells the app which keys it will lose
   bool app_ready = false;               // the app has answered drain_notice, or no answer is expected
   bool goodbye_said = false;            // members have been told that this node serves nothing any more

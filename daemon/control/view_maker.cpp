@@ -130,7 +130,7 @@ ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics,
   base.boot_id = hex(random_bits, 8);
   base.identity = config.ring.identity == config::Identity::name ? "name" : "address";
   base.points = config.ring.points;
-  base.has_turns = !config.state.store.empty() || config.app.key_concurrency > 0;
+  base.has_turns = has_turns(config);
   base.dev = config.dev;
   base.callbacks = config::callbacks_of(config);
   base.serves_metrics = config.observability.metrics;

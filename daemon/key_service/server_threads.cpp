@@ -279,7 +279,10 @@ void ServerThreads::renew_if_late() {
   const auto& store = stores_[static_cast<std::size_t>(Role::writer)];
   if (!store || status.writes_fail_since.load() != never) return;
   status.writing_since[0] = Clock::now();  // changes wait for this as for a batch
-  if (const auto failure = service_.member_lease.renew(*store)) write_failed(0, *failure);
+  if (const auto failure = service_.member_lease.renew(*store)) {
+    service_.member_lease.on_store_down();  // neither of the two connections gets an answer
+    write_failed(0, *failure);
+  }
   status.writing_since[0] = never;
 }
 

@@ -5,7 +5,8 @@
 namespace ringside::swim {
 
 LeftMembers::LeftMembers(const Config& config)
-    : pause_(config.left_ping_pause),
+    : patience_(config.left_patience),
+      pause_(config.left_ping_pause),
       gossips_limit_(config.reap.faulty),
       left_limit_(std::min(config.left_remembered, config.reap.faulty)) {}
 
@@ -26,6 +27,7 @@ void LeftMembers::add(Instant now, const ringpop::Change& change, bool ping_now)
 void LeftMembers::restart(Instant now, Left& left) const {
   const bool gone = left.kind == Kind::gone;
   left.silent_since = gone ? std::optional(now) : std::nullopt;
+  left.misses_since = never;
   left.next_ping = left.kind == Kind::gossips ? never : now + (gone ? left_limit_ : pause_);
 }
 
@@ -68,6 +70,16 @@ bool LeftMembers::failed(Instant now, std::string_view address) {
   left.next_ping = now + pause_;
   if (!left.silent_since) left.silent_since = now;
   return now - *left.silent_since >= (left.kind == Kind::gossips ? gossips_limit_ : left_limit_);
+}
+
+// A ping may fail at once, so the next one follows a pause.
+bool LeftMembers::is_patient(Instant now, std::string_view address) {
+  const auto at = left_.find(address);
+  if (at == left_.end() || at->second.silent_since) return false;
+  Left& left = at->second;
+  left.misses_since = std::min(left.misses_since, now);
+  left.next_ping = now + patience_ / 20;
+  return now - left.misses_since < patience_;
 }
 
 void LeftMembers::doubt(Instant now, std::string_view address) {

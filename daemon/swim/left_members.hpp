@@ -34,6 +34,8 @@ class LeftMembers {
   // Both record the result of a ping of either kind. failed() returns whether to forget the member.
   void answered(Instant now, std::string_view address);
   [[nodiscard]] bool failed(Instant now, std::string_view address);
+  // Call before failed() for a ping beside the periods. Returns whether Config::left_patience allows another one.
+  [[nodiscard]] bool is_patient(Instant now, std::string_view address);
   // Call when a connection to the member has failed. The member may have exited, so it is pinged soon.
   void doubt(Instant now, std::string_view address);
   void doubt_all(Instant now);
@@ -52,9 +54,11 @@ class LeftMembers {
     Kind kind = Kind::left;
     Instant next_ping = never;  // beside the periods; `never`: none is planned, or one is in flight
     std::optional<Instant> silent_since{};
+    Instant misses_since = never;
   };
   void restart(Instant now, Left&) const;
 
+  Millis patience_;
   Millis pause_;          // between two pings beside the periods
   Millis gossips_limit_;  // longest silence of Kind::gossips, which may be cut off
   Millis left_limit_;     // longest silence of the other kinds

@@ -233,6 +233,9 @@ void Node::on_left_pong(Now now, const Call& call, const Answer& answer, Outbox&
   if (answered) return left_members_.answered(now.steady, call.to);
   if (has_changed) return;
   out.notices.emplace_back(ProbeFailed{call.to});
+  if (result_of(call, answer) != DeathProbe::PingResult::refused &&
+      left_members_.is_patient(now.steady, call.to))
+    return;
   on_left_silent(now, call.to, out);
 }
 

@@ -44,7 +44,7 @@ keys::KeyService::Options key_options(const config::Config& config, std::size_t 
                    .sharing = slots == 0 ? queue : std::clamp<std::size_t>(slots / 2, 1, queue),
                    .memory = stored ? static_cast<std::size_t>(config.state.memory) : limits::keys_memory,
                    .response_bytes = config.state.answers_per_key},
-      .gives_turns = stored || config.app.key_concurrency > 0,
+      .gives_turns = has_turns(config),
       .value_max = stored ? std::max<std::size_t>(1, static_cast<std::size_t>(config.state.value_max)) : 1};
 }
 

@@ -184,6 +184,37 @@ class OneAppAtATime(MoveTest):
         self.weigh(b, 1)
         self.check_turn_is_awaited(a, b, lambda: self.weigh(b, 16))
 
+    def test_a_turn_is_awaited_while_its_draining_host_pauses_for_less_than_a_suspicion(self):
+        def drain_and_pause():
+            self.drain(a)
+            a.daemon.kill(signal.SIGSTOP)
+            time.sleep(5)
+            a.daemon.kill(signal.SIGCONT)
+        a, b = self.start("--gossip-suspect-timeout", "10s")
+        self.check_turn_is_awaited(a, b, drain_and_pause)
+
+    def test_a_turn_is_awaited_at_a_host_that_evicts_itself(self):
+        a, b = self.start("--drain-status", "faulty")
+        first = self.begin(b, "first")
+        a.daemon.kill(signal.SIGTERM)
+        self.wait_weight(a, None)
+        second = self.queue(b, "second", at=b)
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assert_answer(second, b, 2)
+        self.wait(lambda: any(member["status"] == "faulty" for member in b.members()), "a has evicted itself")
+
+    def test_a_large_request_that_has_waited_at_a_leaving_host_does_not_pass_through_it(self):
+        a, b, c = self.start(names="abc")
+        first = self.begin(c, "first")
+        self.drain(a)
+        second = self.queue(c, "x" * 200_000, at=b)
+        b.daemon.kill(signal.SIGTERM)
+        self.assertEqual(b.daemon.wait(WAIT_SECONDS), 0)
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assert_answer(second, c, 2)
+
     def test_a_turn_is_awaited_after_two_moves(self):
         a, b, c = self.start(names="abc")
         self.check_turn_is_awaited(a, c, lambda: [self.drain(host) for host in (a, b)])

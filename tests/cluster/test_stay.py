@@ -184,7 +184,8 @@ class StayWithState(ClusterTest):
         host = self.cluster.add(name, app_address=Counter(self, name, self.alarms).address)
         host.ingress_port = free_port()
         host.flags += ["-c", self.settings, "--listen-ingress", f"127.0.0.1:{host.ingress_port}", "--workers", "2",
-                       "--state-store", store_of(self.folder), "--drain-timeout", "1s", "--dev", "--drain-notice", "1s"]
+                       "--state-store", store_of(self.folder), "--drain-timeout", "1s", "--dev", "--drain-notice", "1s",
+                       "--forward-timeout", "10s"]  # so long is a member awaited that does not report
         return host
 
     def ask(self, host, path, method="GET"):
@@ -224,14 +225,13 @@ class StayWithState(ClusterTest):
         wait_until(lambda: self.b.owner(keys[0]) != "a", WAIT_SECONDS, "a owns no keys", [self.b.daemon])
         self.assertNotIn("a 1", {self.ask(self.b, f"/{key}") for key in keys})
 
-    def test_the_owner_does_not_trust_what_it_has_read_during_the_stay(self):
-        def at_owner():
+    def test_a_request_without_a_check_goes_to_the_holder_too(self):
+        def unchecked():
             return self.c.get(route(self.room), headers={"Ringside-Check": "none"}, timeout=WAIT_SECONDS).body.decode()
 
-        self.assertEqual(self.state(self.b), "1")  # it waits until b has asked the others; at_owner() does not
-        self.assertEqual(at_owner(), "b 1")
+        self.assertEqual(unchecked(), "a 1")
         self.assertEqual(self.ask(self.a, f"/{self.room}", "POST"), "a 2")
-        self.assertEqual(at_owner(), "b 2")
+        self.assertEqual(unchecked(), "a 2")
         self.assertEqual(self.ask(self.a, f"/{self.room}", "POST"), "a 3")
         self.end_stay()
         self.assertEqual(self.state(self.b), "3")

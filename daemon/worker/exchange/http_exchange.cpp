@@ -70,6 +70,7 @@ Pipeline& HttpExchange::stages() {
 void HttpExchange::start(bool end, RequestSource source, std::size_t body_read) {
   started_ = Clock::now();
   reply_bytes_ = 0;
+  has_sent_continue_ = false;
   body_.begin(end, std::max(context_.replay_bytes(), body_read));
   upstream_head_ = context_.upstream_heads->take();
   upstream_head_->begin(context_, request_);
@@ -97,8 +98,7 @@ std::size_t HttpExchange::body_room() const {
 
 void HttpExchange::body(std::string_view data) {
   if (!active() || data.empty()) return;
-  if (!forwarding_.is<forward::Tunnel>() && forwarding_.body_arrived(Clock::now()))
-    downstream_->send_continue();
+  if (!forwarding_.is<forward::Tunnel>() && forwarding_.body_arrived(Clock::now())) send_continue();
   body_.add(data);
   if (stages_->on_body(data) == Next::stop) return;
   if (forwarding_.is<forward::Attempting>()) set_timer();
@@ -165,6 +165,7 @@ void HttpExchange::carry_out(const forward::Proceed& proceed) {
 }
 
 void HttpExchange::send_continue() {
+  has_sent_continue_ = true;
   forwarding_.allow_body();
   downstream_->send_continue();
 }

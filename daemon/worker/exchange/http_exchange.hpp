@@ -101,6 +101,8 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] Downstream& downstream() const { return *downstream_; }
   [[nodiscard]] bool has_client() const { return handle_ != nullptr; }
   [[nodiscard]] Instant started() const { return started_; }
+  // Until then a member that has forwarded the request can send it again, however large its body is.
+  [[nodiscard]] bool has_sent_continue() const { return has_sent_continue_; }
   [[nodiscard]] std::uint64_t reply_bytes() const { return reply_bytes_; }  // given to the Downstream so far
   // The client of a gRPC stream may be silent for long, once the app has had a message to judge it by.
   [[nodiscard]] bool client_may_be_silent() const;
@@ -132,6 +134,7 @@ class HttpExchange final : public net::Deletable {
   std::string last_failure_;                     // why the last attempt failed
   Instant started_{};
   std::uint64_t reply_bytes_ = 0;
+  bool has_sent_continue_ = false;
   net::Timer timer_;
   Stage* diverted_to_ = nullptr;
   std::unique_ptr<Pipeline> stages_;  // null before the first request

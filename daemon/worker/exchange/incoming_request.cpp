@@ -215,21 +215,23 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
                               bool awaits_continue) const {
   const auto& config = context.config.forward;
   const Millis time = response_time(context);
-  const forward::Policy policy{.retries = retries(context),
-                               .max_hops = config.max_hops,
-                               .backoff = config.retry.backoff,
-                               .backoff_max = config.retry.backoff_max};
-  const forward::Subject subject{
-      .key = key,
-      .hops = metadata.hops,
-      .repeatable = (metadata.repeatable || metadata.of_state) && !waits_for_events(context) &&
-                    (node.empty() || is_sticky),
-      .deadline = started + (is_limited() ? metadata.timeout : time),
-      .pinned = here_only || (is_unchecked(context) && !metadata.stays),
-      .named = {node, node_address},
-      .place = place(context),
-      .sticky = is_sticky,
-      .stays = metadata.stays || seeks_room || has_turns(context)};
+  forward::Policy policy{.retries = retries(context),
+                         .max_hops = config.max_hops,
+                         .backoff = config.retry.backoff,
+                         .backoff_max = config.retry.backoff_max};
+  const bool takes_turns = has_turns(context);
+  // No former owner may serve such a key while the rings differ, so its request waits for that time instead.
+  if (takes_turns && node.empty()) policy.ring_wait = limits::owned_lately;
+  const forward::Subject subject{.key = key,
+                                 .hops = metadata.hops,
+                                 .repeatable = (metadata.repeatable || metadata.of_state) &&
+                                               !waits_for_events(context) && (node.empty() || is_sticky),
+                                 .deadline = started + (is_limited() ? metadata.timeout : time),
+                                 .pinned = here_only || (is_unchecked(context) && !metadata.stays),
+                                 .named = {node, node_address},
+                                 .place = place(context),
+                                 .sticky = is_sticky,
+                                 .stays = metadata.stays || seeks_room || takes_turns};
   forwarding.renew(policy, subject, context.self_address,
                    {.response = time, .limited = is_limited(), .idle = config.idle_timeout}, awaits_continue);
 }

@@ -165,18 +165,15 @@ class AffinityStage final : public Stage {
     return metadata.of_state || (is_call && !metadata.awaits_news);
   }
 
-  // A request whose key has left while it waited here goes back to its sender. It may wait long at the new owner,
-  // and a drain of this node would cut it.
+  // A request whose key has moved while it waited here or further on goes back to its sender. It may wait long at
+  // the new owner, and a drain of this node would cut it.
   [[nodiscard]] bool returns_to_sender() const {
-    return was_here_ && request_.from_member && !is_at_user_ && is_kept_by_sender() &&
-           !forwarding_.routing().executed_maybe() &&
-           (request_.metadata.to_holder || context_.view->drain.state != api::DrainState::none);
-  }
-
-  // This node's buffer may be larger, while a body waits for its turn.
-  [[nodiscard]] bool is_kept_by_sender() const {
-    return exchange_.can_resend_body() &&
-           (request_.metadata.of_state || exchange_.request_body().received() <= context_.replay_bytes());
+    const forward::Routing& routing = forwarding_.routing();
+    if (!request_.from_member || is_at_user_ || routing.executed_maybe()) return false;
+    const bool has_left = context_.view->drain.state != api::DrainState::none && !routing.to_holder();
+    const bool has_moved =
+        was_here_ ? has_left || request_.metadata.to_holder : has_left && routing.rerouted();
+    return has_moved && (!exchange_.has_sent_continue() || exchange_.can_resend_body());
   }
 
   Next deny_key() {
