@@ -224,8 +224,9 @@ void HolderQuery::report(const Question& question) {
     const std::string& page = call.request.arg2;
 
     on_release();  // an earlier release must not pass for that of a turn which has begun since
+    const bool may_stand_in = view->has_turns && view->ring->servers().empty();
     const auto is_wanted = [&](std::string_view key) {
-      return plane_.workers_.owner_of(*view, key) == owner;
+      return may_stand_in || plane_.workers_.owner_of(*view, key) == owner;
     };
     keys::HeldAnswer answer =
         plane_.workers_.key_service().report(is_wanted, page.starts_with('>') ? page.substr(1) : "");

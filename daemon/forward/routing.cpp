@@ -43,6 +43,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   }
   if (!cluster.joined) return wait_for_owner(now, Failure::not_joined, cluster);
   const Peer& owner = cluster.owner;
+  if (cluster.stands_in && cluster.awaits_handover) return wait_for_reports(now);
   if (owner.address.empty())
     return cluster.stands_in ? serve_here() : wait_for_owner(now, Failure::no_owner, cluster);
   const bool owner_is_new = owner.address != owner_address_;
@@ -51,10 +52,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
   owner_ = owner.name;
   owner_address_ = owner.address;
   preferred_ = false;
-  if (owner.address == self_address_) {
-    if (!cluster.awaits_handover) return to_app();
-    return now < last_moment() ? wait(State::no_owner, last_moment()) : give_up(Failure::handover);
-  }
+  if (owner.address == self_address_) return cluster.awaits_handover ? wait_for_reports(now) : to_app();
   if (subject_.place == Place::local_only) return give_up(Failure::kept_here);
   if (subject_.place == Place::prefer_local && attempts_ == 0) {
     preferred_ = true;
@@ -71,6 +69,10 @@ Step Routing::serve_here() {
   state_ = State::trying;
   owner_address_ = self_address_;
   return to_app();
+}
+
+Step Routing::wait_for_reports(Instant now) {
+  return now < last_moment() ? wait(State::no_owner, last_moment()) : give_up(Failure::handover);
 }
 
 Step Routing::wait_for_owner(Instant now, Failure why, const Cluster& cluster) {
@@ -107,6 +109,8 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
     if (!executed_maybe_) return give_up(Failure::not_owner);
   }
   if (subject_.pinned || (local_ && !policy_.asks_app_again)) return give_up(Failure::unreachable);
+  // An attempt that has waited for its key's turn was accepted first, so its refusal is a new one.
+  if (subject_.stays && now - policy_.ask_pause > resume_at_) ring_until_ = never;
   ring_until_ = differs || !follows_ring() ? std::min(ring_until_, now + policy_.ring_wait) : never;
   resume_at_ = now + policy_.ask_pause;
   return wait_for_answer(now, cluster);

@@ -248,6 +248,7 @@ class Routing {
     local_ = false;
     return SendToPeer{{owner_, owner_address_}, ++attempts_};
   }
+  Step wait_for_reports(Instant now);
   Step wait_for_owner(Instant now, Failure, const Cluster&);
   Step refused(Instant now, bool differs, const Cluster&);
   Step wait_for_answer(Instant now, const Cluster&);

@@ -40,7 +40,9 @@ Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
     const std::string_view user = place_in(&former, key, hash, known).member.address;
     return user == known.self || known.awaited->reported.contains(user);
   };
-  if (known.awaited != nullptr && !known.awaited->former.empty() && found.member.address == known.self)
+  if (known.awaited == nullptr || known.awaited->former.empty()) return found;
+  found.awaits_handover = found.rule == Place::Rule::stand_in;
+  if (found.member.address == known.self)
     found.awaits_handover = !std::ranges::all_of(known.awaited->former, is_settled);
   return found;
 }

@@ -49,7 +49,7 @@ struct Place {
   Rule rule = Rule::no_owner;
   Member
       member{};  // the member that serves the key; set for the rules `holder`, `offered`, `owner` and `host`
-  // This node is the owner or the host, but another member may still hold or use the key. Requests wait until
+  // This node is the owner, the host or a stand-in, but another member may still hold or use the key. Requests wait until
   // the other members have reported their keys (takeover.hpp).
   bool awaits_handover = false;
 };

@@ -72,7 +72,8 @@ void Takeover::begin_round(Instant now) {
   const auto ours = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
   std::set<std::string> users;
   for (const Layout& layout : awaited_.former) users.merge(users_in(layout, ours));
-  if (is_first_round_ || cluster_.has_stays) users.merge(users_in({}, ours));
+  if (is_first_round_ || cluster_.has_stays || cluster_.layout.ring->servers().empty())
+    users.merge(users_in({}, ours));
   users.erase(cluster_.self);
   for (const std::string& address : users) want_report(now, address);
   if (!std::ranges::all_of(users, [this](const auto& address) { return cluster_.peers.contains(address); }))

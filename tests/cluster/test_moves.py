@@ -215,6 +215,17 @@ class OneAppAtATime(MoveTest):
         self.assert_answer(first, a, 1)
         self.assert_answer(second, c, 2)
 
+    def test_a_turn_is_awaited_by_a_stand_in_while_all_members_leave(self):
+        a, b = self.start("--drain-app-first", "true")
+        first = self.begin(a, "first")
+        for host in (b, a):
+            host.daemon.kill(signal.SIGTERM)
+            self.wait_weight(host, None)
+        second = self.queue(b, "second", at=b)
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assert_answer(second, b, 2)
+
     def test_a_turn_is_awaited_after_two_moves(self):
         a, b, c = self.start(names="abc")
         self.check_turn_is_awaited(a, c, lambda: [self.drain(host) for host in (a, b)])

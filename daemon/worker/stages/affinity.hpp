@@ -140,7 +140,8 @@ class AffinityStage final : public Stage {
   [[gnu::noinline]] void follow_turn(forward::Cluster& cluster) {
     if (!request_.follows_ring()) return;
     const api::View& view = *context_.view;
-    const bool is_here = cluster.owner.address == view.address && !cluster.awaits_handover;
+    const bool is_here =
+        (cluster.stands_in || cluster.owner.address == view.address) && !cluster.awaits_handover;
     // A request that is at an app which hangs must be free to leave, although it uses the key itself.
     const bool may_hang = was_here_ && view.app.state == api::AppState::down && !request_.metadata.of_state;
     is_guest_ =
@@ -151,7 +152,7 @@ class AffinityStage final : public Stage {
     is_at_user_ = !is_guest_;
     cluster.owner = {member->name, member->address};
     cluster.is_holder = true;
-    cluster.awaits_handover = false;
+    cluster.awaits_handover = cluster.stands_in = false;
     cluster.is_guest = is_guest_;
   }
 

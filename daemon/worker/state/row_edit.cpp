@@ -49,17 +49,17 @@ void RowEdit::run(bool reread) {
                             .repeat = options_.repeat,
                             .is_guest = was_guest_};
   switch (lease_.acquire(key_, access, reread, seen)) {
-    case keys::Begun::runs: return apply(seen);
-    case keys::Begun::waits: return;
+    case keys::Begun::runs: return on_granted(std::move(seen));
+    case keys::Begun::waits: is_queued_ = true; return;
     case keys::Begun::moved: return on_moved();
     case keys::Begun::queue_full:
     case keys::Begun::store_unavailable: return on_store_unavailable();
   }
 }
 
-// The key may have moved on while the edit waited for its release, and its next owner does not know of the edit.
-void RowEdit::on_granted(keys::Seen&& seen) {
-  if (was_guest_ || !is_guest_ || !is_guest_()) return apply(seen);
+// The key may move on while the edit waits, and its next owner does not know of the edit. Or it may come back.
+void RowEdit::on_ring_change(bool) {
+  if (!is_queued_ || !is_guest_ || is_guest_() == was_guest_) return;
   lease_.release();
   run(is_reread_);
 }
@@ -85,7 +85,8 @@ Result<std::optional<keys::Change>, api::Problem> RowEdit::change_for(const keys
 
 // A Kind::change that finds nothing to change runs again on a value freshly read from the store. The cached
 // value may be stale, and without a write the store would not check its version.
-void RowEdit::apply(const keys::Seen& seen) {
+void RowEdit::on_granted(keys::Seen&& seen) {
+  is_queued_ = false;
   const auto wanted = change_for(seen);
   if (!wanted) {
     lease_.release();

@@ -40,13 +40,13 @@ class RowEdit final : keys::Lease::Listener {
 
  private:
   void run(bool reread);
-  void apply(const keys::Seen&);
   void join_turn();
   [[nodiscard]] Result<std::optional<keys::Change>, api::Problem> change_for(const keys::Seen&);
   void fail(api::Problem);
   void end(const End&);
   void on_granted(keys::Seen&&) override;
   void on_store_unavailable() override;
+  void on_ring_change(bool) override;
   void on_moved() override;
   void on_settled(const keys::Settled&) override;
 
@@ -57,7 +57,7 @@ class RowEdit final : keys::Lease::Listener {
   std::function<void(const End&)> on_end_;
   Kind kind_ = Kind::read;
   Options options_;
-  bool is_reread_ = false, was_guest_ = false, changes_ = false;
+  bool is_reread_ = false, is_queued_ = false, was_guest_ = false, changes_ = false;
   std::optional<keys::Version> kept_version_;  // of the value; nullopt: the change sets a new one
   std::optional<keys::CallResult> earlier_;
   bool is_unsure_ = false;  // a change of this edit may have been stored

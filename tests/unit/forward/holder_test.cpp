@@ -57,6 +57,16 @@ TEST_CASE_METHOD(Fixture, "an unreachable holder is retried until it is no longe
   CHECK(routing.on_wake(now + 1ms, cluster_of(*ring, ours)) == Step(SendToApp{12}));
 }
 
+TEST_CASE_METHOD(Fixture, "a refusal after a long wait at the owner begins a new wait for the rings") {
+  Routing routing({}, stays(theirs), "a:1");
+  const Cluster cluster = cluster_of(*ring, theirs);
+  (void)routing.start(start_of_time, cluster);
+  for (const Instant now : {start_of_time, start_of_time + 2s}) {
+    REQUIRE(routing.on_failure(now, Outcome::ring_differs, true, cluster) == Step(Wait{now + 250ms}));
+    CHECK(std::holds_alternative<SendToPeer>(routing.on_wake(now + 250ms, cluster)));
+  }
+}
+
 TEST_CASE_METHOD(Fixture, "the owner of a key waits while its holder is unknown") {
   Routing routing({}, stays(ours), "a:1");
   const Cluster unknown = cluster_of(*ring, ours, {.lacks_reports = true});
