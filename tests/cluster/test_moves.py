@@ -35,7 +35,7 @@ class Run:
 
 class MoveTest(ClusterTest):
     """Each handler adds one to the value, and answers with the sum. With X-Look it changes nothing. With X-Stream its gate is
-    behind the head of the response. With X-Seconds it takes that long."""
+    behind the head of the response. With X-Seconds it takes that long. With X-Events it begins an event stream instead."""
     has_store = True
 
     def setUp(self):
@@ -57,6 +57,12 @@ class MoveTest(ClusterTest):
             run.ended = time.monotonic()
             yield str(count).encode()
 
+        def events():
+            yield b"data: first\n\n"
+            self.gates["events"].wait()
+
+        if "X-Events" in headers and next(work()):
+            return {"Content-Type": "text/event-stream"}, events()
         return {"Ringside-State": count} if changes else {}, work() if "X-Stream" in headers else next(work())
 
     def start(self, *flags, names="ab", **of_route):
@@ -225,6 +231,30 @@ class OneAppAtATime(MoveTest):
         self.gates["first"].set()
         self.assert_answer(first, a, 1)
         self.assert_answer(second, b, 2)
+
+    def test_a_call_awaits_a_turn_and_runs_while_all_members_drain(self):
+        a, b = self.start()
+        first = self.begin(a, "first")
+        self.begin(b, "caller", key=self.key_of("b"))
+        for host in (a, b):
+            self.drain(host)
+        called = self.clients.submit(self.call, b, "POST", route(self.key), "called", self.run_of("caller").chain)
+        self.wait(lambda: metric(a, "ringside_turn_waiting") == 1, "the call waits beside the turn")
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assert_answer(called, b, 2)
+
+    def test_an_event_stream_ends_if_its_key_has_moved_before_its_head(self):
+        a, b = self.start(turn="body")
+        self.drain(a)
+        self.close_gate("")
+        self.close_gate("events")
+        self.clients.submit(fetch, b.ingress_port, f"/{self.key}", "GET", {"X-Events": "1"}, None, LONGEST_TURN)
+        self.run_of("")
+        self.join(a)
+        second = self.queue(b, "second", at=a)
+        self.gates[""].set()
+        self.assert_answer(second, a, 1)
 
     def test_a_turn_is_awaited_after_two_moves(self):
         a, b, c = self.start(names="abc")

@@ -177,6 +177,15 @@ class AffinityStage final : public Stage {
     return has_moved && (!exchange_.has_sent_continue() || exchange_.can_resend_body());
   }
 
+  // Whether a request for a key that has left this node finds the ring empty. Its sender may stand in.
+  [[nodiscard]] bool is_for_stand_in(const forward::Action& action) const {
+    const auto* const end = std::get_if<forward::GiveUp>(&action);
+    const bool lacks_owner = end != nullptr ? end->why == forward::Failure::no_owner
+                                            : std::holds_alternative<forward::Wait>(action);
+    return lacks_owner && request_.metadata.to_holder && !is_guest_ && !is_by_stay_ &&
+           context_.view->ring->servers().empty();
+  }
+
   Next deny_key() {
     return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
   }
@@ -248,7 +257,7 @@ class AffinityStage final : public Stage {
       stay_.end_attempt(keys::Stay::GrantEnd::unknown);
     if (!forwarding_.at_app()) {
       stay_.leave();
-      if (to_peer == nullptr) return Next::go;
+      if (to_peer == nullptr) return was_here_ && is_for_stand_in(action) ? deny_key() : Next::go;
       if (returns_to_sender()) return deny_key();
       goes_to_user_ = is_at_user_;
       if (forwarding_.routing().to_holder() && !goes_to_user_) stay_.send_to_holder(to_peer->to);

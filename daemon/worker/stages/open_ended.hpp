@@ -50,6 +50,7 @@ class OpenEndedStage final : public Stage {
   }
 
   Next on_start() override {
+    view_index_ = context_.view->index;
     if (request_.metadata.awaits_news && !request_.is_own()) enlist();
     return Next::go;
   }
@@ -63,7 +64,10 @@ class OpenEndedStage final : public Stage {
     // A client repeats only a GET. The events that answer a POST, as in a chat API, are one finite response.
     const bool is_repeated = events && !measured && request_.http().method == "GET";
     ending_ = grpc ? Ending::grpc_status : is_repeated ? Ending::anywhere : Ending::abort;
-    if (response.head.status == 101 || ending_ == Ending::anywhere) enlist();
+    if (response.head.status != 101 && ending_ != Ending::anywhere) return Next::go;
+    // The key may have moved while the app made the head.
+    if (!index_ && context_.view->index != view_index_) check_.after({});
+    enlist();
     return Next::go;
   }
 
@@ -83,6 +87,7 @@ class OpenEndedStage final : public Stage {
 
   void on_end() override {
     if (!index_) return;
+    check_.cancel();
     auto& all = context_.open_ended;
     all[*index_] = all.back();
     all[*index_]->index_ = index_;
@@ -121,6 +126,8 @@ class OpenEndedStage final : public Stage {
   TunnelStage& tunnel_;
   std::optional<std::size_t> index_;  // this stage's position in Context::open_ended
   Ending ending_ = Ending::abort;
+  std::uint64_t view_index_ = 0;  // at the start of the request
+  net::Timer check_{context_.timers, [this] { end_if_moved(); }};
 };
 
 }  // namespace ringside::worker
