@@ -538,6 +538,22 @@ class ConfirmedChanges(MoveTest):
         self.assert_value(1)
 
 
+class OutvotedMember(MoveTest):
+    def test_it_ends_its_event_streams_and_stores_no_turn(self):
+        a, b = self.start("--dev")
+        self.key = self.key_of("b")
+        self.close_gate("events")
+        events = self.clients.submit(fetch, b.ingress_port, f"/{self.key}", "GET", {"X-Events": "1"}, None, LONGEST_TURN)
+        self.run_of("")
+        late = self.begin(b, "late", {"Ringside-Timeout": f"{LONGEST_TURN}s"})
+        self.call(b, "PUT", "/v1/faults/*", b'{"drop": true}')
+        self.assertEqual(events.result(2 * WAIT_SECONDS).status, 200)
+        self.wait(lambda: b.get("/v1/readyz").status == 503, "b is outvoted")
+        self.gates["late"].set()
+        self.assertEqual(late.result(WAIT_SECONDS).status, 409)
+        self.assert_answer(self.post(a, "next"), a, 1)
+
+
 class KeysThatStay(MoveTest):
     def check_no_turn_is_cut(self, drain):
         """Three clients keep the key busy, so that it is never idle."""

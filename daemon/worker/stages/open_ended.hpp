@@ -30,8 +30,8 @@ class OpenEndedStage final : public Stage {
     if (affinity_.stays() && !has_lost_key) return;
     const bool has_owner = !owner.address.empty();
     if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
-    // If the key has no owner, the app goes on serving it, unless this node drains as the last member.
-    if (!has_owner && context_.view->drain.state == api::DrainState::none) return;
+    // If the key has no owner, the app goes on serving it, unless this node drains as the last member or is outvoted.
+    if (!has_owner && facts.cluster.joined && context_.view->drain.state == api::DrainState::none) return;
 
     if (forwarding_.is<forward::Tunnel>())
       return has_owner ? tunnel_.close(TunnelStage::Why::moved) : close_tunnel();
@@ -40,7 +40,9 @@ class OpenEndedStage final : public Stage {
     exchange_.attempt().cancel();
     if (!has_owner)  // key_moved, because the error `draining` promises that no app has got the request
       return exchange_.answer({.code = api::Code::key_moved,
-                               .detail = context_.view->name + " is the last member, and it leaves",
+                               .detail = facts.cluster.joined
+                                             ? context_.view->name + " is the last member, and it leaves"
+                                             : context_.view->phase_reason,
                                .remedy = "Send it again when a member has returned."});
     // An event stream is restarted at the new owner, because a browser never reconnects after an error
     // response. The restart is safe, as the client has received nothing yet.

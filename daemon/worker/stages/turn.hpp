@@ -451,9 +451,9 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   // Ends the turn. On a conflict this function retries or fails the request, so the caller must stop.
   End commit(const std::optional<keys::Change>& change) {
     waits_.stop_watching();
-    // A long poll does not keep its key. The new owner would not see its change.
-    const bool is_late =
-        change && turn_.request().awaits_news && !forwarding_.routing().is_ours(exchange_.facts().cluster);
+    // Neither a long poll nor a turn at an outvoted member keeps its key. The new owner does not expect their changes.
+    const bool is_late = change && (turn_.request().awaits_news || !context_.view->has_joined) &&
+                         !forwarding_.routing().is_ours(exchange_.facts().cluster);
     if (is_late) lease_.release();
     const keys::Committed committed =
         is_late ? keys::Committed::changed : lease_.commit(change ? &*change : nullptr);
