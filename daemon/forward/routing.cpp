@@ -110,7 +110,7 @@ Step Routing::refused(Instant now, bool differs, const Cluster& cluster) {
   }
   if (subject_.pinned || (local_ && !policy_.asks_app_again)) return give_up(Failure::unreachable);
   // An attempt that has waited for its key's turn was accepted first, so its refusal is a new one.
-  if (subject_.stays && now - policy_.ask_pause > resume_at_) ring_until_ = never;
+  if (differs && subject_.stays && now - policy_.ask_pause > resume_at_) ring_until_ = never;
   ring_until_ = differs || !follows_ring() ? std::min(ring_until_, now + policy_.ring_wait) : never;
   resume_at_ = now + policy_.ask_pause;
   return wait_for_answer(now, cluster);
