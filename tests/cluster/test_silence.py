@@ -64,8 +64,7 @@ class Silence(ServerTest):
         self.assertEqual((count(b, changed), state(b, erased, "DELETE").status), (2, 204))
 
         def is_outvoted():
-            # A member that has just started lets requests wait for an owner.
-            answers = [a.get(f"/v1/state/{key}", headers={"Ringside-Timeout": "1s"}) for key in (changed, erased)]
+            answers = [state(a, key) for key in (changed, erased)]
             self.assertNotIn(b"1", [answer.body for answer in answers])
             return all(answer["Ringside-Error"] == "not_joined" for answer in answers)
 
