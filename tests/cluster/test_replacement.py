@@ -143,6 +143,7 @@ class Departed(ReplacementTest):
         old = self.start_with_ingress(flags=["--drain-timeout", "1s"])
         players = play(old)
         new = self.start_with_ingress([old])
+        self.start_with_ingress([new])  # a member that is alone dials its seed every second
         self.cluster.wait_agreed()
         silent, = self.delete(old)
         self.assertEqual({player.next()[1][:2] for player in players}, {RESTARTING})
