@@ -49,7 +49,7 @@ void Takeover::note_change(Instant now, Layout before) {
   while (!past_.empty() &&
          (past_.size() == limits::past_rings || now - past_.front().replaced > cluster_.patience))
     past_.pop_front();
-  past_.push_back({before, now});
+  past_.push_back({before, now, awaited_.former.empty()});
   if (awaited_.former.size() == limits::past_rings) awaited_.former = {Layout()};
   awaited_.former.push_back(std::move(before));
 }
@@ -251,7 +251,8 @@ std::vector<std::string> Takeover::others_for(const std::string& owner, std::uin
   if (!cluster_.layout.ring) return {};
   std::set<std::string> others;
   const auto theirs = ring::ranges_at(*cluster_.layout.ring, owner);
-  for (auto past = past_.rbegin(); past != past_.rend() && past->layout.digest() != since; ++past)
+  for (auto past = past_.rbegin();
+       past != past_.rend() && !(past->was_complete && past->layout.digest() == since); ++past)
     others.merge(users_in(past->layout, theirs));
   for (const auto& [address, member] : members_)
     if (member.report == Member::Report::wanted || !member.keys.empty()) others.insert(address);

@@ -102,6 +102,7 @@ class Takeover {
   struct Past {
     Layout layout;
     Instant replaced;
+    bool was_complete;  // this node has had all reports for it
   };
 
   void note_change(Instant now, Layout before);

@@ -124,6 +124,15 @@ TEST_CASE(
   CHECK(a.core.others_for("d", last) == Names{"b"});
 }
 
+TEST_CASE("a member that has lost keys before their report names their former owner") {
+  Owner a("abc");
+  a.change("ac");
+  const std::uint32_t since = a.cluster.layout.digest();
+  a.change("c");
+  a.report("b");
+  CHECK(a.core.others_for("c", since) == Names{"b"});
+}
+
 TEST_CASE("the keys of a member that dies, restarts or stays silent are fenced") {
   Owner a("abc");
   a.change("ac");
