@@ -152,7 +152,7 @@ struct Worker::State {
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
     // An outvoted node refuses requests at once, so that their senders can try the side that goes on.
-    if (context.view->has_joined && !view->has_joined) context.owner_until = {};
+    if (view->gives_way && !view->has_joined) context.owner_until = {};
     take_view(std::move(view));
     upstream_heads.release_views();
     if (new_routes) context.take_routes();
