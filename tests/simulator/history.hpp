@@ -82,7 +82,7 @@ struct Run {
 };
 
 struct Violation {
-  std::string check;  // a name, as in known_failures.txt
+  std::string check;  // a name, as in README.md
   std::string key;    // empty: it is about no key
   Time at;
   std::string text;

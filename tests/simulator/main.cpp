@@ -3,10 +3,7 @@
 
 #include <algorithm>
 #include <boost/program_options.hpp>
-#include <fstream>
 #include <iostream>
-#include <set>
-#include <sstream>
 
 #include "daemon/base/hex.hpp"
 #include "tests/simulator/run.hpp"
@@ -16,20 +13,8 @@ namespace {
 
 struct Options {
   std::uint64_t seed = 1, count = 0, seconds = 0, faults = 0;
-  std::string find;
   bool log = false, traces = false, goes_on = false, brief = false, speed = false;
 };
-
-std::set<std::string> known_failures() {
-  std::ifstream file("tests/simulator/known_failures.txt");
-  if (!file)
-    throw std::runtime_error(
-        "tests/simulator/known_failures.txt cannot be read; run this in the checkout's root");
-  std::set<std::string> names;
-  for (std::string line; std::getline(file, line);)
-    if (!line.empty() && !line.starts_with('#') && !line.starts_with(' ')) names.insert(line);
-  return names;
-}
 
 // Leaves out each fault without which the check still fails, and prints the run that remains.
 void print_shortened(Plan plan, const std::string& check, std::string report) {
@@ -78,9 +63,6 @@ Duration processor_time() {
 
 // Returns whether all seeds have passed.
 bool run_seeds(const Options& options) {
-  const std::set<std::string> known = known_failures();
-  if (!options.find.empty() && !known.contains(options.find))
-    throw std::runtime_error("--find: tests/simulator/known_failures.txt does not list " + options.find);
   const Instant began = Clock::now();
   const auto is_over = [&](std::uint64_t done) {
     if (options.seconds > 0 && processor_time() >= std::chrono::seconds(options.seconds)) return true;
@@ -100,7 +82,6 @@ bool run_seeds(const Options& options) {
     if (options.traces) std::cout << "trace of seed " << plan.seed << ": " << hex(outcome.trace, 16) << '\n';
     for (const auto& [check, report] : outcome.violations) {
       seeds_of[check].push_back(plan.seed);
-      if (known.contains(check) && check != options.find) continue;
       std::cout << "seed " << plan.seed << " violates " << check << ' ' << report.substr(0, report.find('\n'))
                 << '\n';
       if (options.log)
@@ -113,8 +94,8 @@ bool run_seeds(const Options& options) {
   std::cout << done << " seeds, " << sum.requests << " requests, " << sum.simulated / 1s
             << " simulated seconds in " << (Clock::now() - began) / 1s << " s\n";
   for (const auto& [check, seeds] : seeds_of)
-    std::cout << (known.contains(check) ? "known to fail: " : "FAILED: ") << check << " in " << seeds.size()
-              << " seeds, first in " << seeds.front() << '\n';
+    std::cout << "FAILED: " << check << " in " << seeds.size() << " seeds, first in " << seeds.front()
+              << '\n';
   return has_passed;
 }
 
@@ -132,7 +113,6 @@ int main(int argc, char** argv) try {
   add("count", po::value(&options.count), "run at most this many seeds (1, or no limit with --seconds)");
   add("seconds", po::value(&options.seconds), "begin no seed after this much processor time");
   add("faults", po::value(&options.faults), "skip the seeds that have fewer faults (0 to 12)");
-  add("find", po::value(&options.find), "stop also at this check, which is known to fail");
   add("go-on", po::bool_switch(&options.goes_on), "go on after a seed that has failed");
   add("brief", po::bool_switch(&options.brief), "print only one line for a failure");
   add("log", po::bool_switch(&options.log), "print the members' logs, and a failure with all its faults");

@@ -54,6 +54,25 @@ std::vector<Fault> draw_flapping(Rng& rng) {
   return faults;
 }
 
+// Several hosts leave or join at nearly the same time, so the members pass through different rings.
+std::vector<Fault> draw_scaling(Rng& rng, std::size_t members) {
+  using enum Fault::Kind;
+  std::vector<Fault> faults;
+  for (Time wave = Plan::load_begins + 2s; wave < Plan::load_ends - 5s; wave += between(rng, 10s, 25s)) {
+    const Fault::Kind kind = one_of(rng, {members < most_members ? join : restart, restart, drain});
+    const auto gap = one_of<Duration>(rng, {1ms, 20ms, 300ms});
+    const std::size_t first = rng.below(members);
+    Time at = wave;
+    for (auto left = 2 + rng.below(3); left > 0; --left, at += between(rng, 0s, gap)) {
+      if (kind != join)
+        faults.push_back({kind, Members().set((first + left) % members), at, between(rng, 1s, 8s)});
+      else if (members < most_members)
+        faults.push_back({join, Members().set(members++), at, forever});
+    }
+  }
+  return faults;
+}
+
 // `members` counts those that join.
 Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
   using enum Fault::Kind;
@@ -117,6 +136,11 @@ Plan draw_plan(std::uint64_t seed) {
 
   if (rng.chance(1, 6)) {
     plan.faults = draw_flapping(rng);
+    return plan;
+  }
+  if (rng.chance(1, 6)) {
+    plan.work.set(static_cast<std::size_t>(Work::long_turns));
+    plan.faults = draw_scaling(rng, plan.members);
     return plan;
   }
   const std::vector<Fault::Kind> kinds = draw_kinds(rng);
