@@ -47,13 +47,18 @@ struct DrainView {
   bool leaving = false;  // the process ends when it is drained
   bool overdue = false;  // the deadline has passed: open requests are aborted, the app gets no new ones
   WallTime since{}, deadline{};
-  std::int64_t cut = 0;      // requests still in flight at the deadline
-  bool app_is_free = false;  // the node departs, and no request is at its app any more
-  bool ends_stays = false;   // half of the time is over, so keys that stay begin no further turn
+  std::int64_t cut = 0;       // requests still in flight at the deadline
+  bool app_is_free = false;   // the node departs, and no request is at its app any more
+  bool ends_stays = false;    // half of the time is over, so keys that stay begin no further turn
+  Instant closes_at = never;  // the ring's last member takes only calls of handlers from then on
   friend bool operator==(const DrainView&, const DrainView&) = default;
 };
 // True once the drain is complete or overdue. The app then gets no requests for its sessions or held keys.
 [[nodiscard]] bool has_drained(const DrainView&) noexcept;
+// The drain has begun, and still waits for the app.
+[[nodiscard]] inline bool awaits_app(const DrainView& drain) noexcept {
+  return drain.state != DrainState::none && !has_drained(drain);
+}
 
 // The health state of this node's app (control/app/app_health.hpp).
 enum class AppState : std::uint8_t { none, starting, up, restarting, down };

@@ -116,7 +116,7 @@ Drain::Seen ControlPlane::drain_seen() const {
   seen.announced = alone || spread;
   for (const auto& worker : all_metrics.workers) {
     seen.at_app += worker->app_open.value();
-    if (!config.state.store.empty()) seen.turns += worker->app_open.value() - worker->app_streams.value();
+    if (has_turns(config)) seen.turns += worker->app_open.value() - worker->app_streams.value();
   }
   seen.sessions = all_metrics.sessions_and_keys(Clock::now());
   seen.has_keys_to_release = holders_.has_keys_to_release();

@@ -28,7 +28,7 @@ void Drain::leave(Now now, Millis timeout, bool anew) {
 
 void Drain::cancel() {
   view_ = {};
-  gone_until_ = turns_until_ = never;
+  gone_until_ = never;
 }
 
 void Drain::hurry(Now now) {
@@ -82,10 +82,13 @@ Drain::Step Drain::finish(Instant now, const Seen& seen) {
   const bool has_keys = (seen.sessions > 0 || seen.has_keys_to_release) && !view_.overdue;
   if (seen.at_app == 0 && !has_keys && !stays) return go(DrainState::drained, Step::show);
   // The ring's last member may never become idle, so it departs without being drained. Departing closes the
-  // listeners through which the app saves state, so running requests first get Options::last_turns to finish.
+  // listeners through which the app saves state, so it waits for the turns, and soon takes no new ones.
   if (leaving() && seen.last && !stays) {
-    turns_until_ = std::min({turns_until_, Instant(now + options_.last_turns), deadline_});
-    if (seen.turns == 0 || now >= turns_until_) return begin_to_depart(now);
+    if (seen.turns == 0) return begin_to_depart(now);
+    if (view_.closes_at == never) {
+      view_.closes_at = now + options_.last_turns;
+      return Step::show;
+    }
   }
   if (now < deadline_) return Step::none;
   if (gone_until_ == never) {

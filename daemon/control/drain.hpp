@@ -9,8 +9,7 @@
 //   drained     No request is at the app. Lasts until the drain is cancelled or the node is told to leave.
 //   departing   Only when leaving: nothing new is accepted, and connections close after their last request.
 //               WebSockets and streams that only pass through last until the deadline.
-//               The ring's last member departs at most Options::last_turns after `announcing` ends,
-//               because requests would otherwise keep arriving and the last member could never exit.
+//               The ring's last member departs as soon as no turn runs, because requests may keep arriving.
 //
 // At the deadline, requests still at the app are aborted, with a reason if the protocol can carry one.
 // If the node is leaving, requests that it only forwards get limits::drain_close_time beyond the deadline.
@@ -30,7 +29,7 @@ class Drain {
     Millis telling{2000};     // longest wait for gossip to tell the other members of the leave
     bool app_first = false;   // a leaving node stays until its app has ended
     Millis prepare{0};        // longest wait for the app to prepare to lose its keys; 0: it is not told
-    Millis last_turns{5000};  // longest wait of the ring's last member for requests that may save state
+    Millis last_turns{5000};  // how long the ring's last member takes new requests while it waits for turns
     bool has_turns = false;   // keys that stay leave in the second half of the time, so that no turn is cut
   };
   // The present state of everything that the next step depends on.
@@ -39,7 +38,7 @@ class Drain {
     bool announced = false;     // the other members know that this node leaves, or there are none
     std::int64_t at_app = 0;    // requests in flight at the app
     std::int64_t sessions = 0;  // active sessions; their next requests come to this node
-    std::int64_t turns = 0;     // requests at the app, other than streams; always 0 without state.store
+    std::int64_t turns = 0;     // requests at the app, other than streams; always 0 if keys have no turns
     bool has_keys_to_release = false;  // their new owners wait for them
     bool app_ended = false;            // the app is not up
     bool last = false;                 // no other member owns keys
@@ -93,8 +92,7 @@ class Drain {
   Instant prepare_until_{};                    // latest end of the state `preparing`
   Instant notice_until_{}, announce_until_{};  // earliest and latest end of the announcement
   Instant halfway_{}, deadline_{};
-  Instant turns_until_ = never;  // when the ring's last member stops waiting for the app's requests
-  Instant gone_until_ = never;   // when the wait for aborted requests ends
+  Instant gone_until_ = never;  // when the wait for aborted requests ends
 };
 
 }  // namespace ringside::control

@@ -30,6 +30,11 @@ Duration longest_turn(const config::Config& config, const routes::Rules& routes)
   return longest;
 }
 
+bool stands_in_for(const api::View& view, std::string_view asker) {
+  return view.has_turns && view.has_joined && api::awaits_app(view.drain) &&
+         view.app.state == api::AppState::up && keys::stands_in_before(*view.ring, view.address, asker);
+}
+
 // Sorts the claims to keys so that the member with the oldest incarnation wins. Two members hold one key if
 // one of them was wrongly declared dead. That member has missed changes and should lose, and it has returned
 // with a newer incarnation. This is only a heuristic: after a partition both have new incarnations.
@@ -115,7 +120,7 @@ void HolderQuery::carry_out(const api::View& view, keys::Takeover::AskForRelease
 }
 
 void HolderQuery::carry_out(const api::View&, keys::Takeover::Await& await) const {
-  plane_.workers_.key_service().await_release(await.key, await.user);
+  plane_.workers_.key_service().await_release(await.key, await.former_owner);
 }
 
 // If the key has moved on, a fence would fail a turn at its present owner.
@@ -204,11 +209,13 @@ bool HolderQuery::try_answer(const std::string& asker, const Question& question,
     const keys::ReleaseAnswer answer = releases_.answer_to(asker);
     if (answer.releases.empty() && answer.has_more && !is_due) return false;
     responder.answer(0, keys::to_text(answer));
-  } else if (question.report->ring == digest_) {
+  } else if (question.report->ring == digest_ && !stands_in_for(*plane_.view, asker)) {
     report(question);
   } else {
     if (!is_due) return false;
-    responder.answer(0, keys::to_text(keys::HeldAnswer{digest_, {}}));
+    // Another digest than the asker's makes it ask again.
+    responder.answer(
+        0, keys::to_text(keys::HeldAnswer{question.report->ring == digest_ ? ~digest_ : digest_, {}}));
   }
   return true;
 }

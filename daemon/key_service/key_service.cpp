@@ -268,10 +268,10 @@ std::vector<Release> KeyService::take_releases() {
   return all;
 }
 
-void KeyService::await_release(std::string_view key, const std::string& user) {
+void KeyService::await_release(std::string_view key, const std::string& former_owner) {
   with_key(key, [&](Table& table) {
-    if (table.user_of(key).empty()) ++awaited_;
-    table.await_release(key, user);
+    if (table.former_owner_of(key).empty()) ++awaited_;
+    table.await_release(key, former_owner);
   });
 }
 
@@ -280,8 +280,8 @@ void KeyService::take_over(const Release& release) {
   --awaited_;
 }
 
-std::string KeyService::user_of(std::string_view key) {
-  return with_key(key, [key](const Table& table) { return table.user_of(key); });
+std::string KeyService::former_owner_of(std::string_view key) {
+  return with_key(key, [key](const Table& table) { return table.former_owner_of(key); });
 }
 
 bool KeyService::is_in_use(std::string_view key) {

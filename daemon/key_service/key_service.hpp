@@ -137,11 +137,13 @@ class KeyService {
   void on_release(std::function<void()> callback) { on_release_ = std::move(callback); }
   [[nodiscard]] std::vector<Release> take_releases();
   // These call the key's Table. The last two are for any thread.
-  void await_release(std::string_view key, const std::string& user);
+  void await_release(std::string_view key, const std::string& former_owner);
   void take_over(const Release&);
-  [[nodiscard]] std::string user_of(std::string_view key);
+  [[nodiscard]] std::string former_owner_of(std::string_view key);
   [[nodiscard]] bool is_in_use(std::string_view key);
-  [[nodiscard]] bool awaits_releases() const { return awaited_ != 0; }  // false: no key has a user_of()
+  [[nodiscard]] bool awaits_releases() const {
+    return awaited_ != 0;
+  }  // false: no key has a former_owner_of()
 
   // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
 

@@ -40,8 +40,10 @@ struct Access {
   // The key has left this node. The access runs only beside a turn that is still running here, or as a call of
   // that turn. Otherwise it ends with the key's release.
   bool is_guest = false;
-  bool needs_stay =
-      false;  // the access is a guest if another thread has just ended the key's stay at this node
+  // The access is a guest if another thread has just ended the key's stay at this node.
+  bool needs_stay = false;
+  // When the request reached the cluster. It keeps its position by this, if it has waited at another member.
+  Instant arrived{};
 };
 
 // Whether the access with this ticket is one of Access::callers.
@@ -79,6 +81,7 @@ struct Seen {
 // - Messages of a read in a shared turn: other requests have filled the outbox meanwhile.
 // - Changes of streams: one of them no longer applies. Other appends are no obstacle.
 // - A `call`: it is no longer fresh.
+// Any change is stale if this node has released the key while the request ran.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
   std::optional<ValuePtr> value{};  // new value; null: deletes the value and the alarm; nullopt: unchanged

@@ -85,7 +85,8 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   }
   if (wish.takes_turn && std::cmp_greater_equal(queued, context.settings.queue)) return Begun::queue_full;
   if (needs_lookup && wish.read == 0) want_lookup(wish, context);
-  traffic->queue.waiting.push_back(std::move(wish));
+  auto& waiting = traffic->queue.waiting;
+  waiting.insert(std::ranges::upper_bound(waiting, wish.arrived, {}, &Access::arrived), std::move(wish));
   return Begun::waits;
 }
 

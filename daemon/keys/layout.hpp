@@ -24,6 +24,8 @@ struct Layout {
 struct AwaitedReports {
   std::vector<Layout> former{};  // empty: nothing is awaited. A null ring: any member may have had any key
   std::set<std::string, std::less<>> reported{};  // addresses
+  // While the ring is empty, this other member serves all keys until it reports. An empty address: none does.
+  std::string stand_in_name{}, stand_in_address{};
   friend bool operator==(const AwaitedReports&, const AwaitedReports&) = default;
 };
 

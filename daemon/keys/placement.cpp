@@ -37,10 +37,12 @@ Place place(std::string_view key, std::uint32_t hash, const Knowledge& known) {
 
   const auto is_settled = [&](const Layout& former) {
     if (!former.ring) return false;
-    const std::string_view user = place_in(&former, key, hash, known).member.address;
-    return user == known.self || known.awaited->reported.contains(user);
+    const std::string_view former_owner = place_in(&former, key, hash, known).member.address;
+    return former_owner == known.self || known.awaited->reported.contains(former_owner);
   };
   if (known.awaited == nullptr || known.awaited->former.empty()) return found;
+  if (found.rule == Place::Rule::stand_in && !known.awaited->stand_in_address.empty())
+    return {Place::Rule::owner, {known.awaited->stand_in_name, known.awaited->stand_in_address}};
   found.awaits_handover = found.rule == Place::Rule::stand_in;
   if (found.member.address == known.self)
     found.awaits_handover = !std::ranges::all_of(known.awaited->former, is_settled);

@@ -94,9 +94,9 @@ class Table {
 
   // --- handovers, at the new owner (table_handover.cpp)
 
-  // The member at the address `user` still uses the key. Its accesses and messages wait here until take_over().
-  void await_release(std::string_view key, std::string user);
-  [[nodiscard]] std::string user_of(std::string_view key) const;  // empty: no release is awaited
+  // The member at the address `former_owner` still uses the key. Its accesses and messages wait here until take_over().
+  void await_release(std::string_view key, std::string former_owner);
+  [[nodiscard]] std::string former_owner_of(std::string_view key) const;  // empty: no release is awaited
   void take_over(const Release&, Now);
 
   // --- handovers, at the former owner
@@ -165,7 +165,7 @@ class Table {
     bool operator()(std::string_view name, const Slot& slot) const { return name == slot.key->name; }
   };
   struct Awaited {
-    std::string user;
+    std::string former_owner;
     bool has_due = false;  // a message or the alarm has come due during the wait
   };
   template <auto hook>

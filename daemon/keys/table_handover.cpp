@@ -7,17 +7,17 @@ namespace ringside::keys {
 
 // --- at the new owner
 
-void Table::await_release(std::string_view name, std::string user) {
+void Table::await_release(std::string_view name, std::string former_owner) {
   Key& key = record(name);
   key.handover = Handover::awaited;
-  awaited_[&key].user = std::move(user);
+  awaited_[&key].former_owner = std::move(former_owner);
   end_watches(name);
   tidy(key);
 }
 
-std::string Table::user_of(std::string_view name) const {
+std::string Table::former_owner_of(std::string_view name) const {
   const auto at = awaited_.find(find(name));
-  return at == awaited_.end() ? std::string() : at->second.user;
+  return at == awaited_.end() ? std::string() : at->second.former_owner;
 }
 
 void Table::take_over(const Release& release, Now now) {
@@ -63,6 +63,8 @@ void Table::release_if_unused(const Key& key) {
   if (at == leaving_.end() || key.is_in_use()) return;
   for (const AccessId guest : at->second) context_.events.emplace_back(Moved{guest});
   leaving_.erase(at);
+  if (key.traffic)
+    for (TurnQueue::Running& run : key.traffic->queue.running) run.is_released = true;
   end_watches(key.name);
   releases_.push_back({key.name, key.has_unstored()});
 }

@@ -70,19 +70,19 @@ void Takeover::begin_round(Instant now) {
       member.silent_since = since;
     }
   const auto ours = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
-  std::set<std::string> users;
-  for (const Layout& layout : awaited_.former) users.merge(users_in(layout, ours));
+  std::set<std::string> owners;
+  for (const Layout& layout : awaited_.former) owners.merge(owners_in(layout, ours));
   if (is_first_round_ || cluster_.has_stays || cluster_.layout.ring->servers().empty())
-    users.merge(users_in({}, ours));
-  users.erase(cluster_.self);
-  for (const std::string& address : users) want_report(now, address);
-  if (!std::ranges::all_of(users, [this](const auto& address) { return cluster_.peers.contains(address); }))
+    owners.merge(owners_in({}, ours));
+  owners.erase(cluster_.self);
+  for (const std::string& address : owners) want_report(now, address);
+  if (!std::ranges::all_of(owners, [this](const auto& address) { return cluster_.peers.contains(address); }))
     ask_in_place_of_gone(now);
 }
 
 // The addresses of the members that may have used keys of these ranges in a layout. In an empty ring any member
 // that drains stands in.
-std::set<std::string> Takeover::users_in(const Layout& layout, std::span<const ring::Range> ranges) const {
+std::set<std::string> Takeover::owners_in(const Layout& layout, std::span<const ring::Range> ranges) const {
   if (layout.ring && !layout.ring->servers().empty() && layout.has_equal_apps() &&
       cluster_.layout.has_equal_apps())
     return ring::owners_of(*layout.ring, ranges);
@@ -97,7 +97,7 @@ void Takeover::ask_in_place_of_gone(Instant now) {
   if (awaited_.former.size() == 1)
     gained = ring::difference(gained, ring::ranges_at(*awaited_.former.front().ring, cluster_.self));
   for (const Past& past : past_)
-    for (const std::string& address : users_in(past.layout, gained)) want_report(now, address);
+    for (const std::string& address : owners_in(past.layout, gained)) want_report(now, address);
   for (const auto& [address, peer] : cluster_.peers)
     if (peer.has_left) want_report(now, address);
 }
@@ -199,9 +199,12 @@ void Takeover::on_time(Instant now) {
     if (member.call == 0 && now >= member.ask_at) ask(address, member);
   }
   if (awaited_.former.empty()) return;
-  const bool is_complete =
-      std::ranges::none_of(members_, [](const auto& each) { return each.second.holds_up(); });
-  is_complete ? end_round() : update_reported();
+  const auto first = std::ranges::find_if(members_, [](const auto& each) { return each.second.holds_up(); });
+  if (first == members_.end()) return end_round();
+  update_reported();
+  const bool stands_in = stands_in_before(*cluster_.layout.ring, first->first, cluster_.self);
+  awaited_.stand_in_name = stands_in ? cluster_.peers.at(first->first).name : "";
+  awaited_.stand_in_address = stands_in ? first->first : "";
 }
 
 void Takeover::ask(const std::string& address, Member& member) {
@@ -253,7 +256,7 @@ std::vector<std::string> Takeover::others_for(const std::string& owner, std::uin
   const auto theirs = ring::ranges_at(*cluster_.layout.ring, owner);
   for (auto past = past_.rbegin();
        past != past_.rend() && !(past->was_complete && past->layout.digest() == since); ++past)
-    others.merge(users_in(past->layout, theirs));
+    others.merge(owners_in(past->layout, theirs));
   for (const auto& [address, member] : members_)
     if (member.report == Member::Report::wanted || !member.keys.empty()) others.insert(address);
   others.erase(owner);

@@ -20,6 +20,13 @@
 
 namespace ringside::keys {
 
+// While the ring is empty, the members that drain *stand in* for an owner, one after the other. Returns whether the
+// member at the address `one` does so before `other`. It then reports to that member only when it has finished.
+[[nodiscard]] inline bool stands_in_before(const ring::Snapshot& ring, std::string_view one,
+                                           std::string_view other) {
+  return ring.servers().empty() && one < other;
+}
+
 class Takeover {
  public:
   struct Peer {
@@ -49,8 +56,8 @@ class Takeover {
     Call call;
     std::vector<std::string> received;  // the keys of the previous answer
   };
-  struct Await {            // the key begins no turn here until its Release
-    std::string key, user;  // `user`: an address
+  struct Await {                    // the key begins no turn here until its Release
+    std::string key, former_owner;  // the latter is an address
   };
   struct Claims {  // the round has ended
     std::vector<HeldBy> all;
@@ -110,7 +117,7 @@ class Takeover {
   void end_round();
   void want_report(Instant now, const std::string& address);
   void ask_in_place_of_gone(Instant now);
-  [[nodiscard]] std::set<std::string> users_in(const Layout&, std::span<const ring::Range>) const;
+  [[nodiscard]] std::set<std::string> owners_in(const Layout&, std::span<const ring::Range>) const;
   [[nodiscard]] Member* take_answer(Instant now, const Call&, bool is_valid);
   void release(Member&, Release);
   void abandon_keys(Member&);

@@ -6,6 +6,7 @@ namespace ringside::keys {
 
 // Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
 bool TurnQueue::Running::comes_too_late(const Change& change, Version latest) const {
+  if (is_released) return true;
   const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};
   // These would recreate an erased key. But a request that has erased its key itself may report that.
   if (is_erased &&

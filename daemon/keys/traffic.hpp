@@ -47,7 +47,8 @@ struct TurnQueue {
     bool is_erased = false;     // the key was erased during the request; the response may hold erased data
     OutboxPtr erased_outbox{};  // with has_erased(): the messages that the erasure has removed
     Changed changed = Changed::no;
-    bool was_shown = false;  // the app has read the value by GET /v1/state while serving this request
+    bool was_shown = false;    // the app has read the value by GET /v1/state while serving this request
+    bool is_released = false;  // the key has been released; only a long poll runs that long
 
     [[nodiscard]] bool is_among(std::string_view callers) const { return is_caller(ticket, callers); }
     [[nodiscard]] bool has_erased() const { return is_erased && changed == Changed::by_own_call; }
@@ -77,7 +78,7 @@ struct TurnQueue {
   };
 
   std::vector<Running> running;
-  std::vector<Waiting> waiting;  // in arrival order
+  std::vector<Waiting> waiting;  // by Access::arrived
   std::vector<Committing> committing;
   bool has_own_message = false;  // a delivery to the key itself has begun, and its result is not recorded yet
 

@@ -226,7 +226,8 @@ void Witness::watch(Instant now, const std::vector<Presence>& rows) {
       each = {.row = row, .beat_since = each.beat_since, .has_ended = each.has_ended};
       continue;
     }
-    // Gossip needs a moment to tell of a member that has just started.
+    // Gossip needs a moment to tell of a member that has just started. An older one has served keys on its own.
+    if (status == Hearsay::Status::absent && row.beat > limits::member_young_beats) each.was_lost = true;
     each.unheard_since = std::min(each.unheard_since, now);
     if (has_renewed && now >= each.unheard_since + limits::member_news_time) each.lives = true;
     if (status == Hearsay::Status::absent && !std::exchange(each.is_probed, true))
@@ -292,6 +293,8 @@ std::optional<Presence> Witness::own_row() const {
 
 Witness::Permit Witness::permit() const {
   Permit permit{.epoch = epoch_};
+  // Before its join a member writes only rows of its own. A wait for the lease would keep it from joining.
+  if (!hearsay_.has_joined) permit.confirms_until = never;
   if (renewal_ == Renewal::removed || holds_changes()) return permit;
   permit.confirms_until = renewed_ + limits::member_lease;
   if (doubt_ || renewal_ == Renewal::in_doubt) return permit;

@@ -221,29 +221,6 @@ class OneAppAtATime(MoveTest):
         self.assert_answer(first, a, 1)
         self.assert_answer(second, c, 2)
 
-    def test_a_turn_is_awaited_by_a_stand_in_while_all_members_leave(self):
-        a, b = self.start("--drain-app-first", "true")
-        first = self.begin(a, "first")
-        for host in (b, a):
-            host.daemon.kill(signal.SIGTERM)
-            self.wait_weight(host, None)
-        second = self.queue(b, "second", at=b)
-        self.gates["first"].set()
-        self.assert_answer(first, a, 1)
-        self.assert_answer(second, b, 2)
-
-    def test_a_call_awaits_a_turn_and_runs_while_all_members_drain(self):
-        a, b = self.start()
-        first = self.begin(a, "first")
-        self.begin(b, "caller", key=self.key_of("b"))
-        for host in (a, b):
-            self.drain(host)
-        called = self.clients.submit(self.call, b, "POST", route(self.key), "called", self.run_of("caller").chain)
-        self.wait(lambda: metric(a, "ringside_turn_waiting") == 1, "the call waits beside the turn")
-        self.gates["first"].set()
-        self.assert_answer(first, a, 1)
-        self.assert_answer(called, b, 2)
-
     def test_an_event_stream_ends_if_its_key_has_moved_before_its_head(self):
         a, b = self.start(turn="body")
         self.drain(a)
@@ -334,6 +311,54 @@ class OneAppAtATime(MoveTest):
         self.assert_answer(self.post(b, "next"), b, 2)
 
 
+class AllMembersLeave(MoveTest):
+    def start_two(self, *flags):
+        """The first of the two stands in first, and the second owns `self.key`."""
+        hosts = sorted(self.start(*flags), key=lambda host: host.get("/v1/self").json()["address"])
+        self.key = self.key_of(hosts[1].name)
+        return hosts
+
+    def test_one_member_stands_in_and_awaits_the_turns_of_the_others(self):
+        stand_in, other = hosts = self.start_two("--drain-app-first", "true")
+        first = self.begin(other, "first")
+        for host in hosts:
+            host.daemon.kill(signal.SIGTERM)
+            self.wait_weight(host, None)
+        self.close_gate("second")
+        second = self.queue(stand_in, "second", at=stand_in)
+        self.gates["first"].set()
+        self.assert_answer(first, other, 1)
+        self.run_of("second")
+        third = self.queue(other, "third", at=stand_in)
+        self.gates["second"].set()
+        self.assert_answer(second, stand_in, 2)
+        self.assert_answer(third, stand_in, 3)
+
+    def test_a_call_awaits_a_turn_and_runs_while_all_members_drain(self):
+        stand_in, other = self.start_two()
+        first = self.begin(other, "first")
+        self.begin(stand_in, "caller", key=self.key_of(stand_in.name))
+        for host in (other, stand_in):
+            self.drain(host)
+        called = self.clients.submit(self.call, stand_in, "POST", route(self.key), "called", self.run_of("caller").chain)
+        self.wait(lambda: metric(other, "ringside_turn_waiting") == 1, "the call waits beside the turn")
+        self.gates["first"].set()
+        self.assert_answer(first, other, 1)
+        self.assert_answer(called, stand_in, 2)
+
+    def test_a_long_turn_keeps_the_api_after_new_requests_are_refused(self):
+        _, last = hosts = self.start_two()
+        first = self.begin(last, "first", {"X-Look": "1"})
+        for host in hosts:
+            host.daemon.kill(signal.SIGTERM)
+        self.wait(lambda: self.post(last, "new", key="another").result()["Ringside-Error"] == "no_owner", "new requests are refused")
+        self.call(last, "PUT", f"/v1/state/{self.key}", "7")
+        self.call(last, "POST", route("another"), "called", self.run_of("first").chain)
+        self.gates["first"].set()
+        self.assert_answer(first, last, 0)
+        self.assertEqual([host.daemon.wait(WAIT_SECONDS) for host in hosts], [0, 0])
+
+
 class WithoutStore(MoveTest):
     has_store = False
 
@@ -364,6 +389,39 @@ class DuringTheWait(MoveTest):
         for key, count in ((idle, 2), (shorter, 2), (unmoved, 1)):
             self.assert_answer(self.post(b, "other", key=key), b, count)
         self.assert_only_ran("first at a")
+
+    def test_the_queue_keeps_its_order(self):
+        a, b, c = self.start(names="abc")
+        self.begin(c, "first")
+        queued = [self.queue(entry, f"through {entry.name}", at=a) for entry in (c, b, c, a)]
+        self.drain(a)
+        self.wait(lambda: metric(b, "ringside_turn_waiting") == len(queued), "the queue has moved")
+        self.gates["first"].set()
+        for count, request in enumerate(queued, start=2):
+            self.assert_answer(request, b, count)
+
+    def check_event_stream_follows_turn(self, **of_route):
+        a, b, c = self.start("--drain-timeout", "14s", names="abc", **of_route)
+        self.close_gate("events")
+        first = self.begin(c, "first")
+        self.drain(a)
+        self.queue(c, "second", at=a if of_route else b)
+        self.wait(lambda: metric(a, "ringside_keys_held") == 0, "the key does not stay")
+        events = self.clients.submit(fetch, c.ingress_port, f"/{self.key}", "GET",
+                                     {"X-Events": "1", "Accept": "text/event-stream"}, None, LONGEST_TURN)
+        self.assertEqual(self.run_of("").host, "a")
+        self.assert_only_ran("first at a", " at a")
+        self.assertFalse(events.done())
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assertEqual(events.result(WAIT_SECONDS).body, b"data: first\n\n")
+        self.assertEqual(metric(a, "ringside_drain_cut_total"), 0)
+
+    def test_an_event_stream_is_served_beside_the_turn_and_ends_with_the_release(self):
+        self.check_event_stream_follows_turn()
+
+    def test_so_is_that_of_a_key_whose_stay_has_ended(self):
+        self.check_event_stream_follows_turn(stay=True)
 
     def test_a_call_from_the_turn_through_another_key_returns_to_the_former_owner(self):
         a, b = self.start()
@@ -575,6 +633,19 @@ class KeysThatStay(MoveTest):
         self.assertCountEqual([int(answer.body) for answer in answers], range(1, len(self.runs) + 1))
         self.assertEqual([(run, later) for run, later in itertools.pairwise(self.runs) if later.began < run.ended], [])
         self.assertGreater(next(run.began for run in self.runs if run.host == "b") - began, timeout / 2 - 0.1)
+
+    def test_a_waiting_request_does_not_depend_on_the_owner_that_it_has_passed(self):
+        owner, holder, entry = self.start(names="abc", stay=True)
+        self.drain(owner)
+        first = self.begin(holder, "first")
+        self.join(owner)
+        second = self.queue(entry, "second", at=holder)
+        third = self.queue(holder, "third", at=holder)
+        owner.daemon.kill(signal.SIGTERM)
+        self.assertEqual(owner.daemon.wait(WAIT_SECONDS), 0)
+        self.gates["first"].set()
+        for count, request in enumerate((first, second, third), start=1):
+            self.assert_answer(request, holder, count)
 
     def test_a_drain_ends_between_two_turns(self):
         self.check_no_turn_is_cut(self.drain)

@@ -147,6 +147,8 @@ class Judge {
         if (is_read(run) && is_read(other)) continue;
         // An app gets two turns of a key only if its own host has failed.
         const auto excuses = [&](const Fault& fault) {
+          // With no member to take over, a queue can last until drain.timeout, which cuts its turn.
+          if (fault.kind == Fault::Kind::shutdown) return other->span.end > fault.at + 30s;
           return !fault.is_planned() &&
                  (run->host != other->host || (fault.hits(run->host) && !fault.is_of_store()));
         };

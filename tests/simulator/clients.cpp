@@ -64,6 +64,7 @@ void Clients::meet_faults() {
     if (plan_.has(Work::state_calls)) begin_at(fault.at - calls_lead(), 3, &Clients::keep_calling);
     follows_failure |= !fault.is_planned();
     if (follows_failure) continue;  // the remaining stories check only what a planned change promises
+    if (plan_.has(Work::queues)) begin_at(fault.at - 1s, 2, &Clients::queue_across_move);
     if (plan_.has(Work::stay) || plan_.has(Work::learn))
       begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
     if (plan_.has(Work::stay) && plan_.has(Work::long_turns) && &fault == &plan_.faults.front())

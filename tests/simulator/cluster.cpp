@@ -204,7 +204,8 @@ void Cluster::play(Fault fault) {
   if (hit.none()) return;
   Span& span = history_.faults.emplace_back(played).span;
   for (Member& member : members_)
-    if (hit[member.index] && fault.kind == Fault::Kind::restart) await_exit(member);
+    if (hit[member.index] && (fault.kind == Fault::Kind::restart || fault.kind == Fault::Kind::shutdown))
+      await_exit(member);
   if (fault.lasts != forever) {
     sleep(fault.lasts);
     for (Member& member : members_)
@@ -218,10 +219,11 @@ bool Cluster::is_spared(const Member& member, const Fault& fault) const {
   if (!member.runs()) return true;
   if (fault.kind == Fault::Kind::pause) return member.daemon->process.state == Process::State::paused;
   if (fault.is_silence() || fault.is_of_store()) return false;
+  if (member.is_out || !member.send_signal) return true;
   const auto remains = [&](const Member& other) {
     return &other != &member && !other.is_out && other.is_ready;
   };
-  return member.is_out || !member.send_signal || std::ranges::none_of(members_, remains);
+  return fault.kind != Fault::Kind::shutdown && std::ranges::none_of(members_, remains);
 }
 
 void Cluster::begin(Member& member, const Fault& fault) {
@@ -232,6 +234,7 @@ void Cluster::begin(Member& member, const Fault& fault) {
       spawn([this, &member] { check_readiness(member); });
       start_app(member);
       return start_daemon(member);
+    case shutdown:
     case restart: return terminate(member);
     case drain: return order_drain(member, "POST");
     case kill: return scheduler_.kill(member.daemon->process);
@@ -264,6 +267,7 @@ void Cluster::end(Member& member, const Fault& fault) {
       member.host.has_power = true;
       start_app(member);
       [[fallthrough]];
+    case shutdown:
     case restart:
     case kill: start_daemon(member); break;
     case drain: order_drain(member, "DELETE"); break;

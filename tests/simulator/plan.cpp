@@ -8,13 +8,21 @@
 namespace ringside::simulator {
 namespace {
 
-constexpr std::array<const char*, Fault::kinds> fault_names = {"join",       "restart",
-                                                               "drain",      "kill",
-                                                               "power loss", "app crash",
-                                                               "app hang",   "pause",
-                                                               "split",      "one-way cut",
-                                                               "slow store", "lost replies of the store",
-                                                               "no store",   "renewal of the store"};
+constexpr std::array<const char*, Fault::kinds> fault_names = {"join",
+                                                               "restart",
+                                                               "drain",
+                                                               "shutdown",
+                                                               "kill",
+                                                               "power loss",
+                                                               "app crash",
+                                                               "app hang",
+                                                               "pause",
+                                                               "split",
+                                                               "one-way cut",
+                                                               "slow store",
+                                                               "lost replies of the store",
+                                                               "no store",
+                                                               "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
     "long turns", "few writes",    "queues",        "busy keys",       "odd turns",    "obstructed rows",
     "rivals",     "little memory", "failing turns", "leaving clients", "state calls",  "calls among keys",
@@ -70,6 +78,8 @@ std::vector<Fault> draw_scaling(Rng& rng, std::size_t members) {
         faults.push_back({join, Members().set(members++), at, forever});
     }
   }
+  if (rng.chance(1, 3))
+    faults.push_back({shutdown, ~Members(), faults.back().at + between(rng, 0s, 10s), 1s});
   return faults;
 }
 

@@ -17,8 +17,9 @@ struct Fault {
   enum class Kind : std::uint8_t {
     // Planned changes
     join,
-    restart,  // SIGTERM, and a new process
-    drain,    // and its cancellation
+    restart,   // SIGTERM, and a new process
+    drain,     // and its cancellation
+    shutdown,  // a restart of all members at once. Requests may fail, but turns must not overlap
     // Failures of hosts
     kill,
     power_loss,
@@ -34,7 +35,7 @@ struct Fault {
     no_store,
     renewal,  // the store gets a new generation, as after a restore that has lost nothing
   };
-  static constexpr std::size_t kinds = 14;
+  static constexpr std::size_t kinds = 15;
 
   Kind kind;
   Members members;

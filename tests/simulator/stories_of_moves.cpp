@@ -1,4 +1,6 @@
 // Stories about keys that move during long turns (decision 0104).
+#include <algorithm>
+
 #include "tests/simulator/clients.hpp"
 
 namespace ringside::simulator {
@@ -21,6 +23,28 @@ void Clients::span_move(const std::string& key) {
     if (read.end - read.begin > 2s && !history_.has_failure(read))
       report("needless_wait", key, "a read of the value has taken " + seconds(read.end - read.begin) + " s");
   }
+}
+
+// Requests queue behind a long turn, before and after its key moves. They keep their order.
+void Clients::queue_across_move(const std::string& key) {
+  const Time began = now();
+  std::vector<Id> queue;
+  std::vector<Thread*> clients;
+  for (int i = 0; i < 6; ++i, sleep(300ms)) {
+    Operation& operation = history_.add({Operation::Kind::post, key, {i == 0 ? 4000ms : 20ms}});
+    queue.push_back(operation.id);
+    clients.push_back(&spawn([this, &operation] { route(operation); }));
+  }
+  for (Thread* client : clients) Scheduler::get().join(*client);
+  // Requests that are on their way to another member cannot take a turn that becomes free.
+  if (history_.has_failure({began, now()}) || history_.has_move({began + 4s, now()}) ||
+      history_.has_move({began - 200ms, began - 200ms}))
+    return;
+  const auto run_of = [this](Id operation) {
+    return std::ranges::find(history_.runs, operation, &Run::operation);
+  };
+  if (!std::ranges::is_sorted(queue, {}, run_of))
+    report("turns_out_of_order", key, "the move has reordered the queue");
 }
 
 // A key that stays is never idle, for longer than drain.timeout.

@@ -152,6 +152,8 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     metadata.message = value;
   } else if (http::equals_ignore_case(name, "ringside-sender")) {
     metadata.sender = value;
+  } else if (http::equals_ignore_case(name, "ringside-age")) {
+    if (std::uint32_t age = 0; take_hex(value, age)) metadata.age = std::chrono::microseconds(age);
   }
 }
 
@@ -270,6 +272,7 @@ void Metadata::clear() {
   secured = false;
   hops = 0;
   timeout = {};
+  age = {};
   fault.clear();
   retries = -1;
   request_id.clear();

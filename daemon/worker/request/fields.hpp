@@ -52,6 +52,7 @@ struct Metadata {
   std::string from;          // name of the entry node
   int hops = 0;              // number of ringsides that have forwarded the request
   Millis timeout{};          // remainder of the caller's timeout; 0: not set
+  Duration age{};            // how long earlier members have had the request (Ringside-Age)
   std::string fault;         // error in the client's Ringside-Timeout; empty: none
   int retries = -1;          // retries that the caller allows; -1: not set
   std::string client;        // client address to report to the app; empty: none is reported

@@ -7,6 +7,7 @@
 // member can see. It refuses a guest only after the key's release.
 #pragma once
 
+#include "daemon/base/hex.hpp"
 #include "daemon/worker/stages/stay.hpp"
 
 namespace ringside::worker {
@@ -35,10 +36,24 @@ class AffinityStage final : public Stage {
     return request_.stays() || forwarding_.routing().to_holder() || (was_passed_on_ && stay_.may_name_stay());
   }
 
-  // Tells the table by which right the request is here, as of its last placement.
+  [[nodiscard]] bool is_guest() const { return placed_ == Placed::as_guest; }
+
+  // Tells the table by which right the request is here, and since when it waits.
   void qualify(keys::Access& access) const {
-    access.is_guest = is_guest_;
-    access.needs_stay = is_by_stay_;
+    access.is_guest = is_guest();
+    access.needs_stay = placed_ == Placed::by_stay;
+    access.arrived = arrived();
+  }
+
+  // Call when the ring has changed while the request waits for its turn. A member that it has passed may be leaving,
+  // and would cut it. So its entry sends it here directly.
+  Next shorten_way() {
+    const bool is_relayed = request_.metadata.hops > 1 && request_.follows_ring() && !is_guest();
+    return is_relayed && can_return() ? send_back() : Next::go;
+  }
+
+  Next deny_key() {
+    return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
   }
 
   void note_change() { stay_.note_acceptance(); }  // a response with a change counts, whatever its status is
@@ -50,7 +65,7 @@ class AffinityStage final : public Stage {
     if (request_.metadata.offer && stay_.use() == keys::StayUse::request)
       stay_.accept(*request_.metadata.offer);
     const forward::Cluster cluster = exchange_.facts().cluster;
-    if (is_guest_ || is_at_user_ || cluster.awaits_handover) return Next::go;
+    if (is_guest() || placed_ == Placed::at_former_owner || cluster.awaits_handover) return Next::go;
     if (forwarding_.routing().is_ours(cluster))
       return request_.metadata.direct == Direct::wanted && request_.metadata.hops > 1 ? send_back()
                                                                                       : Next::go;
@@ -70,13 +85,13 @@ class AffinityStage final : public Stage {
         .by_holder = stay_.matters() ? stay_.use() : std::nullopt,
         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
         .is_of_handler = metadata.of_state || (!metadata.callers.empty() && app_is_up),
+        .started = exchange_.started(),
         .offered = metadata.stays ? std::string_view() : offers_.to,
         .holder = metadata.holder};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     facts.cluster = cluster_of(context_, place, metadata.hops);
-    is_guest_ = is_at_user_ = false;
-    is_by_stay_ = facts.cluster.is_holder;
+    placed_ = facts.cluster.is_holder ? Placed::by_stay : Placed::by_ring;
     if (wish.is_exclusive && (metadata.to_holder || context_.key_service->awaits_releases()))
       follow_turn(facts.cluster);
   }
@@ -92,6 +107,7 @@ class AffinityStage final : public Stage {
     if (!offers_.to.empty() && !exchange_.attempt().is_detour &&
         offers_.to == forwarding_.routing().owner_address())
       head.add("Ringside-Offer", offers_.text);
+    if (stay_.matters()) add_age(head);
   }
 
   // Records the key as served, so that a drain can list it in its notice to the app (drain.app_path).
@@ -106,7 +122,7 @@ class AffinityStage final : public Stage {
     if (forwarding_.at_app() && stay_.matters()) stay_.judge(response);
     if (forwarding_.at_app()) return Next::go;
     const ReplyNotes& notes = response.notes;
-    if (!notes.holder.empty() && request_.metadata.direct != Direct::no) return on_sent_back(notes);
+    if (!notes.holder.empty()) return on_sent_back(notes);
     if (const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error))
       if (on_refusal(*refusal, notes) == Next::stop) return Next::stop;
     was_passed_on_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
@@ -132,10 +148,37 @@ class AffinityStage final : public Stage {
 
   void on_end() override {
     if (stay_.matters()) stay_.end();
-    was_passed_on_ = was_here_ = goes_to_user_ = user_has_refused_ = false;
+    was_passed_on_ = was_here_ = was_sent_ = false;
+    former_owner_ = FormerOwner::not_asked;
   }
 
  private:
+  // What has decided the last placement.
+  enum class Placed : std::uint8_t {
+    by_ring,
+    by_stay,          // at a holder that is not the owner
+    as_guest,         // at this node, which has yet to release the key
+    at_former_owner,  // at another member that has yet to release it
+  };
+  enum class FormerOwner : std::uint8_t {
+    not_asked,
+    asked,        // by the last attempt at another member
+    has_refused,  // the release is on its way, and the request waits for it here
+  };
+
+  [[nodiscard]] Instant arrived() const { return exchange_.started() - request_.metadata.age; }
+
+  // A request that goes straight to its key needs no such field.
+  void add_age(UpstreamHead& head) {
+    const forward::Routing& routing = forwarding_.routing();
+    if (!std::exchange(was_sent_, true) && !was_here_ && !routing.has_waited() &&
+        request_.metadata.age == Duration())
+      return;
+    const std::int64_t age = (Clock::now() - arrived()) / std::chrono::microseconds(1);
+    age_ = hex(static_cast<std::uint64_t>(std::min<std::int64_t>(age, UINT32_MAX)), 8);
+    head.add("Ringside-Age", age_);
+  }
+
   // Places the request at the member that has yet to release the key.
   [[gnu::noinline]] void follow_turn(forward::Cluster& cluster) {
     if (!request_.follows_ring()) return;
@@ -144,37 +187,44 @@ class AffinityStage final : public Stage {
         (cluster.stands_in || cluster.owner.address == view.address) && !cluster.awaits_handover;
     // A request that is at an app which hangs must be free to leave, although it uses the key itself.
     const bool may_hang = was_here_ && view.app.state == api::AppState::down && !request_.metadata.of_state;
-    is_guest_ =
+    const bool is_guest =
         request_.metadata.to_holder && !is_here && !may_hang && context_.key_service->is_in_use(request_.key);
-    const api::MemberView* member = is_guest_ ? api::member_at(view, view.address) : nullptr;
-    if (is_here && may_be_guest()) member = api::member_at(view, context_.key_service->user_of(request_.key));
+    const api::MemberView* member = is_guest ? api::member_at(view, view.address) : nullptr;
+    if (is_here && may_be_guest())
+      member = api::member_at(view, context_.key_service->former_owner_of(request_.key));
     if (member == nullptr) return;
-    is_at_user_ = !is_guest_;
+    placed_ = is_guest ? Placed::as_guest : Placed::at_former_owner;
     cluster.owner = {member->name, member->address};
     cluster.is_holder = true;
     cluster.awaits_handover = cluster.stands_in = false;
-    cluster.is_guest = is_guest_;
+    cluster.is_guest = is_guest;
   }
 
   // The chain of an actor's call is known only at the actor's host.
   [[nodiscard]] bool may_be_guest() const {
     const Metadata& metadata = request_.metadata;
-    if (user_has_refused_ || request_.overrides.place == forward::Place::local_only) return false;
+    if (former_owner_ == FormerOwner::has_refused || request_.overrides.place == forward::Place::local_only)
+      return false;
     if (metadata.hops > context_.config.forward.max_hops) return false;
-    const bool is_call =
-        !metadata.callers.empty() || http::find(request_.http().fields, http::Name::actor_chain);
-    return metadata.of_state || (is_call && !metadata.awaits_news);
+    if (metadata.of_state) return true;
+    // OpenEndedStage ends such a guest with the release.
+    if (metadata.awaits_news) return context_.config.forward.upgrade_on_move == config::UpgradeOnMove::close;
+    return !metadata.callers.empty() || http::find(request_.http().fields, http::Name::actor_chain);
+  }
+
+  // Whether the member that has sent the request can send it again.
+  [[nodiscard]] bool can_return() const {
+    return request_.from_member && !forwarding_.routing().executed_maybe() &&
+           (!exchange_.has_sent_continue() || exchange_.can_resend_body());
   }
 
   // A request whose key has moved while it waited here or further on goes back to its sender. It may wait long at
   // the new owner, and a drain of this node would cut it.
   [[nodiscard]] bool returns_to_sender() const {
     const forward::Routing& routing = forwarding_.routing();
-    if (!request_.from_member || is_at_user_ || routing.executed_maybe()) return false;
+    if (!can_return() || placed_ == Placed::at_former_owner) return false;
     const bool has_left = context_.view->drain.state != api::DrainState::none && !routing.to_holder();
-    const bool has_moved =
-        was_here_ ? has_left || request_.metadata.to_holder : has_left && routing.rerouted();
-    return has_moved && (!exchange_.has_sent_continue() || exchange_.can_resend_body());
+    return was_here_ ? has_left || request_.metadata.to_holder : has_left && routing.rerouted();
   }
 
   // Whether a request for a key that has left this node finds the ring empty. Its sender may stand in.
@@ -182,12 +232,8 @@ class AffinityStage final : public Stage {
     const auto* const end = std::get_if<forward::GiveUp>(&action);
     const bool lacks_owner = end != nullptr ? end->why == forward::Failure::no_owner
                                             : std::holds_alternative<forward::Wait>(action);
-    return lacks_owner && request_.metadata.to_holder && !is_guest_ && !is_by_stay_ &&
+    return lacks_owner && request_.metadata.to_holder && placed_ == Placed::by_ring &&
            context_.view->ring->servers().empty();
-  }
-
-  Next deny_key() {
-    return answer({api::Code::not_owner, "the key is not in use at " + context_.view->name + " any more"});
   }
 
   // A WebSocket, stream or long poll would end with each member that it passes. So the holder does not serve one that
@@ -223,7 +269,7 @@ class AffinityStage final : public Stage {
   Next on_sent_back(const ReplyNotes& notes) {
     stay_.end_attempt(keys::Stay::GrantEnd::provisional);
     context_.dispatcher->answered(exchange_);
-    if (request_.from_member) return name_holder(notes.holder);
+    if (can_return()) return name_holder(notes.holder);
     request_.metadata.direct = Direct::no;
     if (notes.holder != context_.view->name) request_.metadata.holder = notes.holder;
     exchange_.failed(forward::Outcome::declined, "the key is at another member");
@@ -259,12 +305,14 @@ class AffinityStage final : public Stage {
       stay_.leave();
       if (to_peer == nullptr) return was_here_ && is_for_stand_in(action) ? deny_key() : Next::go;
       if (returns_to_sender()) return deny_key();
-      goes_to_user_ = is_at_user_;
-      if (forwarding_.routing().to_holder() && !goes_to_user_) stay_.send_to_holder(to_peer->to);
+      const bool sends_guest = placed_ == Placed::at_former_owner;
+      if (former_owner_ != FormerOwner::has_refused)
+        former_owner_ = sends_guest ? FormerOwner::asked : FormerOwner::not_asked;
+      if (forwarding_.routing().to_holder() && !sends_guest) stay_.send_to_holder(to_peer->to);
       return Next::go;
     }
     was_here_ = true;
-    if (is_guest_) return Next::go;
+    if (is_guest()) return Next::go;
     // The key remains at this node until the response ends, so that no tunnel or stream is left at a former holder.
     const auto use = std::holds_alternative<forward::SendToApp>(action) && !stay_.has_entered()
                          ? stay_.use()
@@ -302,8 +350,8 @@ class AffinityStage final : public Stage {
       // A refused grant says nothing about the rings. A final one is sent to the same member again, after a pause.
       using enum forward::Outcome;
       const auto outcome = !stay_.is_granting() ? ring_differs : offers_.is_final ? not_sent : declined;
-      if (goes_to_user_)
-        user_has_refused_ = true;
+      if (former_owner_ == FormerOwner::asked)
+        former_owner_ = FormerOwner::has_refused;
       else if (routing.to_holder() && !is_detour)
         stay_.holder_refuses();
       request_.metadata.holder.clear();
@@ -323,13 +371,12 @@ class AffinityStage final : public Stage {
   Offers offers_;
   std::string named_holder_;  // Ringside-Holder of the answer that sends the request back; empty: none
   RequestStay stay_;
-  bool was_passed_on_ = false;     // the response is from another member than the one that was asked
-  bool was_here_ = false;          // an attempt was for this node
-  bool goes_to_user_ = false;      // the last attempt at another member is a guest there
-  bool user_has_refused_ = false;  // the release is on its way, and the request waits for it here
-  // The last placement has chosen the member that has yet to release the key: this node, or another.
-  bool is_guest_ = false, is_at_user_ = false;
-  bool is_by_stay_ = false;  // it has chosen a holder that is not the owner
+  bool was_passed_on_ = false;  // the response is from another member than the one that was asked
+  bool was_here_ = false;       // an attempt was for this node
+  bool was_sent_ = false;       // an attempt was for another member
+  Placed placed_ = Placed::by_ring;
+  FormerOwner former_owner_ = FormerOwner::not_asked;
+  std::string age_;  // the value of Ringside-Age
 };
 
 }  // namespace ringside::worker

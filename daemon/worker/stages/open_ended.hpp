@@ -1,5 +1,8 @@
 // Ends tunnels, event streams of GETs and long polls when their key moves, as they have no end of their own.
 // The client reconnects to the new owner. This stage also ends any response early when this node has to leave.
+//
+// While the last turn runs at the former owner, its app has the news. So event streams and long polls are guests there
+// (affinity.hpp), and end once more with the release.
 #pragma once
 
 #include "daemon/worker/request/grpc.hpp"
@@ -10,7 +13,7 @@ namespace ringside::worker {
 
 class OpenEndedStage final : public Stage {
  public:
-  OpenEndedStage(HttpExchange& exchange, const AffinityStage& affinity, TunnelStage& tunnel)
+  OpenEndedStage(HttpExchange& exchange, AffinityStage& affinity, TunnelStage& tunnel)
       : Stage(exchange), affinity_(affinity), tunnel_(tunnel) {}
 
   // The worker calls depart() and end_if_moved() for the stages in Context::open_ended. A tunnel that only
@@ -27,7 +30,7 @@ class OpenEndedStage final : public Stage {
     const forward::Facts facts = exchange_.facts();
     const forward::Peer owner = facts.cluster.owner;
     const bool has_lost_key = affinity_.has_lost_key(owner.address);
-    if (affinity_.stays() && !has_lost_key) return;
+    if (affinity_.stays() && !has_lost_key && !release_) return;
     const bool has_owner = !owner.address.empty();
     if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
     // If the key has no owner, the app goes on serving it, unless this node drains as the last member or is outvoted.
@@ -38,6 +41,7 @@ class OpenEndedStage final : public Stage {
     if (forwarding_.has_response()) return exchange_.act(forwarding_.cut());
     if (!forwarding_.is<forward::Attempting>()) return;  // a waiting request is rerouted when it wakes
     exchange_.attempt().cancel();
+    if (release_ && request_.is_event_stream()) return void(affinity_.deny_key());  // the owner restarts it
     if (!has_owner)  // key_moved, because the error `draining` promises that no app has got the request
       return exchange_.answer({.code = api::Code::key_moved,
                                .detail = facts.cluster.joined
@@ -54,6 +58,12 @@ class OpenEndedStage final : public Stage {
   Next on_start() override {
     view_index_ = context_.view->index;
     if (request_.metadata.awaits_news && !request_.is_own()) enlist();
+    return Next::go;
+  }
+
+  Next on_app() override {
+    if (index_ && affinity_.is_guest() && !request_.metadata.of_state)
+      release_ = std::make_unique<ReleaseWatch>(*this);
     return Next::go;
   }
 
@@ -90,6 +100,7 @@ class OpenEndedStage final : public Stage {
   void on_end() override {
     if (!index_) return;
     check_.cancel();
+    release_.reset();
     auto& all = context_.open_ended;
     all[*index_] = all.back();
     all[*index_]->index_ = index_;
@@ -103,6 +114,24 @@ class OpenEndedStage final : public Stage {
     abort,        // abort the response, so that the client does not take it for complete
     anywhere,     // the event stream of a GET: its client drops a partial event and reconnects
     grpc_status,  // a gRPC call: it ends with an error status in the trailers
+  };
+
+  // The table ends all watches of a key with its release, and also with some changes.
+  class ReleaseWatch final : keys::Lease::Listener {
+   public:
+    explicit ReleaseWatch(OpenEndedStage& stage) : stage_(stage) { watch(); }
+
+   private:
+    void watch() { lease_.watch(stage_.request_.key, {}); }
+    void on_granted(keys::Seen&&) override {}
+    void on_store_unavailable() override {}
+    void on_settled(const keys::Settled&) override {
+      watch();
+      stage_.check_.after({});
+    }
+
+    OpenEndedStage& stage_;
+    keys::Lease lease_{*stage_.context_.leases, *this};
   };
 
   [[nodiscard]] bool may_close() const {
@@ -124,9 +153,10 @@ class OpenEndedStage final : public Stage {
     context_.open_ended.push_back(this);
   }
 
-  const AffinityStage& affinity_;
+  AffinityStage& affinity_;
   TunnelStage& tunnel_;
-  std::optional<std::size_t> index_;  // this stage's position in Context::open_ended
+  std::optional<std::size_t> index_;       // this stage's position in Context::open_ended
+  std::unique_ptr<ReleaseWatch> release_;  // null: the request has not been a guest
   Ending ending_ = Ending::abort;
   std::uint64_t view_index_ = 0;  // at the start of the request
   net::Timer check_{context_.timers, [this] { end_if_moved(); }};

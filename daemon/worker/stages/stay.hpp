@@ -59,7 +59,7 @@ class RequestStay {
   [[nodiscard]] Entered enter(keys::StayUse use) {
     if (use == keys::StayUse::visit && !counts_visit()) return Entered::yes;
     // Another member would not wait for the release, so such a key is not granted.
-    const bool is_awaited = service_.awaits_releases() && !service_.user_of(request_.key).empty();
+    const bool is_awaited = service_.awaits_releases() && !service_.former_owner_of(request_.key).empty();
     Entered entered = Entered::is_elsewhere;
     lease_.acquire(request_.key, use, [&](keys::Stay& stay) {
       const keys::Holder holder = stay.holder(Clock::now());

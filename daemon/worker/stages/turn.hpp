@@ -143,8 +143,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     if (why == forward::Failure::not_stored && gathers())
       problem.detail = "the app's answer was not complete within the request's time";
     if (why == forward::Failure::key_busy)
-      if (const auto* user = api::member_at(*context_.view, context_.key_service->user_of(request_.key)))
-        problem.detail += "; the key has moved, and its last turn at " + user->name + " has not ended";
+      if (const auto* former_owner =
+              api::member_at(*context_.view, context_.key_service->former_owner_of(request_.key)))
+        problem.detail +=
+            "; the key has moved, and its last turn at " + former_owner->name + " has not ended";
     if (why == forward::Failure::maybe_executed && turn_.has_had_conflict())
       problem = {api::Code::state_changed,
                  "the app of " + context_.view->name +
@@ -310,13 +312,13 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     act(forwarding_.key_free(exchange_.facts()));
   }
 
-  // A request that waits for the turn is routed again. If its key has not moved, it keeps its queue position.
+  // A request that waits for the turn is routed again. It keeps its position in the queue.
   void on_ring_change(bool has_new_tenure) override {
     if (!forwarding_.is<forward::AwaitingKey>()) return;
     const forward::Facts facts = exchange_.facts();
-    if (!has_new_tenure && facts.cluster.is_guest == is_guest_ &&
-        forwarding_.routing().is_ours(facts.cluster))
-      return;
+    const bool is_ours = forwarding_.routing().is_ours(facts.cluster);
+    if (is_ours && affinity_.shorten_way() == Next::stop) return;
+    if (is_ours && !has_new_tenure && facts.cluster.is_guest == is_guest_) return;
     release();
     act(forwarding_.key_free(facts));
   }

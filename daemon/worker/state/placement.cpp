@@ -34,9 +34,14 @@ keys::Member serving(const api::View& view, const keys::Holder& holder) {
 // Whether this node serves keys although the ring is empty. The last member to drain has no successor, and
 // the drain waits for handlers in the app, which may still use state and call other keys.
 bool stands_in(const api::View& view, const PlaceWish& wish) {
-  if (!wish.may_stand_in) return false;
-  const bool drains = view.drain.state != api::DrainState::none && !api::has_drained(view.drain);
-  return (view.drain.leaving && view.app.state == AppState::up) || (wish.is_of_handler && drains);
+  if (!wish.may_stand_in || view.drain.state == api::DrainState::none) return false;
+  const bool awaits_app = api::awaits_app(view.drain);
+  if (awaits_app && wish.is_of_handler) return true;
+  // This node has reported to the others, so one of them may stand in now.
+  if (!awaits_app && wish.is_exclusive && view.has_turns &&
+      std::ranges::any_of(view.members, api::may_use_keys))
+    return false;
+  return view.drain.leaving && view.app.state == AppState::up && wish.started < view.drain.closes_at;
 }
 
 }  // namespace

@@ -15,6 +15,7 @@ struct PlaceWish {
   std::optional<keys::StayUse> by_holder{};  // how the request uses a stay; nullopt: holders are ignored
   bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
   bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits
+  Instant started{};           // when the request came to this node
   std::string_view offered{};  // as in keys::Knowledge
   std::string_view holder{};   // the name of the key's holder, if only the request knows it
 };

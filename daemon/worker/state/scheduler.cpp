@@ -414,7 +414,7 @@ void Scheduler::ask_holder(Delivery& delivery) {
 bool Scheduler::serves(std::string_view key) const {
   const keys::Place place = place_of(context_, key);
   return place.member.address == context_.self_address && !place.awaits_handover &&
-         (!service_.awaits_releases() || service_.user_of(key).empty());
+         (!service_.awaits_releases() || service_.former_owner_of(key).empty());
 }
 
 bool Scheduler::stays_elsewhere(std::string_view key) const {

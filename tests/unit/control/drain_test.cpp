@@ -138,15 +138,19 @@ TEST_CASE("an app with a drain notification keeps its keys until it responds or 
   CHECK(late.poll(instant(3s), {}) == Step::announce);
 }
 
-TEST_CASE("the last member keeps its listeners for a time while handlers may still save") {
+TEST_CASE(
+    "the last member keeps its listeners while handlers may still save, and soon takes no new requests") {
   const Drain::Seen saving{.announced = true, .at_app = 3, .turns = 1, .last = true};
   Drain drain({.notice = 1s});
   drain.leave(at(0s), 30s, false);
   leaves_ring(drain);
   REQUIRE(drain.poll(instant(1s), saving) == Step::show);
-  CHECK(drain.poll(instant(1s), saving) == Step::none);  // the time begins now
-  CHECK(drain.poll(instant(5999ms), saving) == Step::none);
-  CHECK(drain.poll(instant(6s), saving) == Step::depart);
+  CHECK(drain.poll(instant(1s), saving) == Step::show);
+  CHECK(drain.view().closes_at == instant(6s));
+  CHECK(drain.poll(instant(29s), saving) == Step::none);
+  CHECK(Drain(drain).poll(instant(29s), {.at_app = 2, .last = true}) == Step::depart);
+  CHECK(drain.poll(instant(30s), saving) == Step::cut_at_app);
+  CHECK(drain.poll(instant(30s), saving) == Step::depart);
 }
 
 TEST_CASE("the last member to leave departs although requests go on coming") {

@@ -61,7 +61,7 @@ struct Owner {
   std::string take(const Takeover::AskForReleases& ask) {
     return "watch " + (calls[ask.call.to] = ask.call).to;
   }
-  static std::string take(const Takeover::Await& await) { return await.key + " at " + await.user; }
+  static std::string take(const Takeover::Await& await) { return await.key + " at " + await.former_owner; }
   static std::string take(const Release& each) { return (each.needs_fence ? "fence " : "take ") + each.key; }
   static std::string take(const Takeover::Claims&) { return "end"; }
   static std::string take(const Takeover::Overdue& member) { return "overdue " + member.name; }
@@ -96,6 +96,17 @@ TEST_CASE("a report that fails, is late or has another layout counts for nothing
   CHECK(a.report("b", {"x"}) == "x at b, watch b, end");
   CHECK(a.release("b", std::nullopt).empty());
   CHECK(a.wait() == "watch b");
+}
+
+TEST_CASE("in an empty ring the first member that has not reported stands in for the later ones") {
+  Owner c("abc");
+  c.cluster.self = "cc";
+  CHECK(c.change("") == "ask b, ask c, ask d");
+  for (const std::string first : {"b", "c"}) {
+    CHECK(c.core.awaited().stand_in_address == first);
+    c.report(first);
+  }
+  CHECK(c.core.awaited().stand_in_address.empty());
 }
 
 TEST_CASE("a slow member delays only its own keys, and those of members that name it") {

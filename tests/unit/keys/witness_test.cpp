@@ -258,6 +258,23 @@ TEST_CASE("a member that starts during a split finds the other side in the store
   }
 }
 
+TEST_CASE("a member that has started without an older one doubts, even if it hears that one a moment later") {
+  World world("a");
+  world.start("b");
+  world.pass(100ms);
+  world.split("a", "b", Status::heard);
+  world.at('a').hearsay.self.is_settled = false;  // a turn of a key that b has taken
+  world.pass(50ms);
+  for (int i = 0; i < 200; ++i, world.pass(50ms)) REQUIRE_FALSE(world.trusts('b'));
+}
+
+TEST_CASE("a member that has not joined needs no lease for its writes") {
+  keys::Witness witness("a");
+  CHECK(witness.permit().confirms_until == never);
+  witness.hear(Instant(), {.has_joined = true});
+  CHECK(witness.permit().confirms_until == Instant());
+}
+
 TEST_CASE("a member without helpers accuses those whose leases have ended, and later all that have rows") {
   World world("abc");
   world.at('a').hearsay.peers["ringpop"] = {};
