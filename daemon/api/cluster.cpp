@@ -59,6 +59,9 @@ Response evict_member(const Call& call) {
   if (reachable(status) && !call.query.flag("force"))
     return problem(Code::conflict, member.name + " is " + std::string(ringpop::to_string(status)) +
                                        "; ?force=true evicts it all the same, but if it lives it comes back");
+  if (call.context.view.has_turns && may_use_keys(member) && !call.query.flag("force"))
+    return problem(Code::conflict,
+                   member.name + " still runs, and may be in turns; ?force=true evicts it, and fails those");
   return by_control(&Admin::evict, member.address);
 }
 

@@ -121,9 +121,13 @@ bool is_serving_holder(const View& view, std::string_view name) noexcept {
   return member != nullptr && (still_serves(view, *member) || (view.has_turns && may_use_keys(*member)));
 }
 
-bool may_use_keys(const MemberView& member) noexcept {
+bool is_running_peer(const MemberView& member) noexcept {
   const bool lives = reachable(member.status) || (member.status == ringpop::Status::leave && !member.silent);
-  return lives && !member.self && !is_ringpop(member.kind) && member.app != MemberApp::none;
+  return lives && !member.self && !is_ringpop(member.kind);
+}
+
+bool may_use_keys(const MemberView& member) noexcept {
+  return is_running_peer(member) && member.app != MemberApp::none;
 }
 
 bool can_hold_keys(const View& view) noexcept {

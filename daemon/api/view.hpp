@@ -70,6 +70,7 @@ struct AppView {
   // A counter that tells workers when to retry the requests that they have queued for the app. It rises when
   // `state` changes, and when a health probe passes after the app refused a request.
   std::uint64_t answers = 0;
+  bool is_silent = false;  // a probe has had no answer in time since the app was last up
 };
 [[nodiscard]] std::string_view to_string(AppState) noexcept;
 
@@ -189,6 +190,7 @@ struct View : Process {
   bool store_differs = false;  // this node is out of the ring, because the other members have another store
   // Other members serve this node's keys without its release: it is outvoted in a split, or it alone lacks the store.
   bool gives_way = false;
+  bool awaits_lease = false;  // this node has just started, and may yet turn out to be outvoted
   std::vector<Warning> warnings;
   std::string cluster_app;  // app.id of the cluster's members; empty: not known yet
 };
@@ -215,6 +217,7 @@ using ViewPtr = std::shared_ptr<const View>;
 [[nodiscard]] bool can_hold_keys(const View&) noexcept;
 // Whether another member may have turns or hold keys. One that has left the ring may, until its app is idle.
 [[nodiscard]] bool may_use_keys(const MemberView&) noexcept;
+[[nodiscard]] bool is_running_peer(const MemberView&) noexcept;  // the same, with or without an app
 
 // Whether requests for the keys that the member `name` has held go there. The name may be empty. With turns they do
 // for as long as it lives, because only its refusal shows that a key's last turn has ended.

@@ -62,8 +62,9 @@ void HolderQuery::complete(api::View& view) {
   is_active_ = is_active_ || has_stays || (view.has_turns && view.routes);
   if (!is_active_) return;
   cluster.patience = view.has_turns ? longest_turn(plane_.config, *view.routes) : limits::holders_ask_time;
+  // A member whose app has been taken away still finishes its turns.
   for (const api::MemberView& member : view.members)
-    if (api::may_use_keys(member))
+    if (takeover_.has_peer(member.address) ? api::is_running_peer(member) : api::may_use_keys(member))
       cluster.peers[member.address] = {member.name, member.status == ringpop::Status::leave};
 
   const Instant now = Clock::now();
@@ -92,40 +93,44 @@ void HolderQuery::carry_out(const api::View& view) {
   deadline_.at(takeover_.next_deadline());
 }
 
+void HolderQuery::send(const keys::Takeover::Call& call, tchannel::CallRequest request,
+                       net::CallDone then) const {
+  if (!call.via.empty()) request.headers.emplace_back(keys::relay_header, call.to);
+  plane_.peers->call(call.via.empty() ? call.to : call.via, std::move(request),
+                     Clock::now() + limits::holders_ask_time, std::move(then));
+}
+
 void HolderQuery::carry_out(const api::View& view, keys::Takeover::AskForReport& ask) {
   auto request = json_call(net::ringside_service, keys::held_keys_endpoint, keys::to_text(ask.question));
   request.headers.emplace_back(keys::member_header, view.name);
   if (!ask.after.empty()) request.arg2 = ">" + ask.after;
   // A member that was killed while it drained is pinged seldom, and its address may be silent.
   if (!view.ring->find_address(ask.call.to)) plane_.peer_lost(ask.call.to);
-  plane_.peers->call(ask.call.to, std::move(request), Clock::now() + limits::holders_ask_time,
-                     [this, call = ask.call](const net::CallResult& result) {
-                       auto answer =
-                           result && result->code == 0 ? keys::read_held_answer(result->arg3) : std::nullopt;
-                       step([&](Instant now) { takeover_.on_report(now, call, std::move(answer)); });
-                     });
+  send(ask.call, std::move(request), [this, call = ask.call](const net::CallResult& result) {
+    auto answer = result && result->code == 0 ? keys::read_held_answer(result->arg3) : std::nullopt;
+    step([&](Instant now) { takeover_.on_report(now, call, std::move(answer)); });
+  });
 }
 
 void HolderQuery::carry_out(const api::View& view, keys::Takeover::AskForReleases& ask) {
   auto request = json_call(net::ringside_service, keys::released_keys_endpoint,
                            keys::to_text(keys::HeldAnswer{0, std::move(ask.received)}));
   request.arg2 = view.address;
-  plane_.peers->call(ask.call.to, std::move(request), Clock::now() + limits::holders_ask_time,
-                     [this, call = ask.call](const net::CallResult& result) {
-                       auto answer = result && result->code == 0 ? keys::read_release_answer(result->arg3)
-                                                                 : std::nullopt;
-                       if (!result) plane_.peer_lost(call.to);
-                       step([&](Instant now) { takeover_.on_releases(now, call, std::move(answer)); });
-                     });
+  send(ask.call, std::move(request), [this, call = ask.call](const net::CallResult& result) {
+    auto answer = result && result->code == 0 ? keys::read_release_answer(result->arg3) : std::nullopt;
+    if (!result) plane_.peer_lost(call.to);
+    step([&](Instant now) { takeover_.on_releases(now, call, std::move(answer)); });
+  });
 }
 
 void HolderQuery::carry_out(const api::View&, keys::Takeover::Await& await) const {
   plane_.workers_.key_service().await_release(await.key, await.former_owner);
 }
 
-// If the key has moved on, a fence would fail a turn at its present owner.
+// If the key has moved on or this node is outvoted, a fence would fail a turn at its present owner.
 void HolderQuery::carry_out(const api::View& view, keys::Release& release) const {
-  if (plane_.workers_.owner_of(view, release.key) != view.address) release.needs_fence = false;
+  if (!view.has_joined || plane_.workers_.owner_of(view, release.key) != view.address)
+    release.needs_fence = false;
   plane_.workers_.key_service().take_over(release);
 }
 
@@ -170,7 +175,22 @@ void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   call.responder.answer(0, {});
 }
 
+void HolderQuery::relay(const net::IncomingCall& call, const std::string& to) const {
+  if (api::member_at(*plane_.view, to) == nullptr)
+    return reject(call.responder, "ringside.bad-request", "no such member");
+  auto request = json_call(net::ringside_service, call.request.arg1, call.request.arg3);
+  request.arg2 = call.request.arg2;
+  request.headers.emplace_back(keys::member_header,
+                               tchannel::find(call.request.headers, keys::member_header));
+  send({to}, std::move(request), [responder = call.responder](const net::CallResult& result) {
+    if (!result) return reject(responder, "ringside.unreachable", "the member has not answered");
+    responder.answer(result->code, result->arg3);
+  });
+}
+
 void HolderQuery::receive(const net::IncomingCall& call) {
+  if (const auto to = tchannel::find(call.request.headers, keys::relay_header); !to.empty())
+    return relay(call, std::string(to));
   const bool wants_report = call.request.arg1 == keys::held_keys_endpoint;
   Question question{call, wants_report ? keys::read_held_question(call.request.arg3) : std::nullopt};
   const auto received = wants_report ? std::nullopt : keys::read_held_answer(call.request.arg3);

@@ -11,6 +11,7 @@
 #include "daemon/keys/releases.hpp"
 #include "daemon/keys/takeover.hpp"
 #include "daemon/net/incoming_call.hpp"
+#include "daemon/net/tchannel_link.hpp"
 #include "daemon/net/timers.hpp"
 
 namespace ringside::control {
@@ -38,6 +39,7 @@ class HolderQuery {
 
   // --- as the new owner
   void step(const std::function<void(Instant now)>& event);
+  void send(const keys::Takeover::Call&, tchannel::CallRequest, net::CallDone then) const;
   void carry_out(const api::View&);
   void carry_out(const api::View&, keys::Takeover::AskForReport&);
   void carry_out(const api::View&, keys::Takeover::AskForReleases&);
@@ -48,6 +50,7 @@ class HolderQuery {
   void tell_loser(const api::View&, keys::HeldBy);
 
   // --- as the former owner
+  void relay(const net::IncomingCall&, const std::string& to) const;
   void answer_questions(bool is_due);
   bool try_answer(const std::string& asker, const Question&, bool is_due);
   void report(const Question&);

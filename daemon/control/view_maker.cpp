@@ -355,6 +355,7 @@ void ViewMaker::warn_of_self(const swim::Node& node, const Circumstances& circum
 }
 
 void ViewMaker::warn_of_silence(const keys::Witness::Verdict& verdict, api::View& view) const {
+  view.awaits_lease = verdict.awaits_lease;
   view.gives_way = verdict.gives_way();
   if (!verdict.outvoted_by.empty())
     add_error(view, {"outvoted", outvoted_text(verdict.outvoted_by)});
@@ -393,7 +394,7 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   // Requests would be served, but their changes would wait. And this node may be about to be outvoted.
   if (phase == api::Phase::ready && circumstances.silence.awaits_lease)
     view.phase_reason = "this node waits for its lease in the store (state.store); try again in a moment";
-  metrics_.ready.set(phase == api::Phase::ready ? 1 : 0);
+  metrics_.ready.set(phase == api::Phase::ready && !circumstances.silence.awaits_lease ? 1 : 0);
   if (phase != api::Phase::ready || std::exchange(was_ready_, true)) return;
   obs::log(obs::Level::info, "serving", {{"address", view.address}, {"members", std::uint64_t{known}}});
   if (input.seeds > 0 && !input.joined)

@@ -1,5 +1,7 @@
 #include "daemon/key_service/member_lease.hpp"
 
+#include <algorithm>
+
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/store/store.hpp"
@@ -11,14 +13,16 @@ store::Answer<Renewal> run_round(store::Store& store, const Witness::Round& roun
                                  std::vector<Presence>& rows) {
   auto renewal = store.renew_member(round.own, round.inserts);
   if (!renewal) return renewal;
-  for (const Presence& row : round.removes) {
+  for (const Presence& row : round.removes)
     if (auto removed = store.remove_member(row); !removed) return std::move(removed).error();
-    obs::log(obs::Level::info, "lease_ended", {{"member", row.name}, {"address", row.address}});
+  if (round.reads) {
+    auto found = store.members();
+    if (!found) return std::move(found).error();
+    rows = std::move(*found);
   }
-  if (!round.reads) return renewal;
-  auto found = store.members();
-  if (!found) return std::move(found).error();
-  rows = std::move(*found);
+  for (const Presence& row : round.removes)
+    if (std::ranges::count(rows, row.id, &Presence::id) == 0)
+      obs::log(obs::Level::info, "lease_ended", {{"member", row.name}, {"address", row.address}});
   return renewal;
 }
 
@@ -106,15 +110,22 @@ bool MemberLease::may_confirm(ServerId server) const {
   return !is_open_ || now < permit_.confirms_until || (server != 0 && now < permit_.quiet_until);
 }
 
-void MemberLease::await_before_write(ServerId server) {
-  std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, limits::member_lease_patience,
-                    [&] { return may_confirm(server) || witness_->is_failing(); });
+bool MemberLease::await(const auto& is_over, const std::function<void()>& meanwhile) {
+  for (const Instant end = Clock::now() + limits::member_lease_patience; Clock::now() < end;) {
+    std::unique_lock lock(mutex_);
+    if (changed_.wait_for(lock, limits::member_watch, is_over)) return true;
+    lock.unlock();
+    meanwhile();
+  }
+  return false;
 }
 
-bool MemberLease::await_confirmation(ServerId server) {
-  std::unique_lock lock(mutex_);
-  return changed_.wait_for(lock, limits::member_lease_patience, [&] { return may_confirm(server); });
+void MemberLease::await_before_write(ServerId server, const std::function<void()>& meanwhile) {
+  await([&] { return may_confirm(server) || witness_->is_failing(); }, meanwhile);
+}
+
+bool MemberLease::await_confirmation(ServerId server, const std::function<void()>& meanwhile) {
+  return await([&] { return may_confirm(server); }, meanwhile);
 }
 
 }  // namespace ringside::keys

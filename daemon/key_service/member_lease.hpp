@@ -46,12 +46,14 @@ class MemberLease {
   void resign(store::Store&);  // removes this member's row; call after its last write
 
   // Both wait until changes may be confirmed, for at most limits::member_lease_patience. The first does not wait for a
-  // store that fails, so that the write reports that failure.
-  void await_before_write(ServerId);
-  [[nodiscard]] bool await_confirmation(ServerId);
+  // store that fails, so that the write reports that failure. `meanwhile` is called as often as a round can be due,
+  // because the thread that waits may be the only one that can run it.
+  void await_before_write(ServerId, const std::function<void()>& meanwhile);
+  [[nodiscard]] bool await_confirmation(ServerId, const std::function<void()>& meanwhile);
 
  private:
   void publish();
+  bool await(const auto& is_over, const std::function<void()>& meanwhile);
   [[nodiscard]] bool may_confirm(ServerId) const;
 
   std::atomic<Instant> trusts_until_ = never, next_round_ = never;

@@ -231,7 +231,7 @@ ServerThreads::Shares ServerThreads::take_batch(Batch& batch, bool is_last, Inst
   ShardSet shards = stopping_ || is_failing()
                         ? all_shards
                         : service_.to_write[id_].take(std::min(status.retry_at.load(), idle_until));
-  if (shards != 0) service_.member_lease.await_before_write(id_);
+  if (shards != 0) service_.member_lease.await_before_write(id_, [&] { renew_if_late(batch.writer); });
   if (batch.writer != 0 && is_failing())
     service_.to_write[id_].add(std::exchange(shards, 0));
   else if (!is_last)
@@ -249,7 +249,7 @@ void ServerThreads::serve_writes() {
   };
   ServerStatus& status = service_.store.servers[id_];
   for (Instant idle_until{};;) {
-    if (id_ == 0) renew_if_late();
+    if (const auto failure = renew_if_late(0)) write_failed(0, *failure);
     const bool is_last = stopping_, is_failing = status.writes_fail_since.load() != never;
     Batch batch{.server = id_};
     const Shares shares = take_batch(batch, is_last, idle_until);
@@ -272,18 +272,18 @@ void ServerThreads::serve_writes() {
 }
 
 // A slow listing or sweep keeps the maintenance thread from the lease, without which no change is confirmed.
-void ServerThreads::renew_if_late() {
-  if (is_checking_ || stopping_ || Clock::now() - limits::member_watch < service_.member_lease.next_round())
-    return;
+// If it fails during a batch, the batch fails for want of the lease.
+std::optional<store::Failure> ServerThreads::renew_if_late(std::size_t writer) {
+  if (id_ != 0 || writer != 0 || is_checking_ || stopping_) return std::nullopt;
+  if (Clock::now() - limits::member_watch < service_.member_lease.next_round()) return std::nullopt;
   ServerStatus& status = service_.store.servers[id_];
   const auto& store = stores_[static_cast<std::size_t>(Role::writer)];
-  if (!store || status.writes_fail_since.load() != never) return;
+  if (!store || status.writes_fail_since.load() != never) return std::nullopt;
   status.writing_since[0] = Clock::now();  // changes wait for this as for a batch
-  if (const auto failure = service_.member_lease.renew(*store)) {
-    service_.member_lease.on_store_down();  // neither of the two connections gets an answer
-    write_failed(0, *failure);
-  }
+  auto failure = service_.member_lease.renew(*store);
+  if (failure) service_.member_lease.on_store_down();  // neither of the two connections gets an answer
   status.writing_since[0] = never;
+  return failure;
 }
 
 bool ServerThreads::is_crowded() const {
@@ -354,7 +354,7 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   service_.store.servers[id_].writing_since[batch.writer] =
       never;  // a wait for the lease is no failure of the store
   // The lease may have ended during the write. The tables then treat it as one whose reply was lost.
-  if (!service_.member_lease.await_confirmation(id_))
+  if (!service_.member_lease.await_confirmation(id_, [&] { renew_if_late(batch.writer); }))
     return store::Failure{"this member cannot renew its lease in ringside_members, so it confirms no change"};
   shared_.health.count_writes(batch.writes, *results, took);
 

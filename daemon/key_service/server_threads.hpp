@@ -69,7 +69,7 @@ class ServerThreads {
   void serve_writes();
   void serve_as_further_writer(std::size_t writer);
   [[nodiscard]] bool write_while_crowded(store::Store&, std::size_t writer);
-  void renew_if_late();
+  std::optional<store::Failure> renew_if_late(std::size_t writer);
   void note_crowd(Duration took);
   [[nodiscard]] bool is_crowded() const;
   [[nodiscard]] Shares take_batch(Batch&, bool is_last, Instant idle_until);

@@ -42,6 +42,8 @@ struct Access {
   bool is_guest = false;
   // The access is a guest if another thread has just ended the key's stay at this node.
   bool needs_stay = false;
+  // A former owner has not reported, and may be in a turn of any key. The row's version is raised first.
+  bool needs_fence = false;
   // When the request reached the cluster. It keeps its position by this, if it has waited at another member.
   Instant arrived{};
 };

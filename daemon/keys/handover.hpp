@@ -17,6 +17,8 @@ inline constexpr std::string_view member_header = "member";
 // The owner, whose address is arg2, asks for the releases of keys in use. The call has the keys of the previous
 // answer, as those of a HeldAnswer.
 inline constexpr std::string_view released_keys_endpoint = "/released-keys";
+// A transport header of these two calls. The receiver passes the call on to the member at that address.
+inline constexpr std::string_view relay_header = "relay";
 // The owner tells a member to give up keys that another member also holds. The message is a HeldAnswer.
 inline constexpr std::string_view lost_keys_endpoint = "/lost-keys";
 // The next two calls have the keys of a HeldAnswer, and their answer has one character for each key.

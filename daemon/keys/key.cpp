@@ -51,6 +51,8 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   wish.has_sharing_caller = caller != nullptr && caller->shares;
   wish.may_share = access.may_share && wish.takes_turn;
   if (access.takes_turn) wish.turn = caller == nullptr ? access.ticket : caller->turn;
+  if (access.needs_fence && context.settings.stored && handover == Handover::done && traffic->idle())
+    handover = Handover::fencing;
 
   const StoreStatus& store = context.store;
   const ServerId server = store.server_of(hash);

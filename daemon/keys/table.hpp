@@ -166,7 +166,8 @@ class Table {
   };
   struct Awaited {
     std::string former_owner;
-    bool has_due = false;  // a message or the alarm has come due during the wait
+    bool needs_fence = false;  // that of an earlier release has not been stored
+    bool has_due = false;      // a message or the alarm has come due during the wait
   };
   template <auto hook>
   using KeyList =

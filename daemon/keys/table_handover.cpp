@@ -9,7 +9,7 @@ namespace ringside::keys {
 
 void Table::await_release(std::string_view name, std::string former_owner) {
   Key& key = record(name);
-  key.handover = Handover::awaited;
+  if (std::exchange(key.handover, Handover::awaited) == Handover::fencing) awaited_[&key].needs_fence = true;
   awaited_[&key].former_owner = std::move(former_owner);
   end_watches(name);
   tidy(key);
@@ -22,11 +22,11 @@ std::string Table::former_owner_of(std::string_view name) const {
 
 void Table::take_over(const Release& release, Now now) {
   Key& key = open(release.key);
-  const bool has_due = awaited_.at(&key).has_due;
+  const auto awaited = std::move(awaited_.at(&key));
   awaited_.erase(&key);
-  key.take_over(release.needs_fence, now, context_);
+  key.take_over(release.needs_fence || awaited.needs_fence, now, context_);
   end_watches(key.name);
-  if (has_due) add_alarm({key.name, now.wall}, now);
+  if (awaited.has_due) add_alarm({key.name, now.wall}, now);
   tidy(key);
   rest(key);
 }

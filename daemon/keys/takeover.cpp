@@ -35,7 +35,10 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
   if (!before.layout.ring || !before.has_joined) {
     for (auto& [address, member] : members_) abandon_keys(member);  // a member that was outvoted joins anew
     members_.clear();
+    is_first_round_ = true;
     awaited_.former = {without_member(cluster_.layout, cluster_.self)};
+    // Others may have joined at the same time, and take this node for the former owner of keys that it never had.
+    past_ = {{Layout(), now, false}};
     begin_round(now);
   } else if (before.layout != cluster_.layout) {
     note_change(now, std::move(before.layout));
@@ -97,7 +100,8 @@ void Takeover::ask_in_place_of_gone(Instant now) {
   if (awaited_.former.size() == 1)
     gained = ring::difference(gained, ring::ranges_at(*awaited_.former.front().ring, cluster_.self));
   for (const Past& past : past_)
-    for (const std::string& address : owners_in(past.layout, gained)) want_report(now, address);
+    if (past.layout.ring)  // the first round has asked all members
+      for (const std::string& address : owners_in(past.layout, gained)) want_report(now, address);
   for (const auto& [address, peer] : cluster_.peers)
     if (peer.has_left) want_report(now, address);
 }
@@ -107,7 +111,10 @@ void Takeover::want_report(Instant now, const std::string& address) {
   if (!cluster_.peers.contains(address)) return;
   Member& member = members_[address];
   if (member.report != Member::Report::not_needed) return;
-  if (!member.is_asked()) member.silent_since = now;
+  if (!member.is_asked()) {
+    member.silent_since = now;
+    member.failures = 0;
+  }
   member.report = Member::Report::wanted;
   member.after.clear();
   member.others.clear();
@@ -128,11 +135,12 @@ void Takeover::end_round() {
 // --- answers
 
 // Returns the member if the answer counts.
-Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool is_valid) {
+Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool has_answer, bool is_valid) {
   const auto at = members_.find(call.to);
   if (at == members_.end() || at->second.call != call.number) return nullptr;
   Member& member = at->second;
   member.call = 0;
+  if (!has_answer) ++member.failures;
   if (!is_valid) {
     member.ask_at = now + (member.is_overdue ? Duration(limits::handover_hold) : limits::holders_ask_pause);
     return nullptr;
@@ -143,7 +151,8 @@ Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool is_v
 }
 
 void Takeover::on_report(Instant now, const Call& call, std::optional<HeldAnswer> answer) {
-  Member* const member = take_answer(now, call, answer && answer->ring == cluster_.layout.digest());
+  Member* const member =
+      take_answer(now, call, answer.has_value(), answer && answer->ring == cluster_.layout.digest());
   if (member == nullptr) return on_time(now);
   for (const std::string& key : answer->in_use)
     if (member->keys.insert(key).second) actions_.emplace_back(Await{key, call.to});
@@ -161,7 +170,7 @@ void Takeover::on_report(Instant now, const Call& call, std::optional<HeldAnswer
 }
 
 void Takeover::on_releases(Instant now, const Call& call, std::optional<ReleaseAnswer> answer) {
-  if (Member* const member = take_answer(now, call, answer.has_value())) {
+  if (Member* const member = take_answer(now, call, answer.has_value(), answer.has_value())) {
     member->received.clear();
     for (const Release& each : answer->releases) {
       member->received.push_back(each.key);
@@ -175,8 +184,10 @@ void Takeover::on_releases(Instant now, const Call& call, std::optional<ReleaseA
 // After a split two members may use a key.
 void Takeover::release(Member& member, Release released) {
   if (member.keys.erase(released.key) == 0) return;
+  if (released.needs_fence) to_fence_.insert(released.key);
   for (const auto& [address, other] : members_)
     if (other.keys.contains(released.key)) return void(actions_.emplace_back(Await{released.key, address}));
+  released.needs_fence = to_fence_.erase(released.key) > 0;
   actions_.emplace_back(std::move(released));
 }
 
@@ -207,8 +218,18 @@ void Takeover::on_time(Instant now) {
   awaited_.stand_in_address = stands_in ? first->first : "";
 }
 
+// Returns another member, a different one for each `attempt`; empty: there is none.
+std::string Takeover::relay_to(const std::string& address, std::size_t attempt) const {
+  std::vector<std::string> others;
+  for (const auto& [other, peer] : cluster_.peers)
+    if (other != address) others.push_back(other);
+  return others.empty() ? std::string() : others[attempt % others.size()];
+}
+
+// Each failure switches between the direct way and a relay.
 void Takeover::ask(const std::string& address, Member& member) {
-  const Call call{address, member.call = ++last_call_};
+  Call call{address, member.call = ++last_call_};
+  if (member.failures % 2 == 1) call.via = relay_to(address, member.failures / 2);
   if (member.report != Member::Report::wanted)
     return void(actions_.emplace_back(AskForReleases{call, member.received}));
   const bool is_known = !awaited_.former.empty() && awaited_.former.front().ring;

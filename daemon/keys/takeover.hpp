@@ -45,7 +45,8 @@ class Takeover {
   // --- actions. Each question must get one call of on_report() or on_releases().
   struct Call {
     std::string to;  // an address
-    std::uint64_t number;
+    std::uint64_t number = 0;
+    std::string via{};  // the member that relays it, because the link may be broken; empty: none
   };
   struct AskForReport {
     Call call;
@@ -81,6 +82,7 @@ class Takeover {
 
   [[nodiscard]] std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   [[nodiscard]] const AwaitedReports& awaited() const { return awaited_; }
+  [[nodiscard]] bool has_peer(const std::string& address) const { return cluster_.peers.contains(address); }
   // An overdue member may still change keys, so no row may be cached.
   [[nodiscard]] bool has_overdue() const;
   [[nodiscard]] Instant next_deadline() const;
@@ -97,6 +99,7 @@ class Takeover {
     std::set<std::string> keys{};         // those that it has yet to release
     std::vector<std::string> received{};  // releases that it still keeps for this node
     std::uint64_t call = 0;               // the question in flight; 0: none
+    std::size_t failures = 0;             // of its questions in this handover; they select Call::via
     Instant ask_at{};
     Instant silent_since{};
     bool is_overdue = false;
@@ -107,7 +110,7 @@ class Takeover {
     [[nodiscard]] bool holds_up() const { return report == Report::wanted && !is_overdue; }
   };
   struct Past {
-    Layout layout;
+    Layout layout;  // a null ring: the time before this node's join
     Instant replaced;
     bool was_complete;  // this node has had all reports for it
   };
@@ -118,9 +121,10 @@ class Takeover {
   void want_report(Instant now, const std::string& address);
   void ask_in_place_of_gone(Instant now);
   [[nodiscard]] std::set<std::string> owners_in(const Layout&, std::span<const ring::Range>) const;
-  [[nodiscard]] Member* take_answer(Instant now, const Call&, bool is_valid);
+  [[nodiscard]] Member* take_answer(Instant now, const Call&, bool has_answer, bool is_valid);
   void release(Member&, Release);
   void abandon_keys(Member&);
+  [[nodiscard]] std::string relay_to(const std::string& address, std::size_t attempt) const;
   void ask(const std::string& address, Member&);
   [[nodiscard]] bool has_reported(const std::string& address, std::set<std::string>& seen) const;
   void update_reported();
@@ -129,6 +133,7 @@ class Takeover {
   std::deque<Past> past_;  // the oldest first
   AwaitedReports awaited_;
   std::map<std::string, Member> members_;  // by address; each is in Cluster::peers
+  std::set<std::string> to_fence_;         // keys that need a fence when their last member has released them
   Claims claims_{};                        // of the present round
   bool is_first_round_ = true;
   std::uint64_t last_call_ = 0;

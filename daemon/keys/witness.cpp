@@ -195,6 +195,11 @@ void Witness::end_round(Instant now, const Round& round, Renewal renewal, const 
   watch(now, rows);
   accuse(now);
   review_doubt(now);
+  // A row that somebody has locked cannot be removed, so rule 3 needs its second way.
+  for (const Presence& row : round.removes)
+    if (const auto kept = watched_.find(row.id);
+        kept != watched_.end() && kept->second.has_ended && is_rival(kept->second))
+      begin_doubt(true);
   awaits_lease_ = awaits_lease_ && holds_changes();
   const auto is_due = [this](const auto& each) { return is_removable(each.second); };
   if (round.removes.empty() && std::ranges::any_of(watched_, is_due)) is_urgent_ = true;

@@ -158,6 +158,8 @@ class SqlStore : public Store {
   virtual Answer<std::vector<keys::Written>> read_unwritten(std::span<const std::string_view> keys);
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
 
+  // What a SELECT needs to leave out the rows that another session has locked.
+  [[nodiscard]] virtual std::string skip_locked() const { return {}; }
   virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch
   // Writes rows of one generation in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;

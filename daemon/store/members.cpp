@@ -28,9 +28,13 @@ Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool ins
   return renewal;
 }
 
+// A wait for a lock would keep this member from its own lease.
 Answer<void> SqlStore::remove_member(const keys::Presence& row) {
-  return modify_row("DELETE FROM ringside_members WHERE id = $1 AND beat = $2 RETURNING beat",
-                    {row.id, row.beat}, [](const ResultRow&) {});
+  return modify_row(
+      "DELETE FROM ringside_members WHERE id IN (SELECT id FROM ringside_members WHERE id = $1 AND beat = "
+      "$2" +
+          skip_locked() + ") RETURNING beat",
+      {row.id, row.beat}, [](const ResultRow&) {});
 }
 
 Answer<std::vector<keys::Presence>> SqlStore::members() {

@@ -210,6 +210,8 @@ class Postgres final : public SqlStore {
   Answer<void> modify(const std::string& sql, std::initializer_list<Parameter> values) override {
     return select(sql, values, {});
   }
+  [[nodiscard]] std::string skip_locked() const override { return " FOR UPDATE SKIP LOCKED"; }
+
   Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter> values,
                           const OnRow& on_row) override {
     return session_.run_alone(sql, parameters_of(values), on_row);

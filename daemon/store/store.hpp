@@ -124,7 +124,7 @@ class Store {
   virtual Answer<Millis> maintain(WallTime now, const keys::Slices&) = 0;
   // The leases of the members, at server 0. Without `inserts` a missing row stays missing.
   virtual Answer<keys::Renewal> renew_member(const keys::Presence&, bool inserts) = 0;
-  virtual Answer<void> remove_member(const keys::Presence&) = 0;  // unless the row has another beat by now
+  virtual Answer<void> remove_member(const keys::Presence&) = 0;  // unless it is locked or has a new beat
   virtual Answer<std::vector<keys::Presence>> members() = 0;
   // Returns the random name that the store was given at its creation.
   [[nodiscard]] virtual const std::string& id() const = 0;

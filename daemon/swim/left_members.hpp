@@ -34,7 +34,7 @@ class LeftMembers {
   // Both record the result of a ping of either kind. failed() returns whether to forget the member.
   void answered(Instant now, std::string_view address);
   [[nodiscard]] bool failed(Instant now, std::string_view address);
-  // Call before failed() for a ping beside the periods. Returns whether Config::left_patience allows another one.
+  // Call before failed(). Returns whether Config::left_patience allows another ping.
   [[nodiscard]] bool is_patient(Instant now, std::string_view address);
   // Call when a connection to the member has failed. The member may have exited, so it is pinged soon.
   void doubt(Instant now, std::string_view address);

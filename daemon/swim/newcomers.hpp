@@ -42,7 +42,7 @@ class NewcomerQuota {
 // New members that are known by gossip only (decision 0023). They are in the member list and its checksum,
 // but own no keys until they have answered a ping from this node. The first ping is sent at once; retries
 // back off. When hundreds start together there would be too many pings, so a new member is also accepted if
-// the lists of two different members mark it as reached.
+// two different members have reached it, as their lists or their answers to a ping-req say.
 //
 // A member that returns under its name at another address reports in one message that its old address is dead
 // and its new address (the successor) is alive. No key should move, so the old address keeps its place in the

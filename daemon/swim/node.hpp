@@ -211,7 +211,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void on_inconclusive(Now now, const std::string& address, Outbox& out);
   void on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void on_left_silent(Now now, const std::string& address, Outbox& out);
+  void on_left_miss(Now, const std::string& address, DeathProbe::PingResult, Outbox&);
+  void on_left_help(Now, const Call&, const Answer&, Outbox&);
   void ping_left_members(Now now, Outbox& out);
   void on_left_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void ping_newcomers(Now now, Outbox& out);

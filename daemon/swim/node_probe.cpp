@@ -108,7 +108,7 @@ void Node::on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox
   if (result == DeathProbe::PingResult::silent) own_.reach.own_ping_failed();
   if (!members_.pingable(target)) {  // a target with status `leave` cannot become suspect
     end_period(now, out, false);
-    return on_left_silent(now, target, out);
+    return on_left_miss(now, target, result, out);
   }
   if (result != DeathProbe::PingResult::silent && continue_as_death_probe(now, prober_.target(), result, out))
     return end_period(now, out, false);
@@ -168,6 +168,11 @@ void Node::ask_helpers(Now now, std::uint64_t probe, Outbox& out) {
 
 void Node::on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
   HelperSays says = take_help(now, call, answer, out);
+  // A new member that this node alone cannot reach would otherwise never enter its ring.
+  if (says == HelperSays::reachable)
+    if (const std::string& target = body_of<ringpop::PingReqResponse>(answer)->target;
+        unverified_.vouched(target, call.to))
+      reached(now, target, out);
   if (!prober_.asking(call.number)) return;  // the probe ended before this helper answered
   if (pauses_.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
   const auto outcome = prober_.on_helper(now.steady, call.to, says);
@@ -207,7 +212,11 @@ void Node::accuse(Now now, const std::string& address, Outbox& out) {
   transitions_.confirm_all(address, incarnation);
 }
 
-void Node::on_left_silent(Now now, const std::string& address, Outbox& out) {
+// The member may be in turns, and only the link to it may have failed. So others are asked while there is patience.
+void Node::on_left_miss(Now now, const std::string& address, DeathProbe::PingResult result, Outbox& out) {
+  if (result != DeathProbe::PingResult::refused && left_members_.is_patient(now.steady, address))
+    return send_ping_reqs(now, {&Node::on_left_help}, pick_others(address, config_.ping_req_size), address,
+                          config_.ping_req_timeout, out);
   if (left_members_.failed(now.steady, address))
     declare(now, address, ringpop::Status::tombstone, members_.find(address)->incarnation, out);
 }
@@ -233,10 +242,12 @@ void Node::on_left_pong(Now now, const Call& call, const Answer& answer, Outbox&
   if (answered) return left_members_.answered(now.steady, call.to);
   if (has_changed) return;
   out.notices.emplace_back(ProbeFailed{call.to});
-  if (result_of(call, answer) != DeathProbe::PingResult::refused &&
-      left_members_.is_patient(now.steady, call.to))
-    return;
-  on_left_silent(now, call.to, out);
+  on_left_miss(now, call.to, result_of(call, answer), out);
+}
+
+void Node::on_left_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  if (take_help(now, call, answer, out) == HelperSays::reachable)
+    left_members_.answered(now.steady, body_of<ringpop::PingReqResponse>(answer)->target);
 }
 
 void Node::ping_newcomers(Now now, Outbox& out) {

@@ -2,11 +2,11 @@
 """The benchmark of deploys: `scripts/dev bench deploys`.
 
 Each row has 100 keys, whose handlers take 2 to 10 s and change the state. Three hosts with default settings are restarted one by one,
-become six, and become three again. A cell has the POSTs and messages that failed, that ran while another app had their key, and that
+become six, and become three again. A cell has the POSTs and messages that failed, that ran beside another turn of their key, and that
 ran twice. Any of them fails the benchmark. All rows run at the same time, for about four minutes.
 
-Clients use the hosts that are ready, and repeat no request. A random POST is left out if its key would then have more than 25 s of
-work, because a host that stops waits only 30 s (drain.timeout) for the requests that have entered through it.
+Clients use the hosts that are ready, and repeat no request. A host that stops waits only 30 s (drain.timeout) for the requests
+that have entered through it. So a random POST whose key then has more than 25 s of work enters through a gateway that keeps running.
 """
 import argparse
 import asyncio
@@ -82,8 +82,7 @@ class SlowApp(App):
         body = await read_body(reader, asked)
         status, fields, text = 200, {}, ""
         if method == "POST":
-            await self.work(self.site.jobs[int(body)])
-            fields = {"Ringside-State": int(asked.get("ringside-state", 0)) + 1}
+            fields = {"Ringside-State": await self.work(self.site.jobs[int(body)], int(asked.get("ringside-state", 0)))}
         elif path.endswith("/method/work"):
             status, text = await self.act(self.site.jobs[int(body)])
         elif path == "/dapr/config":
@@ -97,23 +96,26 @@ class SlowApp(App):
         status, text = await request(self.sidecar, "GET", f"{state}/count")
         if status not in (200, 204):
             return 500, f"the actor's read got {status} {text}"
-        await self.work(job)
-        save = [{"operation": "upsert", "request": {"key": "count", "value": int(text or 0) + 1}}]
+        save = [{"operation": "upsert", "request": {"key": "count", "value": await self.work(job, int(text or 0))}}]
         status, text = await request(self.sidecar, "POST", state, json.dumps(save))
         return (200, "") if status == 204 else (500, f"the actor's save got {status} {text}")
 
-    async def work(self, job):
+    async def work(self, job, count):
+        """Returns the next count."""
+        if count != self.site.counts[job.key]:
+            job.error = f"{job.key} has had {self.site.counts[job.key]} turns, and {self.name} has got the count {count}"
         running = self.site.running[job.key]
-        for app, other in running:
-            if app is not self:
-                job.overlapped = other.overlapped = True
+        for other in running:
+            job.overlapped = other.overlapped = True
         job.hosts.append(self.name)
-        running.append((self, job))
+        running.append(job)
         try:
             await asyncio.sleep(job.seconds)
         finally:
-            running.remove((self, job))
+            running.remove(job)
             job.step = self.site.step
+        self.site.counts[job.key] = count + 1
+        return count + 1
 
     async def abort(self):
         """A host's app ends after its daemon."""
@@ -126,17 +128,19 @@ class Site:
 
     def __init__(self, name, rows, binary, folder, store, options):
         self.rows, self.options, self.cluster = rows, options, Cluster(binary, folder)
-        self.jobs, self.running, self.left_out = [], collections.defaultdict(list), 0
+        self.jobs, self.running, self.counts = [], collections.defaultdict(list), collections.Counter()
+        self.through_gateway = 0
         self.entries, self.step, self.over = [], STEPS[0], False
         settings = {"state": {"store": store}}
         if name != "dapr":
             settings["routes"] = [{"match": "/agents/{id}", "key": "{id}", **({"stay": True} if name == "stay" else {})}]
         (folder / "ringside.yaml").write_text(json.dumps(settings), encoding="utf-8")
-        for letter in "abcdef":
+        for letter in "abcdefg":
             app = SlowApp(letter, self)
-            host = self.cluster.add(letter, flags=["-c", folder / "ringside.yaml", "--app-address", app.address,
+            host = self.cluster.add(letter, flags=["-c", folder / "ringside.yaml", *(["--app-address", app.address] if letter != "g" else []),
                                                    "--listen-dapr" if name == "dapr" else "--listen-ingress", f"127.0.0.1:{app.sidecar}"])
             host.own_app = app
+        self.gateway = host
 
     def scaled(self, seconds):
         return seconds / self.options.speed
@@ -144,9 +148,9 @@ class Site:
     def duration(self, chance):
         return self.scaled(chance.uniform(SHORTEST, LONGEST))
 
-    async def send(self, row, number, seconds, as_message=False):
+    async def send(self, row, number, seconds, as_message=False, entry=None):
         key = f"{row}-{number}"
-        job, entry = Job(len(self.jobs), row, key, seconds, self.step), random.choice(self.entries)
+        job, entry = Job(len(self.jobs), row, key, seconds, self.step), entry or random.choice(self.entries)
         self.jobs.append(job)
         port, path = entry.own_app.sidecar, f"/agents/{key}"
         if as_message:
@@ -170,16 +174,14 @@ class Site:
             await asyncio.sleep(self.scaled(INTERVAL))
 
     async def random_clients(self, row, tasks, chance):
-        # The work is computed from the handlers' times alone, so a slow ringside does not get fewer requests.
+        # The work is computed from the handlers' times alone, so a slow ringside does not get other requests.
         busy_until, due = collections.defaultdict(float), time.monotonic()
         while not self.over:
             key, seconds = chance.randrange(self.options.keys), self.duration(chance)
-            end = max(busy_until[key], due) + seconds
-            if end - due > self.scaled(MOST_WORK):
-                self.left_out += 1
-            else:
-                busy_until[key] = end
-                tasks.create_task(self.send(row, key, seconds))
+            busy_until[key] = max(busy_until[key], due) + seconds
+            is_long = busy_until[key] - due > self.scaled(MOST_WORK)
+            self.through_gateway += is_long
+            tasks.create_task(self.send(row, key, seconds, entry=self.gateway if is_long else None))
             due += chance.expovariate(self.options.keys / self.scaled(INTERVAL))
             await asyncio.sleep(due - time.monotonic())
 
@@ -198,6 +200,8 @@ class Site:
             await asyncio.sleep(0.2)
         for job in missing:
             job.error = "it was accepted, and has not run"
+        while any(self.running.values()) and time.monotonic() < deadline:  # a second run would follow the first
+            await asyncio.sleep(1)
 
     def start(self, hosts):
         self.cluster.start(hosts)
@@ -218,10 +222,11 @@ class Site:
             self.start([host])
 
     def play(self):
-        first, more = self.cluster.hosts[:3], self.cluster.hosts[3:]
+        first, more = self.cluster.hosts[:3], self.cluster.hosts[3:6]
         with self.cluster:
             self.start(first)
-            for host in first:
+            self.cluster.start([self.gateway])
+            for host in *first, self.gateway:
                 host.version_of_ring(len(first))
             load = asyncio.run_coroutine_threadsafe(self.load(), LOOP)
             time.sleep(self.scaled(LONGEST))
@@ -230,6 +235,8 @@ class Site:
                 time.sleep(self.scaled(2 * LONGEST))  # the turns of the move end, and those that have waited for them
             self.over = True
             load.result()
+        if not {host.name for host in more} & {name for job in self.jobs for name in job.hosts} and self.rows != ["stay"]:
+            raise RuntimeError("no key has moved to a new host")
 
     def cell(self, row, step):
         jobs = [job for job in self.jobs if (job.row, job.step) == (row, step)]
@@ -267,7 +274,7 @@ def print_table(title, sites):
     rows = [(ROWS[row], *(site.cell(row, step) for step in STEPS)) for site in sites for row in site.rows]
     for cells in [("traffic of a key", *STEPS), *rows]:
         print("".join(f"{cell:<42}" for cell in cells).rstrip())
-    print(f"{sum(site.left_out for site in sites)} random POSTs were left out, because their keys had too much work")
+    print(f"{sum(site.through_gateway for site in sites)} random POSTs entered through the gateway")
 
 
 def main():

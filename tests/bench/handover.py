@@ -144,6 +144,8 @@ def release(options):
 
     with two_hosts(options.build / "ringside") as (a, b):
         times = complete(delays(a, b, keys_of(a, 50)))
+    if min(times) < 0:
+        raise RuntimeError("a turn has begun before the former one had ended")
     print("from the end of a turn to the next one at the new owner, in ms (target: a median of at most 20)")
     print(f"  median {statistics.median(times):.1f} [{min(times):.1f} .. {max(times):.1f}]")
 

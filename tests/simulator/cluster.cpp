@@ -246,6 +246,7 @@ void Cluster::begin(Member& member, const Fault& fault) {
     case app_hang: return scheduler_.pause(*member.app);
     case pause: return scheduler_.pause(member.daemon->process);
     case split:
+    case broken_link:
     case one_way_cut: return change_links(member, fault, &Network::cut);
     case slow_store: ++member.store.slow; return;
     case lost_replies: ++member.store.loses_replies; return;
@@ -275,6 +276,7 @@ void Cluster::end(Member& member, const Fault& fault) {
     case app_hang: scheduler_.resume(*member.app); break;
     case pause: return scheduler_.resume(member.daemon->process);
     case split:
+    case broken_link:
     case one_way_cut: return change_links(member, fault, &Network::mend);
     case slow_store: --member.store.slow; return;
     case lost_replies: --member.store.loses_replies; return;
@@ -297,8 +299,9 @@ void Cluster::change_links(const Member& member, const Fault& fault,
                            void (Network::*change)(const Host&, const Host&)) {
   for (const Member& other : members_) {
     if (fault.members[other.index]) continue;
+    if (fault.kind == Fault::Kind::broken_link && other.index != (member.index + 1) % plan_.members) continue;
     (Network::get().*change)(member.host, other.host);
-    if (fault.kind == Fault::Kind::split) (Network::get().*change)(other.host, member.host);
+    if (fault.kind != Fault::Kind::one_way_cut) (Network::get().*change)(other.host, member.host);
   }
 }
 

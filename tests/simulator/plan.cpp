@@ -8,21 +8,14 @@
 namespace ringside::simulator {
 namespace {
 
-constexpr std::array<const char*, Fault::kinds> fault_names = {"join",
-                                                               "restart",
-                                                               "drain",
-                                                               "shutdown",
-                                                               "kill",
-                                                               "power loss",
-                                                               "app crash",
-                                                               "app hang",
-                                                               "pause",
-                                                               "split",
-                                                               "one-way cut",
-                                                               "slow store",
-                                                               "lost replies of the store",
-                                                               "no store",
-                                                               "renewal of the store"};
+constexpr std::array<const char*, Fault::kinds> fault_names = {"join",        "restart",
+                                                               "drain",       "shutdown",
+                                                               "kill",        "power loss",
+                                                               "app crash",   "app hang",
+                                                               "pause",       "split",
+                                                               "broken link", "one-way cut",
+                                                               "slow store",  "lost replies of the store",
+                                                               "no store",    "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
     "long turns", "few writes",    "queues",        "busy keys",       "odd turns",    "obstructed rows",
     "rivals",     "little memory", "failing turns", "leaving clients", "state calls",  "calls among keys",

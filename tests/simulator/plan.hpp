@@ -28,6 +28,7 @@ struct Fault {
     // The members live, but others do not hear them
     pause,
     split,
+    broken_link,  // between a member and the next one; both reach all others
     one_way_cut,
     // The members' connections to the store
     slow_store,
@@ -35,7 +36,7 @@ struct Fault {
     no_store,
     renewal,  // the store gets a new generation, as after a restore that has lost nothing
   };
-  static constexpr std::size_t kinds = 15;
+  static constexpr std::size_t kinds = 16;
 
   Kind kind;
   Members members;

@@ -115,6 +115,7 @@ bool AppHealth::on_late(Now now) {
   probe_.late_at = now.steady + settings_.health.interval;
   if (is_well_though_late()) return false;
   const bool news = on_failure(now, "no answer within " + print_duration(settings_.health.timeout));
+  app_.is_silent = app_.state != AppState::up;
   if (app_.state != AppState::up && now.steady - probe_.began >= limits::app_ask_again_time) {
     probe_ = {};
     next_probe_ = now.steady;
@@ -125,7 +126,8 @@ bool AppHealth::on_late(Now now) {
 bool AppHealth::is_well_though_late() const {
   if (app_.state != AppState::up) return false;
   if (!has_health_path() && !asked_ && heard_at_ > probe_.began) return true;
-  return !serves_several_ && signs_.open > 0 && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
+  const int threads = serves_several_ ? settings_.max_concurrency : 1;  // 0: unknown
+  return threads > 0 && signs_.open >= threads && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
 }
 
 void AppHealth::notice(Now now, const AppSigns& signs) {
@@ -180,6 +182,7 @@ bool AppHealth::has_place() const {
 void AppHealth::enter(AppState state, Now now, std::string why) {
   const bool was_down = app_.state == AppState::restarting && state == AppState::down;
   app_.state = state;
+  if (state == AppState::up) app_.is_silent = false;
   if (!was_down) app_.since = now.wall;  // `since` stays the start of the outage when the grace time ends
   app_.reason = std::move(why);
   ++app_.answers;

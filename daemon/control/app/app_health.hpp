@@ -15,7 +15,7 @@
 // failure every interval. Two kinds of apps are healthy despite a late probe (decisions/0056):
 //
 //   - an app that responds to other requests meanwhile, unless the probe asks for app.health.path
-//   - an app that serves one connection at a time and is busy with a request
+//   - an app that is known to be full: it has app.max_concurrency requests, or one and serves one connection at a time
 #pragma once
 
 #include <optional>

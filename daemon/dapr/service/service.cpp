@@ -66,6 +66,11 @@ keys::Place place_of_actor(const api::View& view, std::string_view key) {
                       .has_joined = view.has_joined});
 }
 
+bool has_type_of(const api::View& view, std::string_view key) {
+  const api::MemberView* const self = api::member_at(view, view.address);
+  return self != nullptr && has_type(self->actor_types, hash_of_type(key));
+}
+
 // --- reminders as messages
 
 namespace {

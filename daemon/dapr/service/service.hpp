@@ -57,6 +57,8 @@ class Service {
 // The host of an actor is the key's owner or, if the owner's app lacks the actor's type, the next member in
 // the ring whose app has the type. Members announce their apps' types in a label.
 [[nodiscard]] keys::Place place_of_actor(const api::View&, std::string_view key);
+// Whether this node's app has the actor's type.
+[[nodiscard]] bool has_type_of(const api::View&, std::string_view key);
 
 // A reminder is a message of its actor to itself. The stored document keeps its name, with a time that never comes.
 // So `ringside state import` can replace it, and the removal of the value ends it.

@@ -29,10 +29,13 @@ class DestinationStage final : public Stage {
   // Refuses the request if no member hosts the actor's type any more. The ring owner must not get it: its app
   // lacks the type, and a member without the adapter could mistake a reminder request for a /v1/state call.
   Next on_action(const forward::Action& action) override {
-    const bool is_sent = std::holds_alternative<forward::SendToPeer>(action) ||
-                         std::holds_alternative<forward::SendToApp>(action);
-    if (!is_sent || !request_.follows_ring() || request_.for_other_app || !needs_host() ||
-        place_of_actor(*context_.view, request_.key).rule != keys::Place::Rule::no_host)
+    const bool is_for_app = std::holds_alternative<forward::SendToApp>(action);
+    const bool is_sent = is_for_app || std::holds_alternative<forward::SendToPeer>(action);
+    if (!is_sent || !request_.follows_ring() || request_.for_other_app || !needs_host()) return Next::go;
+    const api::View& view = *context_.view;
+    const bool stands_in = is_for_app && view.ring->servers().empty();
+    if (stands_in ? has_type_of(view, request_.key)
+                  : place_of_actor(view, request_.key).rule != keys::Place::Rule::no_host)
       return Next::go;
     return answer({.code = api::Code::no_owner,
                    .detail = "no app of the cluster has the actor's type any more",

@@ -393,7 +393,10 @@ void HttpExchange::cut(Cut what) {
   // Cut::hanging spares the oldest request at the app. A single-threaded app may still be working on that
   // request, and the next owner would have to start it again.
   if (!attempt_.active() || context_.dispatcher->is_oldest_at_app(*this)) return;
-  if (const auto outcome = forwarding_.leaves_hung_app(facts(), request_.is_read(), attempt_.sent()))
+  // An app that only calls itself unhealthy, or has closed its port, still runs its turns.
+  const bool may_leave =
+      request_.is_read() && (context_.view->app.is_silent || !request_.has_turns(context_));
+  if (const auto outcome = forwarding_.leaves_hung_app(facts(), may_leave, attempt_.sent()))
     failed(*outcome, "the app does not answer any more");
 }
 

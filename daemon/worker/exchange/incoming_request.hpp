@@ -71,6 +71,10 @@ struct IncomingRequest {
 
   [[nodiscard]] const http::RequestHead& http() const { return head.get(); }
   [[nodiscard]] bool is_own() const { return is_own_; }
+  // Whether a handler may have sent the request. The chain of an actor's call is known only at the actor's host.
+  [[nodiscard]] bool is_call() const {
+    return !metadata.callers.empty() || http::find(http().fields, http::Name::actor_chain);
+  }
   [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
   [[nodiscard]] bool is_read() const { return http().method == "GET" || to_head(); }
 

@@ -42,6 +42,7 @@ class AffinityStage final : public Stage {
   void qualify(keys::Access& access) const {
     access.is_guest = is_guest();
     access.needs_stay = placed_ == Placed::by_stay;
+    access.needs_fence = context_.view->lacks_report && !access.reads_only;
     access.arrived = arrived();
   }
 
@@ -112,6 +113,7 @@ class AffinityStage final : public Stage {
 
   // Records the key as served, so that a drain can list it in its notice to the app (drain.app_path).
   void on_send(UpstreamHead&) override {
+    was_at_app_ = true;
     if (stay_.matters()) stay_.note_sent();
     if (context_.config.drain.app_path.empty() || !request_.has_key() || request_.for_other_app) return;
     context_.key_service->with_key(request_.key,
@@ -148,7 +150,7 @@ class AffinityStage final : public Stage {
 
   void on_end() override {
     if (stay_.matters()) stay_.end();
-    was_passed_on_ = was_here_ = was_sent_ = false;
+    was_passed_on_ = was_here_ = was_at_app_ = was_sent_ = false;
     former_owner_ = FormerOwner::not_asked;
   }
 
@@ -185,8 +187,9 @@ class AffinityStage final : public Stage {
     const api::View& view = *context_.view;
     const bool is_here =
         (cluster.stands_in || cluster.owner.address == view.address) && !cluster.awaits_handover;
-    // A request that is at an app which hangs must be free to leave, although it uses the key itself.
-    const bool may_hang = was_here_ && view.app.state == api::AppState::down && !request_.metadata.of_state;
+    // A request that is at an app which hangs must be free to leave, although it uses the key itself. A call
+    // must not, because it would wait at the new owner for its own caller.
+    const bool may_hang = was_at_app_ && view.app.state == api::AppState::down && !request_.is_call();
     const bool is_guest =
         request_.metadata.to_holder && !is_here && !may_hang && context_.key_service->is_in_use(request_.key);
     const api::MemberView* member = is_guest ? api::member_at(view, view.address) : nullptr;
@@ -200,7 +203,6 @@ class AffinityStage final : public Stage {
     cluster.is_guest = is_guest;
   }
 
-  // The chain of an actor's call is known only at the actor's host.
   [[nodiscard]] bool may_be_guest() const {
     const Metadata& metadata = request_.metadata;
     if (former_owner_ == FormerOwner::has_refused || request_.overrides.place == forward::Place::local_only)
@@ -209,7 +211,7 @@ class AffinityStage final : public Stage {
     if (metadata.of_state) return true;
     // OpenEndedStage ends such a guest with the release.
     if (metadata.awaits_news) return context_.config.forward.upgrade_on_move == config::UpgradeOnMove::close;
-    return !metadata.callers.empty() || http::find(request_.http().fields, http::Name::actor_chain);
+    return request_.is_call();
   }
 
   // Whether the member that has sent the request can send it again.
@@ -373,6 +375,7 @@ class AffinityStage final : public Stage {
   RequestStay stay_;
   bool was_passed_on_ = false;  // the response is from another member than the one that was asked
   bool was_here_ = false;       // an attempt was for this node
+  bool was_at_app_ = false;     // it has also had its turn here
   bool was_sent_ = false;       // an attempt was for another member
   Placed placed_ = Placed::by_ring;
   FormerOwner former_owner_ = FormerOwner::not_asked;

@@ -78,7 +78,8 @@ class AppStage final : public Stage, AppWaiter {
   void app_is_gone() override {
     const api::View& view = *context_.view;
     const std::string why = "the app at " + view.app_settings.address + " is down: " + view.app.reason;
-    if (view.app.required) return reroute(why);
+    const bool blocks_release = request_.is_call() && exchange_.facts().cluster.is_guest;
+    if (view.app.required && !blocks_release) return reroute(why);
     answer({api::Code::app_down, why});
   }
 

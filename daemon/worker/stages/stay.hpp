@@ -58,8 +58,10 @@ class RequestStay {
   enum class Entered : std::uint8_t { yes, is_elsewhere, is_full };
   [[nodiscard]] Entered enter(keys::StayUse use) {
     if (use == keys::StayUse::visit && !counts_visit()) return Entered::yes;
-    // Another member would not wait for the release, so such a key is not granted.
+    // Another member would wait neither for the release, nor for a turn that began before its route had `stay`.
     const bool is_awaited = service_.awaits_releases() && !service_.former_owner_of(request_.key).empty();
+    const bool is_busy = is_awaited || (use == keys::StayUse::request && context_.view->has_turns &&
+                                        service_.is_in_use(request_.key));
     Entered entered = Entered::is_elsewhere;
     lease_.acquire(request_.key, use, [&](keys::Stay& stay) {
       const keys::Holder holder = stay.holder(Clock::now());
@@ -68,7 +70,7 @@ class RequestStay {
         return false;
       if (is_new && service_.is_full())
         entered = Entered::is_full;
-      else if (!is_new || stay.is_open() || is_awaited || !grant(stay))
+      else if (!is_new || stay.is_open() || is_busy || !grant(stay))
         entered = Entered::yes;
       has_held_ = entered == Entered::yes && use != keys::StayUse::visit && (holder.here || is_new);
       return entered == Entered::yes;

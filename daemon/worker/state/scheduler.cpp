@@ -414,6 +414,7 @@ void Scheduler::ask_holder(Delivery& delivery) {
 bool Scheduler::serves(std::string_view key) const {
   const keys::Place place = place_of(context_, key);
   return place.member.address == context_.self_address && !place.awaits_handover &&
+         !context_.view->awaits_lease &&
          (!service_.awaits_releases() || service_.former_owner_of(key).empty());
 }
 

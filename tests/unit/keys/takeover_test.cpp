@@ -98,6 +98,18 @@ TEST_CASE("a report that fails, is late or has another layout counts for nothing
   CHECK(a.wait() == "watch b");
 }
 
+TEST_CASE("a question that fails is asked through other members in turn") {
+  Owner a("abc");
+  a.change("ac");
+  for (const std::string via : {"c", "", "d"}) {
+    a.core.on_report(a.now, a.calls.at("b"), std::nullopt);
+    a.wait();
+    CHECK(a.calls.at("b").via == via);
+  }
+  CHECK(a.report("b", {"x"}) == "x at b, watch b, end");
+  CHECK(a.calls.at("b").via == "d");
+}
+
 TEST_CASE("in an empty ring the first member that has not reported stands in for the later ones") {
   Owner c("abc");
   c.cluster.self = "cc";
@@ -142,6 +154,19 @@ TEST_CASE("a member that has lost keys before their report names their former ow
   a.change("c");
   a.report("b");
   CHECK(a.core.others_for("c", since) == Names{"b"});
+}
+
+TEST_CASE("a member that has joined together with the asker names all others") {
+  const Owner a("abcd");
+  CHECK(a.core.others_for("d", Owner("abc").cluster.layout.digest()) == Names{"b", "c"});
+}
+
+TEST_CASE("a key of two members is fenced if either has not released it") {
+  Owner a("bc");
+  a.change("a");
+  for (const char* member : {"b", "c"}) a.report(member, {"x"});
+  CHECK(a.release("b", ReleaseAnswer()) == "x at c");
+  CHECK(a.release("c", {{{{"x"}}, false}}) == "fence x, watch c");
 }
 
 TEST_CASE("the keys of a member that dies, restarts or stays silent are fenced") {
@@ -218,6 +243,17 @@ TEST_CASE("guests run beside the last turn, and are refused when it is stored") 
   CHECK(node.begin(6, "k", {.takes_turn = false, .is_guest = true}) == Begun::moved);
 }
 
+TEST_CASE("a long poll changes nothing after the release") {
+  Node node;
+  node.begin(1, "k", {});
+  node.read();
+  node.begin(2, "k", {.takes_turn = false, .reads_only = true, .is_guest = true});
+  node.read();
+  node.unchanged(1);
+  REQUIRE(node.table.has_releases());
+  CHECK(node.change(2, "late") == Committed::changed);
+}
+
 TEST_CASE("a write that keeps failing is fenced off by the new owner") {
   Node former, next({}, 2);
   former.put(1, "k", "late");
@@ -227,9 +263,16 @@ TEST_CASE("a write that keeps failing is fenced off by the new owner") {
     former.take();
     former.table.write_failed(former.now);
   }
-  next.table.await_release("k", "former");
-  next.table.take_over(former.table.take_releases().at(0), next.now);
+  if (const int reports = GENERATE(0, 1, 2); reports == 0) {
+    next.begin(1, "k", {.needs_fence = true});
+  } else {
+    for (int i = 0; i < reports; ++i) {
+      next.table.await_release("k", "former");
+      next.table.take_over(i == 0 ? former.table.take_releases().at(0) : Release{"k"}, next.now);
+    }
+  }
   next.read();
+  next.table.end("k", AccessId{1}, next.now);
   next.write(next.take());
   CHECK_FALSE(next.reach_store(former.take()).at(0).stored);
   CHECK(next.table.size(Table::List::resident) == 0);
