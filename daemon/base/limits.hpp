@@ -401,9 +401,13 @@ inline constexpr auto member_lease = 2750ms;
 inline constexpr auto member_lease_wait = 3s;
 inline constexpr auto member_lease_patience = 6s;  // a write that waits longer for the lease has failed
 inline constexpr auto member_watch = 250ms;        // between reads of the members' rows while changes wait
-inline constexpr std::int64_t member_young_beats =
-    8;  // gossip knows a member that has renewed its lease more often
-inline constexpr auto member_news_time = 750ms;  // in this time a new ring reaches all members and workers
+inline constexpr auto member_news_time = 750ms;    // in this time a new ring reaches all members and workers
+// Gossip has had time to tell of a member that has renewed its lease more often.
+inline constexpr std::int64_t member_young_beats = 8;
+// When a doubt has had no news for doubt_news_time, the reads of the members' rows pause for each row.
+inline constexpr auto doubt_news_time = 10s;
+inline constexpr auto doubt_row_pause = 200ms;
+inline constexpr auto outvoted_pause = 7s;  // at most; two such pauses show that the other side has died
 inline constexpr auto store_lost_time =
     6s;  // a member that has no store for so long asks whether others have
 inline constexpr std::size_t store_witnesses = 5;  // the members that it asks each second

@@ -129,6 +129,7 @@ void Silence::follow() {
 // ViewMaker logs why this member gives way.
 void Silence::take(keys::Witness::Verdict verdict) {
   const auto before = std::exchange(verdict_, std::move(verdict));
+  plane_.workers_.key_service().store.is_lost_alone = verdict_.lacks_store;
   if (before.in_doubt != verdict_.in_doubt)
     obs::log(obs::Level::info, verdict_.in_doubt ? "owners_in_doubt" : "owners_agree",
              {{"meaning", verdict_.in_doubt ? "each read is checked against the store"

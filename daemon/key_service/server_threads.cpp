@@ -79,6 +79,12 @@ store::Answer<void> ServerThreads::while_used(Role role, const std::function<sto
   return {};
 }
 
+store::Answer<store::Status> ServerThreads::ask_status(Role role) {
+  auto status = ask(role, [](store::Store& store) { return store.status(); });
+  service_.store.servers[id_].is_down = !status;
+  return status;
+}
+
 void ServerThreads::works(Role role) {
   const auto& store = stores_[static_cast<std::size_t>(role)];
   shared_.health.works(id_, role, store ? store->id() : std::string());
@@ -150,6 +156,9 @@ void ServerThreads::serve_reads() {
       works(Role::reader);
     } else {
       shared_.health.failed(id_, Role::reader, outcome.error());
+      read_failed = true;
+      // The maintenance thread may need a second to notice an outage, and the waiting reads depend on that.
+      if (!stopping_ && !service_.store.servers[id_].is_down) static_cast<void>(ask_status(Role::reader));
       service_.in_shards(all_shards,
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
     }
@@ -470,7 +479,7 @@ void ServerThreads::maintain() {
 }
 
 store::Answer<void> ServerThreads::check_server() {
-  const auto status = ask(Role::maintainer, [](store::Store& store) { return store.status(); });
+  const auto status = ask_status(Role::maintainer);
   if (!status) return status.error();
   if (id_ == 0) shared_.on_status(*status);
   shared_.health.warn(id_, status->warning);

@@ -59,6 +59,7 @@ class ServerThreads {
   template <class Ask>
   [[nodiscard]] std::invoke_result_t<Ask, store::Store&> ask(Role, const Ask&);
   [[nodiscard]] store::Answer<void> while_used(Role, const std::function<store::Answer<void>()>& check);
+  [[nodiscard]] store::Answer<store::Status> ask_status(Role);  // sets ServerStatus::is_down
   void works(Role);
 
   void serve_reads();

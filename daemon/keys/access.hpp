@@ -40,6 +40,7 @@ struct Access {
   // The key has left this node. The access runs only beside a turn that is still running here, or as a call of
   // that turn. Otherwise it ends with the key's release.
   bool is_guest = false;
+  bool awaits_release = false;  // the guest does not run beside a turn either
   // The access is a guest if another thread has just ended the key's stay at this node.
   bool needs_stay = false;
   // A former owner has not reported, and may be in a turn of any key. The row's version is raised first.

@@ -36,6 +36,8 @@ struct ServerStatus {
   std::atomic<bool> read_failed = false;           // true until a read succeeds again
   std::atomic<Instant> writes_fail_since = never;  // `never` again once a write succeeds
   std::atomic<Instant> retry_at = never;           // next retry of locked rows; never: none
+  // The latest check of the server has failed. Only then may a row in memory replace a read.
+  std::atomic<bool> is_down = false;
 };
 
 // The store's servers and their slices. All shards share one StoreStatus, so the fields that change are atomic.
@@ -47,6 +49,8 @@ struct StoreStatus {
   std::array<ServerStatus, most_servers> servers{};
   // May change at any time, and may be outdated: each server passes on the work for slices that it lacks.
   std::array<std::atomic<ServerId>, slice_count> map{};
+
+  std::atomic<bool> is_lost_alone = false;  // Witness::Verdict::lacks_store
 
   // The last note_awake(), and the last one that followed a pause of the process.
   std::atomic<Instant> awake_at = never, resumed_at = Instant::min();
@@ -63,7 +67,7 @@ struct StoreStatus {
     if (awake_at.load() < now - limits::state_pause) resumed_at = now;
     awake_at = now;
   }
-  // After a pause of the process a read only seems late, and the rows in memory are most likely to be outdated.
+  // After a pause of the process a read only seems late.
   [[nodiscard]] bool is_read_late(Instant now, ServerId server) const {
     return is_late(servers[server].reading_since, now) && awake_at.load() >= now - limits::state_pause &&
            resumed_at.load() < now - timeout;
@@ -71,6 +75,7 @@ struct StoreStatus {
   [[nodiscard]] bool cannot_read(Instant now, ServerId server = 0) const {
     return servers[server].read_failed || is_read_late(now, server);
   }
+  [[nodiscard]] bool is_down_for(std::uint32_t hash) const { return servers[server_of(hash)].is_down; }
   [[nodiscard]] bool cannot_write(Instant now, ServerId = 0) const;
   // Returns an empty batch. If it has `retries_locked`, fill it from all shards: any may have locked rows.
   [[nodiscard]] Batch next_batch(Instant now, ServerId = 0);

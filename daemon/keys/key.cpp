@@ -30,8 +30,8 @@ std::optional<CallResult> result_of_call(const Change& change, const Row& row) {
   return change.alarm ? std::optional(CallResult()) : std::nullopt;
 }
 
-bool repeats_call(const Change& change, const Row& row) {
-  return change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh;
+bool repeats_call(const Change& change, const Row& row, WallTime now) {
+  return change.call && find_call(row.calls, change.call, now).is != FoundCall::Is::fresh;
 }
 
 }  // namespace
@@ -58,11 +58,11 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const ServerId server = store.server_of(hash);
   const bool is_valid = is_valid_for(access, context.settings);
   const bool cannot_read = store.cannot_read(now.steady, server);
-  wish.unchecked = !is_valid && cannot_read;
+  wish.unchecked = !is_valid && cannot_read && store.is_down_for(hash);
   wish.was_late = access.is_message && is_late(access.repeat, now.wall);
   const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access, now.wall)) &&
                             !traffic->repeats.response_to(access.repeat);
-  const bool lacks_data = (wish.unchecked && !(access.reads_only && known)) || (needs_lookup && cannot_read);
+  const bool lacks_data = cannot_read && (needs_lookup || (!is_valid && !(access.reads_only && known)));
   // Even a read-only request depends on a write, if the change that it would see is not stored yet.
   const bool needs_write = !access.reads_only || has_unstored();
   // If the row stays locked after an unanswered write, new requests are refused: their changes would pile up.
@@ -170,9 +170,10 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   } else if (change != nullptr && run.comes_too_late(*change, row.version)) {
     const bool by_own_call = run.changed == TurnQueue::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
-  } else if (change != nullptr && (!has_all_removed(cancellable, change->messages) ||
-                                   (run.may_share && !has_room(row.outbox, change->messages)) ||
-                                   repeats_call(*change, row) || !apply_to_streams(*change, now.wall))) {
+  } else if (change != nullptr &&
+             (!has_all_removed(cancellable, change->messages) ||
+              (run.may_share && !has_room(row.outbox, change->messages)) ||
+              repeats_call(*change, row, now.wall) || !apply_to_streams(*change, now.wall))) {
     committed = Committed::changed;
   } else if (change != nullptr) {
     apply(*change, run, now, context);
@@ -340,11 +341,11 @@ void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
   give_turns(now, context);
 }
 
-// Refuses the requests that wait for the failed read. Read-only requests get the cached row instead, if any.
+// Refuses the requests that wait for the failed read. If the server is down, read-only ones get the cached row.
 void Key::read_failed(Now now, KeyContext& context) {
   std::erase_if(traffic->queue.waiting, [&](TurnQueue::Waiting& next) {
     if (traffic->cache.is_done(next.read) || !traffic->cache.has_begun(next.read)) return false;
-    next.unchecked = next.reads_only && known;
+    next.unchecked = next.reads_only && known && context.store.is_down_for(hash);
     if (!next.unchecked) context.events.emplace_back(Refused{next.id});
     return !next.unchecked;
   });
@@ -358,8 +359,10 @@ void Key::reads_are_late(Now now, KeyContext& context) {
     const bool awaits_lookup =
         !next.response && (next.wants_lookup || (next.lookup != 0 && !next.is_looked_up));
     if (traffic->cache.is_done(next.read) && !awaits_lookup) return false;
+    const bool has_fallback = next.reads_only && known && !awaits_lookup;
+    if (has_fallback && !context.store.is_down_for(hash)) return false;  // the server may be merely slow
     next.read = 0;
-    next.unchecked = next.reads_only && known && !awaits_lookup;
+    next.unchecked = has_fallback;
     if (!next.unchecked) context.events.emplace_back(Refused{next.id});
     return !next.unchecked;
   });

@@ -102,6 +102,8 @@ class Table {
   // --- handovers, at the former owner
 
   [[nodiscard]] bool is_in_use(std::string_view key) const;
+  // Whether one of these Access::callers is running for the key.
+  [[nodiscard]] bool has_caller(std::string_view key, std::string_view callers) const;
   void hand_over(Key&, Instant now);  // the key has left, so a Release follows when it is no longer in use
   void release_if_unused(const Key&);
   [[nodiscard]] bool has_releases() const { return !releases_.empty(); }

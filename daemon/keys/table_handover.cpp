@@ -38,6 +38,10 @@ bool Table::is_in_use(std::string_view name) const {
   return key != nullptr && key->is_in_use();
 }
 
+bool Table::has_caller(std::string_view name, std::string_view callers) const {
+  return traffic_of(name).queue.find_caller(callers) != nullptr;
+}
+
 void Table::hand_over(Key& key, Instant now) {
   leaving_.try_emplace(&key);
   if (key.attachment) key.attachment->hand_over(now);
@@ -51,7 +55,8 @@ std::optional<Begun> Table::hold_guest(std::string_view name, const Access& acce
   hand_over(*key, Instant());  // before the keys that nobody waits for
   const TurnQueue& queue = traffic_of(name).queue;
   const bool has_turn = std::ranges::any_of(queue.running, &TurnQueue::Running::takes_turn);
-  if (access.takes_turn ? queue.find_caller(access.callers) != nullptr : has_turn) return std::nullopt;
+  const bool may_run = access.takes_turn ? queue.find_caller(access.callers) != nullptr : has_turn;
+  if (may_run && !access.awaits_release) return std::nullopt;
   std::vector<AccessId>& guests = leaving_.at(key);
   if (access.takes_turn && guests.size() >= context_.settings.queue) return Begun::queue_full;
   guests.push_back(access.id);

@@ -34,6 +34,7 @@ void Witness::hear(Instant now, Hearsay hearsay) {
     const auto found = hearsay.peers.find(address);
     const auto status = found == hearsay.peers.end() ? absent : found->second.status;
     if (!hearsay_.has_joined || status == before.status || before.status == gone) continue;
+    news_at_ = now;
     if (status == suspect || status == absent) is_urgent_ = true;
     // A proof of death says nothing of the next process at that address.
     if (status == heard && lost_.contains(address) && lost_[address].is_dead) lost_.erase(address);
@@ -44,6 +45,7 @@ void Witness::hear(Instant now, Hearsay hearsay) {
   }
   if (hearsay.self.role != hearsay_.self.role || hearsay.self.address != hearsay_.self.address)
     is_urgent_ = true;
+  if (hearsay.self != hearsay_.self) news_at_ = now;
   if (now < awake_until_) awake_until_ = now + limits::member_lease;
   hearsay_ = std::move(hearsay);
   if (hearsay_.lacks_report) begin_doubt(true);
@@ -158,12 +160,24 @@ Instant Witness::next_round() const {
   return began_ + (holds_changes() ? Duration(limits::member_watch) : limits::store_check);
 }
 
+// In a lasting doubt each member reads a fixed number of rows a second, so the store's load grows only linearly.
+// That is safe, because the renewals alone keep the caches unused, and only a read ends a doubt.
+bool Witness::pauses_reads(Instant now) const {
+  const auto is_due = [this](const auto& each) { return is_removable(each.second); };
+  if ((!doubt_ && renewal_ != Renewal::in_doubt) || now < news_at_ + limits::doubt_news_time) return false;
+  if (holds_changes() || std::ranges::any_of(watched_, is_due)) return false;
+  Duration pause = std::ssize(watched_) * limits::doubt_row_pause;
+  if (!larger_side().empty()) pause = std::min<Duration>(pause, limits::outvoted_pause);
+  return now < read_at_ + pause;
+}
+
 bool Witness::wants_rows(Instant now) const {
   const auto is_open = [this](const auto& each) {
     return each.second.was_lost || status_of(each.second.row) == Hearsay::Status::absent;
   };
-  return awaits_lease_ || renewal_ != Renewal::calm || doubt_ || !lost_.empty() ||
-         now < inconclusive_until_ || has_suspects() || std::ranges::any_of(watched_, is_open);
+  if (awaits_lease_ || !lost_.empty() || now < inconclusive_until_ || has_suspects()) return true;
+  return (renewal_ != Renewal::calm || doubt_ || std::ranges::any_of(watched_, is_open)) &&
+         !pauses_reads(now);
 }
 
 Witness::Round Witness::begin_round(Instant now) {
@@ -179,10 +193,11 @@ Witness::Round Witness::begin_round(Instant now) {
 
 void Witness::end_round(Instant now, const Round& round, Renewal renewal, const std::vector<Presence>& rows) {
   contact_ = Contact::works;
+  if (!round.reads && !round.own.doubts && renewal_ == Renewal::calm) watched_.clear();
   // A doubt may have come and gone during a gap.
   const bool has_gap = round.inserts || now >= renewed_ + limits::member_lease;
   if (has_gap || renewal == Renewal::in_doubt) ++epoch_;
-  if (has_gap) held_since_ = now;
+  if (has_gap) held_since_ = news_at_ = now;
   renewal_ = renewal;
   if (renewal == Renewal::removed) {
     doubt_.reset();  // no row has shown it meanwhile
@@ -191,7 +206,8 @@ void Witness::end_round(Instant now, const Round& round, Renewal renewal, const 
   renewed_ = began_;
   awake_until_ = std::max(awake_until_, renewed_ + limits::member_lease);
   if (doubt_ && round.own.doubts) doubt_->stored_at = std::min(doubt_->stored_at, now);
-  if (!round.reads) return watched_.clear();
+  if (!round.reads) return;
+  read_at_ = began_;
   watch(now, rows);
   accuse(now);
   review_doubt(now);
@@ -216,6 +232,7 @@ void Witness::watch(Instant now, const std::vector<Presence>& rows) {
   for (const Presence& row : rows) {
     if (row.id == id_) continue;
     Watched& each = watched_[row.id] = std::move(before[row.id]);
+    if (static_cast<const Stance&>(row) != each.row || row.doubts != each.row.doubts) news_at_ = now;
     const bool has_renewed = std::exchange(each.row, row).beat != row.beat;
     if (has_renewed || each.beat_since == never) each.beat_since = now;
     each.has_ended =
@@ -238,6 +255,7 @@ void Witness::watch(Instant now, const std::vector<Presence>& rows) {
     if (status == Hearsay::Status::absent && !std::exchange(each.is_probed, true))
       probes_.push_back(row.address);
   }
+  if (watched_.size() != before.size()) news_at_ = now;
   std::erase_if(lost_, [this](const auto& each) { return each.second.beat < beat_; });
 }
 

@@ -128,6 +128,7 @@ class Witness {
   [[nodiscard]] bool is_removable(const Watched&) const;
   [[nodiscard]] bool has_doubted_for(Duration) const;
   [[nodiscard]] bool holds_changes() const;
+  [[nodiscard]] bool pauses_reads(Instant now) const;
   [[nodiscard]] bool wants_rows(Instant now) const;
   [[nodiscard]] bool all_agree() const;
   [[nodiscard]] std::string larger_side() const;
@@ -142,6 +143,8 @@ class Witness {
   Instant inconclusive_until_{}, peers_have_store_until_{};
   std::map<std::string, Lost> lost_;        // by address
   std::map<std::string, Watched> watched_;  // by id; empty in a calm cluster
+  Instant read_at_{};                       // when the round began that has read `watched_`
+  Instant news_at_{};                       // the latest change in gossip or in a row, other than its beat
   std::vector<std::string> probes_, accused_;
 
   std::int64_t beat_ = 0, epoch_ = 0;

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 import pytest
 
 from keyed import WAIT_SECONDS, App, state
+from store_case import logged
 from stores import store_of
 from support import ClusterTest, fetch, free_port, metric, route, wait_until
 from test_slow_keys import activity, cli, steps_of
@@ -198,6 +199,14 @@ class OneAppAtATime(MoveTest):
             a.daemon.kill(signal.SIGCONT)
         a, b = self.start("--gossip-suspect-timeout", "10s")
         self.check_turn_is_awaited(a, b, drain_and_pause)
+
+    def test_a_member_that_lives_and_never_reports_is_logged_as_overdue(self):
+        a, b = self.start("--gossip-suspect-timeout", "2m", "--forward-timeout", "3s")
+        a.daemon.kill(signal.SIGSTOP)
+        self.call(b, "PATCH", "/v1/self", json.dumps({"weight": 2}), {"Content-Type": "application/json"})
+        line, = self.wait(lambda: logged(b, "handover_overdue"), "b ends its wait")
+        self.assertRegex(str(line), r"member\W+a\b")
+        a.daemon.kill(signal.SIGCONT)
 
     def test_a_turn_is_awaited_at_a_host_that_evicts_itself(self):
         a, b = self.start("--drain-status", "faulty")

@@ -1,11 +1,13 @@
 """Members that cannot hear each other ask the store (config/guide/splits.md). Gossip has its default timeouts."""
+import concurrent.futures
 import signal
+import threading
 
 import pytest
 
-from keyed import state
+from keyed import WAIT_SECONDS, App, state
 from store_case import ServerTest, keys_of, logged
-from support import metric, wait_until
+from support import metric, route, wait_until
 from test_state import count
 
 pytestmark = pytest.mark.keyed
@@ -24,6 +26,10 @@ class Silence(ServerTest):
 
     def rows(self):
         return self.select("SELECT string_agg(name, '' ORDER BY name) FROM ringside_members")
+
+    def lock_out(self, role):
+        self.execute(f"ALTER ROLE {role} NOLOGIN")
+        self.execute(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{role}'")
 
     def wait_trusted(self, *hosts):
         self.wait(lambda: all(metric(host, "ringside_state_cache_trusted") for host in hosts), "reads come from memory")
@@ -46,14 +52,37 @@ class Silence(ServerTest):
         self.start([a := self.add("a", self.role(self.server, "unlucky"))])
         key, = keys_of(a, 1)
         self.assertEqual(count(first, key), 1)
-        self.execute("ALTER ROLE unlucky NOLOGIN")
-        self.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'unlucky'")
+        self.lock_out("unlucky")
         wait_until(lambda: ring_of(a) == ring_of(first) == "b", STORE_LOSS_SECONDS, "a has left the ring", [a.daemon])
         self.assertEqual([count(host, key) for host in (first, a)], [2, 3])
         self.wait_logged(a, "store_lost_alone")
         self.execute("ALTER ROLE unlucky LOGIN")
         self.wait(lambda: ring_of(a) == ring_of(first) == "ab", "a has returned")
         self.assertEqual(self.count_when_served(a, key), 4)
+
+    def test_changes_wait_for_the_last_turn_of_a_member_that_alone_lacks_the_store(self):
+        begun, gate = threading.Event(), threading.Event()
+
+        def answer(method, *_):
+            if method == "POST":
+                begun.set()
+                gate.wait()
+            return {}, b""
+
+        clients = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        self.addCleanup(gate.set)
+        self.start([b := self.add("b")])
+        self.start([a := self.add("a", self.role(self.server, "unlucky"), app_address=App(self, answer).address)])
+        key, = keys_of(a, 1)
+        clients.submit(a.get, route(key), method="POST", timeout=STORE_LOSS_SECONDS + WAIT_SECONDS)
+        self.wait(begun.is_set, "the turn has begun")
+        self.lock_out("unlucky")
+        self.wait(lambda: ring_of(a) == ring_of(b) == "b", "a has left the ring")
+        put = clients.submit(state, b, key, "PUT", b"7")
+        self.assertRaises(TimeoutError, put.result, 1)
+        self.assertEqual(state(a, key, "PUT", b"8")["Ringside-Error"], "store_unreachable")  # the turn itself may make this call
+        gate.set()
+        self.assertEqual((put.result().status, state(b, key).body), (204, b"7"))
 
     def test_a_member_that_is_cut_off_serves_no_old_values_and_then_no_key(self):
         a, b, c = self.begin()

@@ -314,8 +314,8 @@ void report_outdated(History& history, const Call& read, const std::string& what
       read.response.field("ringside-served-by");  // the entry may have named a former one
   // A statement that has begun during the fault fails up to 3 s later, and the next try follows a pause.
   for (const auto& [fault, span] : history.faults)
-    if (fault.is_of_store() && fault.kind != Fault::Kind::renewal && fault.hits(owner) &&
-        read.span.overlaps({span.begin, span.end + 5s}))
+    if ((fault.kind == Fault::Kind::no_store || fault.kind == Fault::Kind::lost_replies) &&
+        fault.hits(owner) && read.span.overlaps({span.begin, span.end + 5s}))
       return;
   history.violations.push_back(
       {"outdated_read", read.key, read.span.end, read.request + " at " + read.entry + " has missed " + what});

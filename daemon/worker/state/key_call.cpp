@@ -40,13 +40,25 @@ void KeyCall::serve(const CallScope& scope) {
 }
 
 // The key may have left while the call's body arrived.
-std::function<bool()> KeyCall::guest_test() {
+std::function<RowEdit::Guest()> KeyCall::guest_test() {
   return [this] {
     const forward::Routing& routing = owner_.forwarding().routing();
-    if (context_.view->index == view_index_ && !routing.to_holder()) return false;
+    if (context_.view->index == view_index_ && !routing.to_holder()) return RowEdit::Guest::no;
     const forward::Cluster cluster = owner_.facts().cluster;
-    return cluster.is_guest || !routing.is_ours(cluster);
+    if (!cluster.is_guest && routing.is_ours(cluster)) return RowEdit::Guest::no;
+    // Only the new owner can store a change then. But a turn must not wait for its own end.
+    const bool waits = context_.key_service->store.is_lost_alone && !may_come_from_turn();
+    return waits ? RowEdit::Guest::only_reads : RowEdit::Guest::yes;
   };
+}
+
+// A handler at this node may have left out its Ringside-Call-Chain.
+bool KeyCall::may_come_from_turn() const {
+  const IncomingRequest& call = request();
+  if (!call.from_member || call.metadata.from == context_.view->name) return true;
+  return context_.key_service->with_key(call.key, [&call](const keys::Table& table) {
+    return table.has_caller(call.key, call.metadata.callers);
+  });
 }
 
 void KeyCall::reply(http::ResponseHead head, std::string body, http::Trailers trailers) {

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "daemon/worker/exchange/http_exchange.hpp"
+#include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
 
@@ -37,7 +38,7 @@ class KeyCall : public Upstream {
   // Called by serve() to begin handling the request. `end` means that the request has no body.
   virtual void start(const IncomingRequest&, bool end) = 0;
 
-  [[nodiscard]] std::function<bool()> guest_test();  // for RowEdit
+  [[nodiscard]] std::function<RowEdit::Guest()> guest_test();
   [[nodiscard]] bool is_replying() const { return replying_; }
   // Sends the response and ends the call. `head` has all fields except the framing.
   void reply(http::ResponseHead head, std::string body, http::Trailers = {});
@@ -50,6 +51,8 @@ class KeyCall : public Upstream {
   CallScope scope_;
 
  private:
+  [[nodiscard]] bool may_come_from_turn() const;
+
   HttpExchange& owner_;           // the exchange that this call serves
   std::uint64_t view_index_ = 0;  // of the view that has placed the call here
   bool replying_ = false;

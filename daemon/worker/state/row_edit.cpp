@@ -42,12 +42,13 @@ void RowEdit::join_turn() {
 
 void RowEdit::run(bool reread) {
   is_reread_ = reread;
-  was_guest_ = is_guest_ && is_guest_();
+  guest_ = guest_test_ ? guest_test_() : Guest::no;
   keys::Seen seen;
   const keys::Access access{.takes_turn = false,
                             .reads_only = kind_ == Kind::read,
                             .repeat = options_.repeat,
-                            .is_guest = was_guest_};
+                            .is_guest = guest_ != Guest::no,
+                            .awaits_release = guest_ == Guest::only_reads && kind_ == Kind::change};
   switch (lease_.acquire(key_, access, reread, seen)) {
     case keys::Begun::runs: return on_granted(std::move(seen));
     case keys::Begun::waits: is_queued_ = true; return;
@@ -59,7 +60,7 @@ void RowEdit::run(bool reread) {
 
 // The key may move on while the edit waits, and its next owner does not know of the edit. Or it may come back.
 void RowEdit::on_ring_change(bool) {
-  if (!is_queued_ || !is_guest_ || is_guest_() == was_guest_) return;
+  if (!is_queued_ || !guest_test_ || guest_test_() == guest_) return;
   lease_.release();
   run(is_reread_);
 }
@@ -67,7 +68,8 @@ void RowEdit::on_ring_change(bool) {
 Result<std::optional<keys::Change>, api::Problem> RowEdit::change_for(const keys::Seen& seen) {
   using enum keys::FoundCall::Is;
   const keys::OwnCallId call = options_.call;
-  const keys::FoundCall found = call ? keys::find_call(seen.calls, call) : keys::FoundCall();
+  const keys::FoundCall found =
+      call ? keys::find_call(seen.calls, call, context_.key_service->now().wall) : keys::FoundCall();
   earlier_ = found.is == done ? std::optional(found.result) : std::nullopt;
   if (found.is == unknown)
     return api::Problem{api::Code::state_unconfirmed,

@@ -10,6 +10,11 @@ namespace ringside::worker {
 class RowEdit final : keys::Lease::Listener {
  public:
   enum class Kind : std::uint8_t { read, change };
+  enum class Guest : std::uint8_t {
+    no,
+    yes,         // Access::is_guest
+    only_reads,  // a Kind::change has Access::awaits_release too
+  };
   struct Options {
     bool awaits_store =
         true;  // false: the edit ends when the row in memory has the change, which may still be lost
@@ -24,9 +29,9 @@ class RowEdit final : keys::Lease::Listener {
   // nothing has changed. After state_unconfirmed and state_changed the outcome is unknown.
   using End = Result<keys::Version, api::Problem>;
 
-  // `is_guest` gives Access::is_guest for each run. The edit of a guest ends with not_owner if its key is released.
-  explicit RowEdit(Context& context, std::function<bool()> is_guest = {})
-      : context_(context), is_guest_(std::move(is_guest)), lease_(*context.leases, *this) {}
+  // `guest_test` is called for each run. The edit of a guest ends with not_owner if its key is released.
+  explicit RowEdit(Context& context, std::function<Guest()> guest_test = {})
+      : context_(context), guest_test_(std::move(guest_test)), lease_(*context.leases, *this) {}
 
   // Starts the edit. `on_end` gets the result, possibly before start() returns.
   void start(std::string_view key, Kind, Edit, std::function<void(const End&)> on_end, Options);
@@ -51,13 +56,14 @@ class RowEdit final : keys::Lease::Listener {
   void on_settled(const keys::Settled&) override;
 
   Context& context_;
-  std::function<bool()> is_guest_;
+  std::function<Guest()> guest_test_;
+  Guest guest_ = Guest::no;  // in the latest run
   std::string key_;
   Edit edit_;
   std::function<void(const End&)> on_end_;
   Kind kind_ = Kind::read;
   Options options_;
-  bool is_reread_ = false, is_queued_ = false, was_guest_ = false, changes_ = false;
+  bool is_reread_ = false, is_queued_ = false, changes_ = false;
   std::optional<keys::Version> kept_version_;  // of the value; nullopt: the change sets a new one
   std::optional<keys::CallResult> earlier_;
   bool is_unsure_ = false;  // a change of this edit may have been stored

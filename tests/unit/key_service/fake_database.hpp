@@ -18,6 +18,7 @@ class FakeDatabase {
     std::string incarnation;
     int connections = 0, closed = 0;  // are open now; have been closed
     int checks = 0;                   // successful calls of status()
+    int renewals = 0;                 // of the lease
     int hanging_rows = 0;             // rows of reads and writes that wait for the server
     keys::Slices maintained;
   };
@@ -136,9 +137,14 @@ class FakeDatabase {
                                                  std::int64_t) override {
       return unsupported_;
     }
-    Answer<keys::Renewal> renew_member(const keys::Presence&, bool) override { return unsupported_; }
+    Answer<keys::Renewal> renew_member(const keys::Presence&, bool) override {
+      return ask<keys::Renewal>(0, [this] {
+        ++server_.renewals;
+        return keys::Renewal::calm;
+      });
+    }
     Answer<void> remove_member(const keys::Presence&) override { return unsupported_; }
-    Answer<std::vector<keys::Presence>> members() override { return unsupported_; }
+    Answer<std::vector<keys::Presence>> members() override { return std::vector<keys::Presence>(); }
 
    private:
     // Waits while `mode` is `hangs`, and returns whether it is `works` then.

@@ -133,6 +133,32 @@ TEST_CASE_METHOD(Member, "each worker gets the writes, scans and maintenance of 
   CHECK(metrics.store_failures.value() == 0);
 }
 
+TEST_CASE_METHOD(Member, "the writer renews the lease while a query keeps the maintenance thread") {
+  std::promise<void> gate;  // its destruction ends the query
+  const auto has_begun = std::make_shared<std::atomic<bool>>(false);
+  const auto slow_query = [has_begun, opened = gate.get_future().share()](store::Store&) {
+    *has_begun = true;
+    opened.wait();
+    return store::Answer<void>();
+  };
+  threads.query(slow_query, [](const store::Answer<void>&) {});
+  REQUIRE(wait_until([&] { return has_begun->load(); }));
+  service.member_lease.open("id", [] {});
+  service.member_lease.use([](Witness& witness) { witness.hear(Clock::now(), {.has_joined = true}); });
+  REQUIRE(wait_until([&] { return server(0).renewals >= 2; }));
+  CHECK(changes(lower));
+}
+
+TEST_CASE_METHOD(Member, "a server is down only if it fails its check as well as a read") {
+  database.change([](State& state) { state.servers[1].loads = Mode::fails; });
+  CHECK_FALSE(run(lower));
+  CHECK_FALSE(service.store.servers[1].is_down);
+  set(1, Mode::fails);
+  CHECK(wait_until([&] { return service.store.servers[1].is_down.load(); }));
+  set(1, Mode::works);
+  CHECK(wait_until([&] { return !service.store.servers[1].is_down; }));
+}
+
 TEST_CASE_METHOD(Member, "a failed worker stops only its own keys, until it works again") {
   set(1, Mode::fails);
   CHECK_FALSE(changes(lower));

@@ -152,8 +152,33 @@ TEST_CASE("late reads refuse the requests of the batch and those behind it, and 
   CHECK(node.value() == "x");
 }
 
-TEST_CASE("a late read gives a read-only request the cached row, unless it needs a lookup") {
+TEST_CASE("a row in memory replaces no read at a server that answers its checks") {
   Node node;
+  node.put_stored(1, "k", "outdated");
+  node.others_write("current");
+  ++node.tenure;
+  constexpr Access reader{.takes_turn = false, .reads_only = true};
+  REQUIRE(node.begin(2, "k", reader) == Begun::waits);
+  const auto in_flight = node.take_reads();
+  SECTION("the read is late") {
+    node.now.steady += 2s;
+    node.table.reads_are_late(node.now);
+    CHECK(node.events().empty());
+    CHECK(node.begin(3, "k", reader) == Begun::waits);
+    node.table.read(in_flight, node.now);
+    node.read();
+    CHECK(node.events() == "2 runs, 3 runs");
+    CHECK(node.value() == "current");
+  }
+  SECTION("the read fails") {
+    node.table.reads_failed(node.now);
+    CHECK(node.events() == "2 refused");
+  }
+}
+
+TEST_CASE("if the server is down, a late read gives a reader the cached row, unless it needs a lookup") {
+  Node node;
+  node.status.servers[0].is_down = true;
   node.put_stored(1, "k", "x");
   ++node.tenure;
   REQUIRE(node.begin(2, "k", {.reads_only = true}) == Begun::waits);

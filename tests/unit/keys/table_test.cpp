@@ -92,6 +92,7 @@ TEST_CASE("reads are served from memory while the store is unavailable, and othe
   REQUIRE(node.begin(2, "k", writer) == Begun::waits);
   REQUIRE(node.begin(3, "k", reader) == Begun::waits);
   CHECK(node.take_reads().size() == 1);
+  node.status.servers[0].is_down = true;
   node.table.reads_failed(node.now);
   CHECK(node.events() == "2 refused, 3 runs");
   CHECK(node.value() == "a");

@@ -254,6 +254,19 @@ TEST_CASE("a long poll changes nothing after the release") {
   CHECK(node.change(2, "late") == Committed::changed);
 }
 
+TEST_CASE("a guest that awaits the release does not fail with the store of the former owner") {
+  Node node;
+  REQUIRE(node.begin(1, "k", {.ticket = 1}) == Begun::waits);
+  node.read();
+  node.table.reads_failed(node.now);
+  CHECK(node.table.has_caller("k", "0000000000000001"));
+  CHECK_FALSE(node.table.has_caller("k", "0000000000000002"));
+  CHECK(node.begin(2, "k", {.takes_turn = false, .is_guest = true}) == Begun::store_unavailable);
+  CHECK(node.begin(3, "k", {.takes_turn = false, .is_guest = true, .awaits_release = true}) == Begun::waits);
+  node.unchanged(1);
+  CHECK(node.events() == "1 runs, 3 moved");
+}
+
 TEST_CASE("a write that keeps failing is fenced off by the new owner") {
   Node former, next({}, 2);
   former.put(1, "k", "late");

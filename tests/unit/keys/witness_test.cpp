@@ -238,6 +238,28 @@ TEST_CASE("the largest side goes on, or that with the lowest name, until the spl
   }
 }
 
+TEST_CASE("in a lasting split a member reads five rows a second, and still notices the end in time") {
+  const std::string winners = "abcdefghijklmn", losers = "opqrstuvwxyz";
+  World world(winners + losers);
+  world.split(winners, losers);
+  world.pass_as_rivals(15s, 'a', 'z');
+  world.reads = 0;
+  world.pass_as_rivals(10s, 'a', 'z');
+  CHECK(world.reads == 2 * 26);
+  CHECK(world.serving() == winners);
+  SECTION("it ends") {
+    world.split(winners, losers, Status::heard);
+    world.pass(5s);
+    CHECK(world.serving() == winners + losers);
+  }
+  SECTION("the larger side dies") {
+    for (const char name : winners) world.at(name).runs = false;
+    world.pass(15s);
+    CHECK(world.serving() == losers);
+  }
+  CHECK(world.trusts('z'));
+}
+
 TEST_CASE("members without keys have no vote, and their silence delays no change") {
   World world("abc");
   for (const char name : {'a', 'b'}) world.at(name).hearsay.self.role = keys::Stance::Role::idle;
