@@ -62,7 +62,8 @@ LAYERS = {
     "daemon/worker/stages": in_worker("request", "exchange", "state", "upstream") + KEYS,
     "daemon/worker/downstream": in_worker("request", "exchange", "state", "upstream"),
     "daemon/worker/tchannel": in_worker("request", "exchange", "state", "upstream", "downstream"),
-    "daemon/worker": in_worker("request", "exchange", "state", "ringpop", "upstream", "stages", "downstream", "tchannel") + KEYS,
+    "daemon/worker": in_worker("request", "exchange", "state", "ringpop", "upstream", "stages", "downstream", "tchannel") + KEYS + [
+        "daemon/run/descriptor.hpp"],
     "daemon/dapr": ["daemon/base", "daemon/ring/hash.hpp", "daemon/keys", "proto/http/"],
     "daemon/dapr/service": in_worker("request", "exchange", "state", "upstream", "stages") + KEYS + ["daemon/dapr", "daemon/control"],
     "daemon/dapr/commands": ["daemon/base", "daemon/dapr", "daemon/store", "daemon/config", "daemon/net/clock.hpp", "daemon/cli"],

@@ -73,11 +73,12 @@ void Directory::receive(const net::IncomingCall& call) const {
   keys::KeyService& service = plane_.workers_.key_service();
   const Instant now = Clock::now();
   std::string answer;
-  bool is_open_here = false;
+  bool is_open_here = false, lives_here = false;
   const auto record = [&](keys::Stay& stay) {
     const keys::Holder known = stay.holder(now);
-    const bool is_taken = known.here || (!known.is_hint && known.member != sender &&
-                                         api::is_serving_holder(*plane_.view, known.member));
+    const bool is_taken =
+        known.here || lives_here ||
+        (!known.is_hint && known.member != sender && api::is_serving_holder(*plane_.view, known.member));
     const bool is_full = service.is_full() && (known.is_hint || known.member != sender);
     const auto result = is_taken ? Announced::taken : is_full ? Announced::full : Announced::known;
     if (result == Announced::known) stay.record(sender, Clock::now());
@@ -85,6 +86,9 @@ void Directory::receive(const net::IncomingCall& call) const {
     answer += static_cast<char>(result);
   };
   for (const std::string& key : message->keys) {
+    lives_here = announces && service.with_key(key, [&key](const keys::Table& table) {
+      return table.has_client_turn(key);
+    });
     if (announces)
       service.use_stay(key, record);
     else if (const keys::Holder held = service.holder(key, keys::StayUse::visit, now); held.here)

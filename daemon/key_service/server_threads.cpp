@@ -127,6 +127,11 @@ void ServerThreads::wake_maintainer() {
   add_query([](const auto&) { return store::Answer<void>(); }, true);
 }
 
+void ServerThreads::verify_rows() {
+  must_verify_ = true;
+  service_.to_read[id_].add(all_shards);  // wakes the reader
+}
+
 void ServerThreads::resign() {
   if (const auto& store = stores_[static_cast<std::size_t>(Role::maintainer)])
     service_.member_lease.resign(*store);
@@ -146,7 +151,7 @@ void ServerThreads::serve_reads() {
   for (Instant idle_until{};; idle_until = Clock::now() + limits::store_check) {
     const ShardSet shards = read_failed ? 0 : service_.to_read[id_].take(idle_until);
     if (stopping_) return;
-    const bool has_restarted = has_restarted_.exchange(false);
+    const bool must_verify = must_verify_.exchange(false);
     auto outcome = shards != 0 ? read_rows(shards) : while_used(Role::reader, [&] {
       return read_failed ? probe_reads() : connect_reader();
     });
@@ -162,8 +167,7 @@ void ServerThreads::serve_reads() {
       service_.in_shards(all_shards,
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
     }
-    if (has_restarted)
-      service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
+    if (must_verify) service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
     if (!outcome && stops_within(pause_after(outcome.error()))) return;
   }
 }
@@ -486,11 +490,8 @@ store::Answer<void> ServerThreads::check_server() {
   std::shift_right(round_trips_.begin(), round_trips_.end(), 1);
   round_trips_.front() = status->answered - status->asked;
   round_trip_ = std::ranges::min(round_trips_);
-  if (const auto former = std::exchange(incarnation_, status->incarnation);
-      former && former != incarnation_) {
-    has_restarted_ = true;
-    service_.to_read[id_].add(all_shards);  // wakes the reader
-  }
+  if (const auto former = std::exchange(incarnation_, status->incarnation); former && former != incarnation_)
+    verify_rows();
   return {};
 }
 

@@ -32,6 +32,7 @@ class ServerThreads {
   void stop();  // the threads store pending changes, and end
   void join();  // required after start() and stop()
   // These two are for server 0, which has the lease of this member.
+  void verify_rows();      // the cached rows of this server are read again
   void wake_maintainer();  // MemberLease::next_round() has changed
   void resign();           // after join()
 
@@ -95,7 +96,7 @@ class ServerThreads {
   std::atomic<std::size_t> listings_ = 0;  // queries of list_responses() that are queued or running
   std::atomic<bool> is_checking_ =
       false;  // the maintenance thread checks the server, or its check has failed
-  std::atomic<bool> has_restarted_ = false;  // the reader has yet to handle a new incarnation
+  std::atomic<bool> must_verify_ = false;  // the reader has yet to handle verify_rows()
 
   // --- of the writers
   std::mutex next_writer_;  // locked by the writer that begins the next transaction, and guards the next two

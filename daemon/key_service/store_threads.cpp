@@ -1,5 +1,7 @@
 #include "daemon/key_service/store_threads.hpp"
 
+#include <set>
+
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/net/clock.hpp"
@@ -50,12 +52,15 @@ void StoreThreads::follow(const store::Status& status) {
   if (stopping_ || std::exchange(layout_, status.layout) == status.layout) return;
   health_.set_layout(layout_.get());
   std::vector<ServerThreads*> added;
+  std::set<ServerId> gainers;
   for (std::size_t slice = 0; slice < slice_count; ++slice) {
     const ServerId id = layout_ ? layout_->map[slice] : 0;
     if (!servers_[id]) added.push_back((servers_[id] = std::make_unique<ServerThreads>(shared_, id)).get());
-    service_.store.map[slice] = id;
+    if (service_.store.map[slice].exchange(id) != id) gainers.insert(id);
   }
   for (ServerThreads* server : added) server->start();
+  // A slice may have left its server before this member has noticed a restart there.
+  for (const ServerId id : gainers) servers_[id]->verify_rows();
 }
 
 void StoreThreads::watch_time() {

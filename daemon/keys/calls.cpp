@@ -20,20 +20,9 @@ struct CallRecord {
   std::uint8_t has_result;
 };
 
-// The greatest stamps of some dropped records. A call is compared with its own stamp, so clocks need not agree.
-struct GreatestStamps {
-  StoredNumber stamp, repeat_stamp;
-
-  void add(const CallRecord& record) {
-    stamp = std::max(stamp, record.stamp);
-    repeat_stamp = std::max(repeat_stamp, record.repeat_stamp);
-  }
-  // Only a repeat can overtake a first attempt. So a full list refuses no call in a calm cluster.
-  [[nodiscard]] std::int64_t bound_for(OwnCallId id) const { return id.is_repeat ? stamp : repeat_stamp; }
-};
-
+// The greatest stamps of the dropped records. A call is compared with its own stamp, so clocks need not agree.
 struct DroppedCalls {
-  GreatestStamps expired, displaced;  // by limits::recent_call_time, and by limits::recent_calls
+  StoredNumber stamp, repeat_stamp;
 };
 
 std::string_view call_bytes(const ValuePtr& calls) {
@@ -56,15 +45,6 @@ std::int64_t call_stamp_at(WallTime time) {
   return std::chrono::microseconds(time.time_since_epoch()).count();
 }
 
-// Whether the clock has stepped back since it gave this stamp.
-bool is_future_stamp(std::int64_t stamp, WallTime now) {
-  return stamp > call_stamp_at(now + limits::clock_tolerance);
-}
-
-bool is_expired_stamp(std::int64_t stamp, WallTime now) {
-  return stamp <= call_stamp_at(now - limits::recent_call_time);
-}
-
 }  // namespace
 
 std::string to_string(OwnCallId id) {
@@ -77,7 +57,6 @@ OwnCallId parse_call_id(std::string_view text) {
 }
 
 OwnCallId CallSlots::take(std::uint32_t key_hash, WallTime now, Rng& rng) {
-  if (is_future_stamp(last_stamp_, now)) last_stamp_ = 0;
   if (last_stamp_ == 0) first_ = rng.next();
   last_stamp_ = std::max(last_stamp_ + 1, call_stamp_at(now));
   std::uint64_t slot = first_ + (std::uint64_t{key_hash} << 32);
@@ -85,7 +64,7 @@ OwnCallId CallSlots::take(std::uint32_t key_hash, WallTime now, Rng& rng) {
   return {slot, last_stamp_};
 }
 
-FoundCall find_call(const ValuePtr& calls, OwnCallId id, WallTime now) {
+FoundCall find_call(const ValuePtr& calls, OwnCallId id) {
   using enum FoundCall::Is;
   std::string_view rest = call_bytes(calls);
   const auto dropped = take_call_part<DroppedCalls>(rest);
@@ -95,12 +74,8 @@ FoundCall find_call(const ValuePtr& calls, OwnCallId id, WallTime now) {
     if (record.stamp > id.stamp) return {unknown};
     return {record.has_result != 0 ? done : voided, {record.first, record.second}};
   }
-  if (id.stamp <= dropped.displaced.bound_for(id)) return {unknown};
-  // If a record of the future has expired, the clock was ahead for longer than limits::recent_call_time. So a call
-  // of the present has begun after that.
-  const std::int64_t expired = dropped.expired.bound_for(id);
-  const bool is_present = !is_expired_stamp(id.stamp, now) && !is_future_stamp(id.stamp, now);
-  return {id.stamp > expired || (is_present && expired > call_stamp_at(now)) ? fresh : unknown};
+  // Only a repeat can overtake a first attempt. So a full list refuses no call in a calm cluster.
+  return {id.stamp > (id.is_repeat ? dropped.stamp : dropped.repeat_stamp) ? fresh : unknown};
 }
 
 ValuePtr with_call(const ValuePtr& calls, OwnCallId id, std::optional<CallResult> result) {
@@ -121,26 +96,19 @@ ValuePtr with_call(const ValuePtr& calls, OwnCallId id, std::optional<CallResult
 }
 
 ValuePtr without_old_calls(const ValuePtr& calls, WallTime now) {
-  constexpr std::size_t most_bytes = limits::recent_calls * sizeof(CallRecord);
   std::string_view kept = call_bytes(calls);
   auto dropped = take_call_part<DroppedCalls>(kept);
   const std::size_t size_before = kept.size();
-  std::string future;  // are skipped, because as a bound their stamps would refuse the calls of the present
   for (std::string_view rest = kept; !rest.empty(); kept = rest) {
     const auto record = take_call_part<CallRecord>(rest);
-    if (is_expired_stamp(record.stamp, now))
-      dropped.expired.add(record);
-    else if (is_future_stamp(record.stamp, now) && future.size() < most_bytes / 2)
-      append_call_part(future, record);
-    else if (future.size() + kept.size() > most_bytes)
-      dropped.displaced.add(record);
-    else
-      break;
+    const bool fits = kept.size() <= limits::recent_calls * sizeof record;
+    if (fits && record.stamp > call_stamp_at(now - limits::recent_call_time)) break;
+    dropped = {std::max(dropped.stamp, record.stamp), std::max(dropped.repeat_stamp, record.repeat_stamp)};
   }
-  if (future.size() + kept.size() == size_before) return calls;
+  if (kept.size() == size_before) return calls;
   std::string bytes;
   append_call_part(bytes, dropped);
-  return Value::make(bytes.append(future).append(kept));
+  return Value::make(bytes.append(kept));
 }
 
 }  // namespace ringside::keys

@@ -31,7 +31,7 @@ class CallSlots {
   void release(OwnCallId id) { taken_.erase(id.slot); }
 
  private:
-  std::uint64_t first_ = 0;  // random; drawn for the first call, and when the clock has stepped back
+  std::uint64_t first_ = 0;  // random; drawn for the first call
   std::int64_t last_stamp_ = 0;
   boost::unordered_flat_set<std::uint64_t> taken_;
 };
@@ -59,7 +59,7 @@ struct FoundCall {
 };
 
 // `calls` is Row::calls in these three functions.
-[[nodiscard]] FoundCall find_call(const ValuePtr& calls, OwnCallId, WallTime now);
+[[nodiscard]] FoundCall find_call(const ValuePtr& calls, OwnCallId);
 // Records a call that is fresh. Without a result it is voided.
 [[nodiscard]] ValuePtr with_call(const ValuePtr& calls, OwnCallId, std::optional<CallResult>);
 // Drops the records beyond limits::recent_calls and limits::recent_call_time.

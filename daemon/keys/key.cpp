@@ -30,8 +30,8 @@ std::optional<CallResult> result_of_call(const Change& change, const Row& row) {
   return change.alarm ? std::optional(CallResult()) : std::nullopt;
 }
 
-bool repeats_call(const Change& change, const Row& row, WallTime now) {
-  return change.call && find_call(row.calls, change.call, now).is != FoundCall::Is::fresh;
+bool repeats_call(const Change& change, const Row& row) {
+  return change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh;
 }
 
 }  // namespace
@@ -113,7 +113,8 @@ void Key::run(TurnQueue::Waiting& access, Now now, Seen& seen) {
       shares(access) && std::ranges::any_of(traffic->queue.running, &TurnQueue::Running::shares);
   traffic->queue.running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
                                     access.reads_only, access.repeat, now.wall, access.may_share,
-                                    shares(access) || access.has_sharing_caller, seen.response != nullptr});
+                                    shares(access) || access.has_sharing_caller, seen.response != nullptr,
+                                    access.is_message});
 }
 
 // Starts the waiting requests that can run now. A request that awaits a read or lookup keeps its queue place.
@@ -170,10 +171,9 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   } else if (change != nullptr && run.comes_too_late(*change, row.version)) {
     const bool by_own_call = run.changed == TurnQueue::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
-  } else if (change != nullptr &&
-             (!has_all_removed(cancellable, change->messages) ||
-              (run.may_share && !has_room(row.outbox, change->messages)) ||
-              repeats_call(*change, row, now.wall) || !apply_to_streams(*change, now.wall))) {
+  } else if (change != nullptr && (!has_all_removed(cancellable, change->messages) ||
+                                   (run.may_share && !has_room(row.outbox, change->messages)) ||
+                                   repeats_call(*change, row) || !apply_to_streams(*change, now.wall))) {
     committed = Committed::changed;
   } else if (change != nullptr) {
     apply(*change, run, now, context);

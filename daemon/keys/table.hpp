@@ -102,6 +102,8 @@ class Table {
   // --- handovers, at the former owner
 
   [[nodiscard]] bool is_in_use(std::string_view key) const;
+  // Whether a request that is neither a read nor a message has the turn. Those two may come before an app names a new key.
+  [[nodiscard]] bool has_client_turn(std::string_view key) const;
   // Whether one of these Access::callers is running for the key.
   [[nodiscard]] bool has_caller(std::string_view key, std::string_view callers) const;
   void hand_over(Key&, Instant now);  // the key has left, so a Release follows when it is no longer in use

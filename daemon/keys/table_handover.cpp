@@ -42,6 +42,12 @@ bool Table::has_caller(std::string_view name, std::string_view callers) const {
   return traffic_of(name).queue.find_caller(callers) != nullptr;
 }
 
+bool Table::has_client_turn(std::string_view name) const {
+  return std::ranges::any_of(traffic_of(name).queue.running, [](const TurnQueue::Running& run) {
+    return run.takes_turn && !run.reads_only && !run.is_message;
+  });
+}
+
 void Table::hand_over(Key& key, Instant now) {
   leaving_.try_emplace(&key);
   if (key.attachment) key.attachment->hand_over(now);

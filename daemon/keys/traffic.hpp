@@ -41,8 +41,9 @@ struct TurnQueue {
     bool takes_turn, reads_only;
     RepeatId repeat;
     WallTime began;
-    bool may_share, shares;     // Access::may_share, and whether the turn is in fact shared
-    bool replays;               // the request gets a stored response
+    bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
+    bool replays;            // the request gets a stored response
+    bool is_message;
     bool is_stale = false;      // the request saw a change that was later refused, or an erased response
     bool is_erased = false;     // the key was erased during the request; the response may hold erased data
     OutboxPtr erased_outbox{};  // with has_erased(): the messages that the erasure has removed

@@ -11,6 +11,7 @@
 #include "daemon/net/connect.hpp"
 #include "daemon/net/io_thread.hpp"
 #include "daemon/net/owned.hpp"
+#include "daemon/run/descriptor.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/client_session.hpp"
 #include "daemon/worker/downstream/http2_server.hpp"
@@ -355,21 +356,20 @@ void Worker::set_security(Security security) {
   });
 }
 
+// The worker may stop before it runs the handler, so that owns the descriptor.
 void Worker::adopt(int fd, std::function<void(net::Socket)> taker) {
-  boost::asio::post(state_->context.io, [state = state_.get(), fd, taker = std::move(taker)] {
-    net::Socket socket(state->context.io.get_executor());
-    boost::system::error_code error;
-    socket.assign(boost::asio::generic::stream_protocol(AF_INET, 0), fd, error);
-    if (error) {
-      ::close(fd);
-      return;
-    }
-    // Makes the kernel end the connection if the member's host has vanished, even while responses are in
-    // flight. Outgoing connections have the same setting.
-    net::end_when_silent(fd);
-    socket.non_blocking(true, error);
-    if (!error) taker(std::move(socket));
-  });
+  boost::asio::post(state_->context.io,
+                    [state = state_.get(), owned = run::Descriptor(fd), taker = std::move(taker)]() mutable {
+                      net::Socket socket(state->context.io.get_executor());
+                      boost::system::error_code error;
+                      socket.assign(boost::asio::generic::stream_protocol(AF_INET, 0), owned.get(), error);
+                      if (error) return;
+                      // Makes the kernel end the connection if the member's host has vanished, even while responses are in
+                      // flight. Outgoing connections have the same setting.
+                      net::end_when_silent(owned.release());
+                      socket.non_blocking(true, error);
+                      if (!error) taker(std::move(socket));
+                    });
 }
 
 void Worker::relay(net::TunnelNews news) {

@@ -68,8 +68,7 @@ void RowEdit::on_ring_change(bool) {
 Result<std::optional<keys::Change>, api::Problem> RowEdit::change_for(const keys::Seen& seen) {
   using enum keys::FoundCall::Is;
   const keys::OwnCallId call = options_.call;
-  const keys::FoundCall found =
-      call ? keys::find_call(seen.calls, call, context_.key_service->now().wall) : keys::FoundCall();
+  const keys::FoundCall found = call ? keys::find_call(seen.calls, call) : keys::FoundCall();
   earlier_ = found.is == done ? std::optional(found.result) : std::nullopt;
   if (found.is == unknown)
     return api::Problem{api::Code::state_unconfirmed,

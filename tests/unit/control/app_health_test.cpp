@@ -388,6 +388,18 @@ TEST_CASE("a single-connection app that handles a long request is up until that 
   }
 }
 
+TEST_CASE("a concurrent app is busy, not down, while it has app.max_concurrency requests") {
+  config::Config config = Watched::with_app();
+  config.app.max_concurrency = 2;
+  Watched w(config);
+  w.probe(beside);
+  w.signs.open = 2;
+  CHECK(silence_until_down(w) >= 10min);
+  ++w.signs.timeouts;
+  CHECK(silence_until_down(w) <= 10s);
+  CHECK(w.health.app().is_silent);
+}
+
 TEST_CASE("a single-connection app that accepts none of its open requests is down within 10 s") {
   Watched w;
   w.probe(passed);

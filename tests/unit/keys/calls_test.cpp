@@ -20,7 +20,7 @@ struct Callers : Node {
   void crowd(std::size_t count) {
     for (std::size_t i = 0; i < count; ++i) record(next_call());
   }
-  [[nodiscard]] CallIs find(OwnCallId id) const { return find_call(calls, id, now.wall).is; }
+  [[nodiscard]] CallIs find(OwnCallId id) const { return find_call(calls, id).is; }
   void store_change(std::uint64_t id, const Change& made) {
     REQUIRE(begin(id, "k", {.takes_turn = false}) == Begun::runs);
     REQUIRE(table.commit("k", {id}, &made, now) == Committed::waits);
@@ -48,7 +48,7 @@ TEST_CASE_METHOD(Callers, "a fast caller does not displace the record of another
     slots.release(id);
   }
   CHECK(find(repeat_of(stored)) == CallIs::done);
-  CHECK(find_call(calls, stored, now.wall).result == CallResult{stored.stamp, -2});
+  CHECK(find_call(calls, stored).result == CallResult{stored.stamp, -2});
   CHECK(find(repeat_of(lost)) == CallIs::fresh);
 }
 
@@ -80,42 +80,17 @@ TEST_CASE_METHOD(Callers, "a first attempt that its repeat has overtaken is neve
   CHECK(find(late) == CallIs::unknown);
 }
 
-TEST_CASE_METHOD(Callers,
-                 "a clock that has stepped ahead and back refuses no new call, and repeats no old one") {
-  const Millis stays_ahead = GENERATE(Millis(1s), Millis(2min));
-  const OwnCallId before = next_call();
-  record(before);
-  now.wall += 24h;
-  const OwnCallId ahead = next_call();
-  record(repeat_of(ahead));
-  now.wall += stays_ahead;
-  crowd(1);
-  now.wall -= 24h;
-  CHECK(find(repeat_of(before)) == CallIs::unknown);
-
-  const OwnCallId displaced = next_call();
-  record(displaced);
-  crowd(limits::recent_calls);
-  CHECK(find(repeat_of(displaced)) == CallIs::unknown);
-  CHECK(find(ahead) != CallIs::fresh);
-
-  now.wall += 1ms;
-  const OwnCallId of_another_entry = CallSlots().take(7, now.wall, rng);
-  CHECK(find(of_another_entry) == CallIs::fresh);
-  CHECK(find(repeat_of(of_another_entry)) == CallIs::fresh);
-}
-
 TEST_CASE_METHOD(Callers, "of two attempts that run together, only one is committed") {
   put_stored(1, "k", "old");
   const Change first{.value = Value::make("new"), .call = next_call()};
   REQUIRE(begin(2, "k", {.takes_turn = false}) == Begun::runs);
   SECTION("the repeat makes the change") {
     store_change(3, {.value = first.value, .call = repeat_of(first.call)});
-    CHECK(find_call(store["k"].calls, first.call, now.wall).result.first == store["k"].value_version.number);
+    CHECK(find_call(store["k"].calls, first.call).result.first == store["k"].value_version.number);
   }
   SECTION("the repeat is refused") {
     store_change(3, {.call = repeat_of(first.call)});
-    CHECK(find_call(store["k"].calls, first.call, now.wall).is == CallIs::voided);
+    CHECK(find_call(store["k"].calls, first.call).is == CallIs::voided);
   }
   CHECK(table.commit("k", {2}, &first, now) == Committed::changed);
 }

@@ -48,6 +48,7 @@ struct Among : Bench {
   }
   [[nodiscard]] bool owns_keys(const std::string& address) const { return in_ring().contains(address); }
   std::size_t most = 0;
+  std::string behind_broken_link;  // only other members reach this address
 
  private:
   void answer_all(std::vector<Send> sends, const std::function<bool(const std::string&)>& dead) {
@@ -55,7 +56,9 @@ struct Among : Bench {
       std::vector<Send> more;
       for (const Send& send : sends) {
         const auto* asked = std::get_if<ringpop::PingReq>(&send.body);
-        if (dead(send.to))
+        if (send.to == behind_broken_link)
+          fail(send, Errc::timed_out);
+        else if (dead(send.to))
           fail(send, Errc::refused);
         else if (asked != nullptr)
           answer(send, ringpop::PingReqResponse{{}, !dead(asked->target), asked->target, false});
@@ -272,6 +275,28 @@ TEST_CASE("lists do not vouch for members that their sender knows by gossip only
   const auto ours = bench.ask(ringpop::Join{"ringside", "10.0.0.9:7601", today_ms});
   for (const Change& change : std::get<ringpop::JoinResponse>(ours).membership)
     CHECK(change.unverified == bench.row(change.address)->unverified);
+}
+
+TEST_CASE("a new member behind a broken link owns keys if two others reach it") {
+  const bool has_one_helper = GENERATE(true, false);
+  Among bench;
+  bench.behind_broken_link = newcomer;
+  bench.ping({say(newcomer, Status::alive, today_ms)});
+  for (int i = 0; i < 30; ++i)
+    bench.step([&](const std::string& address) { return has_one_helper && address == other; });
+  CHECK(bench.owns_keys(newcomer) == !has_one_helper);
+}
+
+TEST_CASE("a draining member behind a broken link is not silent while others reach it") {
+  const bool is_dead = GENERATE(true, false);
+  Config config = verifying();
+  config.left_patience = 5s;
+  Among bench(config);
+  bench.behind_broken_link = other;
+  bench.ping({say(other, Status::leave, today_ms + 1)});
+  for (int i = 0; i < 500 && !bench.row(other)->silent; ++i)
+    bench.step([&](const std::string& address) { return is_dead && address == other; });
+  CHECK(bench.row(other)->silent == is_dead);
 }
 
 // A member that returned at another address announces both in one message: the old is dead, the new alive.
