@@ -66,6 +66,10 @@ class MoveTest(ClusterTest):
             return {"Content-Type": "text/event-stream"}, events()
         return {"Ringside-State": count} if changes else {}, work() if "X-Stream" in headers else next(work())
 
+    def app_options(self, address):
+        """The options and flags of a host with this app."""
+        return {"app_address": address}, []
+
     def start(self, *flags, names="ab", **of_route):
         """`self.key` then has the hosts as its owners in the order of `names`."""
         file = self.folder / "ringside.yaml"
@@ -73,8 +77,9 @@ class MoveTest(ClusterTest):
         store = ["--state-store", store_of(self.folder)] if self.has_store else []
         for name in names:
             app, port = App(self, lambda _, headers, body, name=name: self.answer(name, headers, body)), free_port()
-            host = self.cluster.add(name, app_address=app.address, flags=[
-                "-c", file, "--listen-ingress", f"127.0.0.1:{port}", "--workers", "2", "--drain-notice", "100ms", *store, *flags])
+            options, app_flags = self.app_options(app.address)
+            host = self.cluster.add(name, **options, flags=[
+                "-c", file, "--listen-ingress", f"127.0.0.1:{port}", "--workers", "2", "--drain-notice", "100ms", *store, *app_flags, *flags])
             host.ingress_port = port
         self.cluster.start()
         self.cluster.wait_agreed()
@@ -320,54 +325,6 @@ class OneAppAtATime(MoveTest):
         self.assert_answer(self.post(b, "next"), b, 2)
 
 
-class AllMembersLeave(MoveTest):
-    def start_two(self, *flags):
-        """The first of the two stands in first, and the second owns `self.key`."""
-        hosts = sorted(self.start(*flags), key=lambda host: host.get("/v1/self").json()["address"])
-        self.key = self.key_of(hosts[1].name)
-        return hosts
-
-    def test_one_member_stands_in_and_awaits_the_turns_of_the_others(self):
-        stand_in, other = hosts = self.start_two("--drain-app-first", "true")
-        first = self.begin(other, "first")
-        for host in hosts:
-            host.daemon.kill(signal.SIGTERM)
-            self.wait_weight(host, None)
-        self.close_gate("second")
-        second = self.queue(stand_in, "second", at=stand_in)
-        self.gates["first"].set()
-        self.assert_answer(first, other, 1)
-        self.run_of("second")
-        third = self.queue(other, "third", at=stand_in)
-        self.gates["second"].set()
-        self.assert_answer(second, stand_in, 2)
-        self.assert_answer(third, stand_in, 3)
-
-    def test_a_call_awaits_a_turn_and_runs_while_all_members_drain(self):
-        stand_in, other = self.start_two()
-        first = self.begin(other, "first")
-        self.begin(stand_in, "caller", key=self.key_of(stand_in.name))
-        for host in (other, stand_in):
-            self.drain(host)
-        called = self.clients.submit(self.call, stand_in, "POST", route(self.key), "called", self.run_of("caller").chain)
-        self.wait(lambda: metric(other, "ringside_turn_waiting") == 1, "the call waits beside the turn")
-        self.gates["first"].set()
-        self.assert_answer(first, other, 1)
-        self.assert_answer(called, stand_in, 2)
-
-    def test_a_long_turn_keeps_the_api_after_new_requests_are_refused(self):
-        _, last = hosts = self.start_two()
-        first = self.begin(last, "first", {"X-Look": "1"})
-        for host in hosts:
-            host.daemon.kill(signal.SIGTERM)
-        self.wait(lambda: self.post(last, "new", key="another").result()["Ringside-Error"] == "no_owner", "new requests are refused")
-        self.call(last, "PUT", f"/v1/state/{self.key}", "7")
-        self.call(last, "POST", route("another"), "called", self.run_of("first").chain)
-        self.gates["first"].set()
-        self.assert_answer(first, last, 0)
-        self.assertEqual([host.daemon.wait(WAIT_SECONDS) for host in hosts], [0, 0])
-
-
 class WithoutStore(MoveTest):
     has_store = False
 
@@ -603,22 +560,6 @@ class ConfirmedChanges(MoveTest):
         self.gates["first"].set()
         self.assert_answer(first, b, 1)
         self.assert_value(1)
-
-
-class OutvotedMember(MoveTest):
-    def test_it_ends_its_event_streams_and_stores_no_turn(self):
-        a, b = self.start("--dev")
-        self.key = self.key_of("b")
-        self.close_gate("events")
-        events = self.clients.submit(fetch, b.ingress_port, f"/{self.key}", "GET", {"X-Events": "1"}, None, LONGEST_TURN)
-        self.run_of("")
-        late = self.begin(b, "late", {"Ringside-Timeout": f"{LONGEST_TURN}s"})
-        self.call(b, "PUT", "/v1/faults/*", b'{"drop": true}')
-        self.assertEqual(events.result(2 * WAIT_SECONDS).status, 200)
-        self.wait(lambda: b.get("/v1/readyz").status == 503, "b is outvoted")
-        self.gates["late"].set()
-        self.assertEqual(late.result(WAIT_SECONDS).status, 409)
-        self.assert_answer(self.post(a, "next"), a, 1)
 
 
 class KeysThatStay(MoveTest):

@@ -47,6 +47,18 @@ class Silence(ServerTest):
         self.assertEqual(state(b, key).body, b"2")
         self.wait_logged(b, "lease_lost")
 
+    def test_a_locked_row_of_a_silent_member_stops_no_change(self):
+        a, b, c = self.begin()
+        key, = keys_of(c, 1)
+        server = getattr(self.server, "coordinator", self.server)
+        # A share lock on the key lets c renew its lease, and keeps the others from deleting the row.
+        with server.transaction("DO $$ BEGIN PERFORM FROM ringside_members WHERE name = 'c' FOR KEY SHARE; END $$"):
+            c.daemon.kill(signal.SIGSTOP)
+            wait_until(lambda: ring_of(a) == ring_of(b) == "ab", TAKEOVER_SECONDS, "c has lost its keys", [a.daemon])
+            self.wait_logged(a, "owners_in_doubt")
+            self.assertEqual(([count(host, key) for host in (a, b)], self.rows()), ([1, 2], "abc"))
+        self.wait_trusted(a, b)
+
     def test_a_member_that_alone_lacks_the_store_gives_up_its_keys_and_returns(self):
         self.start([first := self.add("b")])  # it creates the tables
         self.start([a := self.add("a", self.role(self.server, "unlucky"))])
