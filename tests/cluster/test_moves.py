@@ -82,7 +82,8 @@ class MoveTest(ClusterTest):
                 "-c", file, "--listen-ingress", f"127.0.0.1:{port}", "--workers", "2", "--drain-notice", "100ms", *store, *app_flags, *flags])
             host.ingress_port = port
         self.cluster.start()
-        self.cluster.wait_agreed()
+        for host in self.cluster.hosts:
+            self.wait_weight(host, 1)
         self.unused = map(str, itertools.count())
         self.key = self.key_of(names)
         return self.cluster.hosts

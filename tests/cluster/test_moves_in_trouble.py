@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 class AllMembersLeave(MoveTest):
     def start_two(self, *flags):
         """The first of the two stands in first, and the second owns `self.key`."""
-        hosts = sorted(self.start(*flags), key=lambda host: host.get("/v1/self").json()["address"])
+        hosts = sorted(self.start(*flags), key=lambda host: host.peer)
         self.key = self.key_of(hosts[1].name)
         return hosts
 

@@ -89,8 +89,9 @@ class EmptyRing(TwoHosts):
     def test_requests_that_have_waited_for_an_owner_wait_for_a_full_queue_of_the_last_member(self):
         release = threading.Event()
         self.addCleanup(release.set)
-        last, other = self.start(lambda *_: ({}, b"") if release.wait() else None, "--forward-queue-per-key", "1",
-                                 "--drain-notice", "1m", "--drain-timeout", "2m")
+        hosts = self.start(lambda *_: ({}, b"") if release.wait() else None, "--forward-queue-per-key", "1",
+                           "--drain-notice", "1m", "--drain-timeout", "2m")
+        last, other = sorted(hosts, key=lambda host: host.peer)  # the lower address stands in
         self.drain([last, other])
         clients = [self.send_raw(last, "k") for _ in range(5)]
         wait_until(lambda: metric(last, "ringside_owner_waiting") == 5, WAIT_SECONDS, "the requests wait", [last.daemon])

@@ -126,8 +126,9 @@ bool AppHealth::on_late(Now now) {
 bool AppHealth::is_well_though_late() const {
   if (app_.state != AppState::up) return false;
   if (!has_health_path() && !asked_ && heard_at_ > probe_.began) return true;
-  const int threads = serves_several_ ? settings_.max_concurrency : 1;  // 0: unknown
-  return threads > 0 && signs_.open >= threads && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
+  const int slots = settings_.max_concurrency;
+  const bool is_full = serves_several_ ? slots > 0 && signs_.slots >= slots : signs_.open > 0;
+  return is_full && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
 }
 
 void AppHealth::notice(Now now, const AppSigns& signs) {

@@ -54,6 +54,7 @@ struct AppSigns {
   std::uint64_t timeouts = 0;  // requests that timed out
   std::int64_t open = 0;       // requests in flight at the app
   bool untaken = false;        // the app has not yet read any of the `open` requests from its sockets
+  std::int64_t slots = 0;      // those of app.max_concurrency that are in use
 };
 
 class AppHealth {

@@ -200,6 +200,7 @@ AppSigns AppWatch::signs() const {
   all.heard = metrics_.sum(&obs::WorkerMetrics::app_reads);
   all.timeouts = metrics_.sum(&obs::WorkerMetrics::app_timeouts);
   all.open = metrics_.sum(&obs::WorkerMetrics::app_open);
+  all.slots = metrics_.sum(&obs::WorkerMetrics::at_app);
   const auto& at = host_.addresses();
   if (probe_ && all.open > 0 && !at.empty() && !at.front().is_unix())
     all.untaken = net::all_untaken(at.front().port);

@@ -62,7 +62,7 @@ class OpenEndedStage final : public Stage {
   }
 
   Next on_app() override {
-    if (index_ && affinity_.is_guest() && !request_.metadata.of_state)
+    if (index_ && !release_ && affinity_.is_guest() && !request_.metadata.of_state)
       release_ = std::make_unique<ReleaseWatch>(*this);
     return Next::go;
   }

@@ -14,10 +14,12 @@ struct PlaceWish {
   bool is_exclusive = false;                 // the key has state or `stay`, so its handover is awaited
   std::optional<keys::StayUse> by_holder{};  // how the request uses a stay; nullopt: holders are ignored
   bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
-  bool is_of_handler = false;  // the request may come from a handler of the local app, which a drain awaits
-  Instant started{};           // when the request came to this node
-  std::string_view offered{};  // as in keys::Knowledge
-  std::string_view holder{};   // the name of the key's holder, if only the request knows it
+  // The request may come from a handler, which a drain awaits, or from a member for which this node stands in.
+  bool is_of_handler = false;
+  bool has_only_waited = false;  // it has entered here, and has waited for an owner since
+  Instant started{};             // when the request came to this node
+  std::string_view offered{};    // as in keys::Knowledge
+  std::string_view holder{};     // the name of the key's holder, if only the request knows it
 };
 
 // Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).

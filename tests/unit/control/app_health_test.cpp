@@ -393,7 +393,7 @@ TEST_CASE("a concurrent app is busy, not down, while it has app.max_concurrency 
   config.app.max_concurrency = 2;
   Watched w(config);
   w.probe(beside);
-  w.signs.open = 2;
+  w.signs.open = w.signs.slots = 2;
   CHECK(silence_until_down(w) >= 10min);
   ++w.signs.timeouts;
   CHECK(silence_until_down(w) <= 10s);
