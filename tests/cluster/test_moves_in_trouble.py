@@ -101,7 +101,8 @@ class UnhealthyApp(MoveTest):
 
     def test_the_turn_of_a_read_is_awaited(self):
         a, b = self.start()
-        self.begin(b, "oldest", key=self.key_of("a"))  # the oldest request stays even at an app that hangs
+        for number in range(6):  # the oldest request of each worker stays even at an app that hangs
+            self.begin(b, f"older {number}", key=self.key_of("a"))
         self.close_gate("")
         read = self.clients.submit(fetch, b.ingress_port, f"/{self.key}", "GET", None, None, LONGEST_TURN)
         self.run_of("")
