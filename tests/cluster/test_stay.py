@@ -282,14 +282,25 @@ class StayWithState(ClusterTest):
         self.assertEqual(self.a.get("/v1/app", method="DELETE").status, 204)
         self.assertEqual(stream.read(), b"")
 
-    def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
+    def move_room_behind_broken_link(self, order):
+        """Returns a room that b has got from c, by order(c), while b cannot reach its holder."""
         rooms = [room for room in ROOMS if self.b.owner(room) == "c"]
         # b owned some of them before c joined. It keeps a's claims to those until a has reported for the new ring.
         wait_until(lambda: not any("stays_at" in self.b.get(f"/v1/lookup/{room}").json() for room in rooms), WAIT_SECONDS,
                    "b knows no holder of c's rooms", [self.b.daemon])
         self.link_a_and_b(cut=True)
-        self.c.get("/v1/drain", method="POST")  # after this change of the ring, b asks a in vain
-        room = wait_until(lambda: next((room for room in rooms if self.b.owner(room) == "b"), None), WAIT_SECONDS, "b has keys of c")
+        order(self.c)
+        return wait_until(lambda: next((room for room in rooms if self.b.owner(room) == "b"), None), WAIT_SECONDS, "b has keys of c")
+
+    def test_an_owner_asks_for_holders_through_a_third_member(self):
+        room = self.move_room_behind_broken_link(lambda host: host.get("/v1/drain", method="POST"))
+        wait_until(lambda: "stays_at" in self.b.get(f"/v1/lookup/{room}").json(), WAIT_SECONDS, "b knows the holder", [self.b.daemon])
+        self.link_a_and_b(cut=False)
+        self.assertEqual(self.ask(self.b, f"/{room}"), "a 1")
+
+    def test_a_holder_that_its_owner_could_not_reach_for_a_time_is_the_only_one_afterwards(self):
+        self.cluster.start([self.cluster.add("gateway")])  # it carries the gossip of a and b, but no handover
+        room = self.move_room_behind_broken_link(lambda host: host.kill())  # b asks a in vain
         wait_until(lambda: self.ask(self.b, f"/{room}") == "b 1", WAIT_SECONDS, "b serves the room, too", [self.b.daemon])
         self.link_a_and_b(cut=False)
         wait_until(lambda: {self.ask(host, f"/{room}") for host in (self.a, self.b)} in ({"a 1"}, {"b 1"}), WAIT_SECONDS, "the room has one host")
