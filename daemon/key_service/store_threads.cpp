@@ -49,6 +49,7 @@ void StoreThreads::follow(const store::Status& status) {
   health_.set_clock_offset(service_.now().wall - net::wall_now());
 
   const std::lock_guard lock(mutex_);
+  const bool had_layout = layout_ != nullptr;
   if (stopping_ || std::exchange(layout_, status.layout) == status.layout) return;
   health_.set_layout(layout_.get());
   std::vector<ServerThreads*> added;
@@ -56,7 +57,7 @@ void StoreThreads::follow(const store::Status& status) {
   for (std::size_t slice = 0; slice < slice_count; ++slice) {
     const ServerId id = layout_ ? layout_->map[slice] : 0;
     if (!servers_[id]) added.push_back((servers_[id] = std::make_unique<ServerThreads>(shared_, id)).get());
-    if (service_.store.map[slice].exchange(id) != id) gainers.insert(id);
+    if (service_.store.map[slice].exchange(id) != id && had_layout) gainers.insert(id);
   }
   for (ServerThreads* server : added) server->start();
   // A slice may have left its server before this member has noticed a restart there.

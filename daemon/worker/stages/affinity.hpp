@@ -43,7 +43,7 @@ class AffinityStage final : public Stage {
     access.is_guest = is_guest();
     access.needs_stay = placed_ == Placed::by_stay;
     access.needs_fence = context_.view->lacks_report && !access.reads_only;
-    access.arrived = arrived();
+    access.arrived = was_at_app_ ? Clock::now() : arrived();  // a second run joins the end of the queue
   }
 
   // Call when the ring has changed while the request waits for its turn. A member that it has passed may be leaving,
