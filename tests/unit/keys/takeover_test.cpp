@@ -149,6 +149,7 @@ TEST_CASE(
 
 TEST_CASE("a member that has lost keys before their report names their former owner") {
   Owner a("abc");
+  a.now += 2 * a.cluster.patience;  // after its own join it would name all members
   a.change("ac");
   const std::uint32_t since = a.cluster.layout.digest();
   a.change("c");
