@@ -98,6 +98,19 @@ Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
   return fault;
 }
 
+// The bounds of silence are checked only for a fault that lasts long, and is alone. Two more meet its end.
+std::vector<Fault> draw_long_silence(Rng& rng, std::size_t members) {
+  using enum Fault::Kind;
+  std::vector<Fault> faults;
+  for (Time at = Plan::load_begins + 2s; faults.size() < 3; at += between(rng, 0s, 3s)) {
+    Fault& fault = faults.emplace_back(
+        draw_fault(rng, one_of(rng, {split, one_way_cut, pause, power_loss, no_store}), members));
+    fault.at = at;
+    if (faults.size() == 1) at += fault.lasts = between(rng, 22s, 28s);
+  }
+  return faults;
+}
+
 }  // namespace
 
 std::string member_name(std::size_t index) {
@@ -160,6 +173,10 @@ Plan draw_plan(std::uint64_t seed) {
     plan.faults.push_back(fault);
   }
   std::ranges::sort(plan.faults, {}, &Fault::at);
+  if (rng.chance(1, 5)) {
+    plan.work.set(static_cast<std::size_t>(Work::few_writes));
+    plan.faults = draw_long_silence(rng, plan.members);
+  }
   return plan;
 }
 
