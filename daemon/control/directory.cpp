@@ -57,13 +57,43 @@ void Directory::send_to(const std::string& owner, std::vector<Announcement> all)
           return send_.after(limits::holders_ask_pause);
         }
         const bool is_understood = result && result->code == 0 && result->arg3.size() == all.size();
-        for (std::size_t i = 0; i < all.size(); ++i)
-          all[i].done(is_understood ? static_cast<Announced>(result->arg3[i]) : Announced::unknown);
+        for (std::size_t i = 0; i < all.size(); ++i) {
+          const auto answer = is_understood ? static_cast<Announced>(result->arg3[i]) : Announced::unknown;
+          if (answer == Announced::in_use) {
+            plane_.holders_.await_learned(all[i].key, owner);
+            waiting_.push_back(std::move(all[i]));
+          } else {
+            all[i].done(answer);
+          }
+        }
         send_.after({});
       });
 }
 
 // An announcement is recorded whatever this node's ring says, because the sender may know of a change first.
+// A key in use is recorded only when the sender awaits its release, because requests follow the record at once.
+Announced Directory::record(const std::string& key, std::string_view sender, bool& is_open_here) const {
+  keys::KeyService& service = plane_.workers_.key_service();
+  if (service.with_key(key, [&key](const keys::Table& table) { return table.has_client_turn(key); }))
+    return Announced::taken;
+  const api::MemberView* const member = api::find_member(*plane_.view, sender);
+  const bool is_held_here = service.holder(key, keys::StayUse::visit, Clock::now()).here;
+  if (member != nullptr && !is_held_here && plane_.holders_.hand_over_learned(key, member->address))
+    return Announced::in_use;
+
+  Announced result{};
+  service.use_stay(key, [&](keys::Stay& stay) {
+    const keys::Holder known = stay.holder(Clock::now());
+    const bool is_taken = known.here || (!known.is_hint && known.member != sender &&
+                                         api::is_serving_holder(*plane_.view, known.member));
+    const bool is_full = service.is_full() && (known.is_hint || known.member != sender);
+    result = is_taken ? Announced::taken : is_full ? Announced::full : Announced::known;
+    if (result == Announced::known) stay.record(sender, Clock::now());
+    is_open_here = is_open_here || stay.is_open();
+  });
+  return result;
+}
+
 void Directory::receive(const net::IncomingCall& call) const {
   const auto message = keys::read_held_answer(call.request.arg3);
   const std::string_view sender = tchannel::find(call.request.headers, keys::member_header);
@@ -73,24 +103,10 @@ void Directory::receive(const net::IncomingCall& call) const {
   keys::KeyService& service = plane_.workers_.key_service();
   const Instant now = Clock::now();
   std::string answer;
-  bool is_open_here = false, lives_here = false;
-  const auto record = [&](keys::Stay& stay) {
-    const keys::Holder known = stay.holder(now);
-    const bool is_taken =
-        known.here || lives_here ||
-        (!known.is_hint && known.member != sender && api::is_serving_holder(*plane_.view, known.member));
-    const bool is_full = service.is_full() && (known.is_hint || known.member != sender);
-    const auto result = is_taken ? Announced::taken : is_full ? Announced::full : Announced::known;
-    if (result == Announced::known) stay.record(sender, Clock::now());
-    is_open_here = is_open_here || stay.is_open();
-    answer += static_cast<char>(result);
-  };
+  bool is_open_here = false;
   for (const std::string& key : message->keys) {
-    lives_here = announces && service.with_key(key, [&key](const keys::Table& table) {
-      return table.has_client_turn(key);
-    });
     if (announces)
-      service.use_stay(key, record);
+      answer += static_cast<char>(record(key, sender, is_open_here));
     else if (const keys::Holder held = service.holder(key, keys::StayUse::visit, now); held.here)
       answer += held.is_provisional ? 'p' : 'y';
     else

@@ -35,6 +35,8 @@ class Directory {
   };
   void send();
   void send_to(const std::string& owner, std::vector<Announcement>);
+  [[nodiscard]] keys::Announced record(const std::string& key, std::string_view sender,
+                                       bool& is_open_here) const;
   void tick();
   void check(const std::string& member, std::vector<std::string> keys) const;
 

@@ -78,6 +78,10 @@ void HolderQuery::complete(api::View& view) {
   view.lacks_report = takeover_.has_overdue();
 }
 
+void HolderQuery::await_learned(const std::string& key, const std::string& owner) {
+  step([&](Instant now) { takeover_.on_in_use(now, owner, key); });
+}
+
 void HolderQuery::step(const std::function<void(Instant)>& event) {
   if (*plane_.stopped_) return;
   event(Clock::now());
@@ -166,6 +170,19 @@ void HolderQuery::tell_loser(const api::View& view, keys::HeldBy loser) {
 }
 
 // --- as the former owner
+
+bool HolderQuery::hand_over_learned(const std::string& key, const std::string& holder) {
+  on_release();  // as in report()
+  const auto hand_over = [&key](keys::Table& table) {
+    if (!table.is_in_use(key)) return false;
+    table.hand_over(*table.find(key), Clock::now());
+    return true;
+  };
+  if (releases_.is_in_use(holder, key) || !plane_.workers_.key_service().with_key(key, hand_over))
+    return false;
+  releases_.on_reported(holder, std::span(&key, 1));
+  return true;
+}
 
 void HolderQuery::receive_loss(const net::IncomingCall& call) const {
   const auto lost = keys::read_held_answer(call.request.arg3);

@@ -29,6 +29,11 @@ class HolderQuery {
   void receive(const net::IncomingCall&);  // a question for a report or for releases
   void receive_loss(const net::IncomingCall&) const;
 
+  // A learned key moves from its owner to its holder. Both are addresses. The owner calls the first function, which
+  // returns true if the holder has yet to call the second.
+  [[nodiscard]] bool hand_over_learned(const std::string& key, const std::string& holder);
+  void await_learned(const std::string& key, const std::string& owner);
+
   [[nodiscard]] bool has_keys_to_release() const { return releases_.has_keys_in_use(); }
 
  private:

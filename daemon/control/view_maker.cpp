@@ -88,6 +88,11 @@ std::string remedy_for_seeds(const PhaseInput& input) {
   return "start one, correct join.seeds, or set join.alone to serve without";
 }
 
+constexpr const char* cannot_call_text =
+    "other members connect to this node, but it can connect to none of them, so it owns no keys and is not "
+    "ready; "
+    "allow its outgoing connections to their peer ports";
+
 }  // namespace
 
 PhaseOutput judge_phase(const PhaseInput& input) {
@@ -346,7 +351,9 @@ void ViewMaker::warn_of_self(const swim::Node& node, const Circumstances& circum
         {"damped",
          "this node has left and returned too often, and stays out of the ring for some minutes "
          "(gossip.damping.enabled); find out why it or its app fails"});
-  if (self != nullptr && self->unreachable)
+  if (node.cannot_call())
+    add_error(view, {"peers_unreachable", cannot_call_text});
+  else if (self != nullptr && self->unreachable)
     view.warnings.push_back(
         {"address_unreachable",
          "no other member can connect to " + view.address +
@@ -394,7 +401,8 @@ void ViewMaker::set_phase(const swim::Node& node, const Circumstances& circumsta
   // Requests would be served, but their changes would wait. And this node may be about to be outvoted.
   if (phase == api::Phase::ready && circumstances.silence.awaits_lease)
     view.phase_reason = "this node waits for its lease in the store (state.store); try again in a moment";
-  metrics_.ready.set(phase == api::Phase::ready && !circumstances.silence.awaits_lease ? 1 : 0);
+  if (phase == api::Phase::ready && node.cannot_call()) view.phase_reason = cannot_call_text;
+  metrics_.ready.set(phase == api::Phase::ready && view.phase_reason.empty() ? 1 : 0);
   if (phase != api::Phase::ready || std::exchange(was_ready_, true)) return;
   obs::log(obs::Level::info, "serving", {{"address", view.address}, {"members", std::uint64_t{known}}});
   if (input.seeds > 0 && !input.joined)

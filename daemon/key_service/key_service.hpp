@@ -141,9 +141,8 @@ class KeyService {
   void take_over(const Release&);
   [[nodiscard]] std::string former_owner_of(std::string_view key);
   [[nodiscard]] bool is_in_use(std::string_view key);
-  [[nodiscard]] bool awaits_releases() const {
-    return awaited_ != 0;
-  }  // false: no key has a former_owner_of()
+  // false: no key has a former_owner_of().
+  [[nodiscard]] bool awaits_releases() const { return awaited_ != 0; }
 
   // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
 

@@ -235,7 +235,8 @@ store::Answer<void> ServerThreads::probe_reads() {
 
 // Waits for changes until `idle_until`, and fills the batch. Each batch begins with a different shard, so that no
 // shard starves when batches are full. Only writer 0 retries after a failure, so that few statements can hang.
-ServerThreads::Shares ServerThreads::take_batch(Batch& batch, bool is_last, Instant idle_until) {
+ServerThreads::Shares ServerThreads::take_batch(store::Store* store, Batch& batch, bool is_last,
+                                                Instant idle_until) {
   const std::lock_guard lock(next_writer_);
   const ServerStatus& status = service_.store.servers[id_];
   const auto is_failing = [&status] { return status.writes_fail_since.load() != never; };
@@ -244,7 +245,7 @@ ServerThreads::Shares ServerThreads::take_batch(Batch& batch, bool is_last, Inst
   ShardSet shards = stopping_ || is_failing()
                         ? all_shards
                         : service_.to_write[id_].take(std::min(status.retry_at.load(), idle_until));
-  if (shards != 0) service_.member_lease.await_before_write(id_, [&] { renew_if_late(batch.writer); });
+  if (shards != 0) service_.member_lease.await_before_write(id_, [&] { renew_if_late(store, batch.writer); });
   if (batch.writer != 0 && is_failing())
     service_.to_write[id_].add(std::exchange(shards, 0));
   else if (!is_last)
@@ -262,10 +263,11 @@ void ServerThreads::serve_writes() {
   };
   ServerStatus& status = service_.store.servers[id_];
   for (Instant idle_until{};;) {
-    if (const auto failure = renew_if_late(0)) write_failed(0, *failure);
+    store::Store* const opened = stores_[static_cast<std::size_t>(Role::writer)].get();
+    if (const auto failure = renew_if_late(opened, 0)) write_failed(0, *failure);
     const bool is_last = stopping_, is_failing = status.writes_fail_since.load() != never;
     Batch batch{.server = id_};
-    const Shares shares = take_batch(batch, is_last, idle_until);
+    const Shares shares = take_batch(opened, batch, is_last, idle_until);
     if (shares.empty() && is_last) return;
     if (shares.empty() && (batch.retries_locked || (!is_failing && Clock::now() < idle_until))) continue;
 
@@ -285,17 +287,16 @@ void ServerThreads::serve_writes() {
 }
 
 // A slow listing or sweep keeps the maintenance thread from the lease, without which no change is confirmed.
-// If it fails during a batch, the batch fails for want of the lease.
-std::optional<store::Failure> ServerThreads::renew_if_late(std::size_t writer) {
-  if (id_ != 0 || writer != 0 || is_checking_ || stopping_) return std::nullopt;
+// If it fails during a batch, the batch fails for want of the lease. `store` is the writer's own, or null.
+std::optional<store::Failure> ServerThreads::renew_if_late(store::Store* store, std::size_t writer) {
+  if (id_ != 0 || store == nullptr || is_checking_ || stopping_) return std::nullopt;
   if (Clock::now() - limits::member_watch < service_.member_lease.next_round()) return std::nullopt;
   ServerStatus& status = service_.store.servers[id_];
-  const auto& store = stores_[static_cast<std::size_t>(Role::writer)];
-  if (!store || status.writes_fail_since.load() != never) return std::nullopt;
-  status.writing_since[0] = Clock::now();  // changes wait for this as for a batch
+  if (status.writes_fail_since.load() != never) return std::nullopt;
+  status.writing_since[writer] = Clock::now();  // changes wait for this as for a batch
   auto failure = service_.member_lease.renew(*store);
   if (failure) service_.member_lease.on_store_down();  // neither of the two connections gets an answer
-  status.writing_since[0] = never;
+  status.writing_since[writer] = never;
   return failure;
 }
 
@@ -341,7 +342,7 @@ bool ServerThreads::write_while_crowded(store::Store& store, std::size_t writer)
     const bool is_last = stopping_;
     if (!is_last && !is_crowded()) return true;
     Batch batch{.server = id_, .writer = writer};
-    const Shares shares = take_batch(batch, is_last, Clock::now() + limits::store_check);
+    const Shares shares = take_batch(&store, batch, is_last, Clock::now() + limits::store_check);
     if (shares.empty() && is_last) return true;
     if (const auto outcome = shares.empty() ? store::Answer<void>() : write_batch(store, batch, shares);
         !outcome) {
@@ -367,7 +368,7 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch&
   service_.store.servers[id_].writing_since[batch.writer] =
       never;  // a wait for the lease is no failure of the store
   // The lease may have ended during the write. The tables then treat it as one whose reply was lost.
-  if (!service_.member_lease.await_confirmation(id_, [&] { renew_if_late(batch.writer); }))
+  if (!service_.member_lease.await_confirmation(id_, [&] { renew_if_late(&store, batch.writer); }))
     return store::Failure{"this member cannot renew its lease in ringside_members, so it confirms no change"};
   shared_.health.count_writes(batch.writes, *results, took);
 

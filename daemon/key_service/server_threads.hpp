@@ -29,10 +29,10 @@ class ServerThreads {
   // Opens all connections and checks the server. Optional; start() retries in the background.
   [[nodiscard]] store::Answer<void> open();
   void start();
-  void stop();  // the threads store pending changes, and end
-  void join();  // required after start() and stop()
+  void stop();         // the threads store pending changes, and end
+  void join();         // required after start() and stop()
+  void verify_rows();  // the cached rows of this server are read again
   // These two are for server 0, which has the lease of this member.
-  void verify_rows();      // the cached rows of this server are read again
   void wake_maintainer();  // MemberLease::next_round() has changed
   void resign();           // after join()
 
@@ -71,10 +71,10 @@ class ServerThreads {
   void serve_writes();
   void serve_as_further_writer(std::size_t writer);
   [[nodiscard]] bool write_while_crowded(store::Store&, std::size_t writer);
-  std::optional<store::Failure> renew_if_late(std::size_t writer);
+  std::optional<store::Failure> renew_if_late(store::Store*, std::size_t writer);
   void note_crowd(Duration took);
   [[nodiscard]] bool is_crowded() const;
-  [[nodiscard]] Shares take_batch(Batch&, bool is_last, Instant idle_until);
+  [[nodiscard]] Shares take_batch(store::Store*, Batch&, bool is_last, Instant idle_until);
   void write_failed(std::size_t writer, const store::Failure&);
   [[nodiscard]] store::Answer<void> write_batch(store::Store&, const Batch&, const Shares&);
   [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
@@ -94,8 +94,7 @@ class ServerThreads {
   std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
   std::atomic<bool> stopping_ = false;
   std::atomic<std::size_t> listings_ = 0;  // queries of list_responses() that are queued or running
-  std::atomic<bool> is_checking_ =
-      false;  // the maintenance thread checks the server, or its check has failed
+  std::atomic<bool> is_checking_ = false;  // the check of the server runs, or has failed
   std::atomic<bool> must_verify_ = false;  // the reader has yet to handle verify_rows()
 
   // --- of the writers

@@ -30,6 +30,7 @@ inline constexpr std::string_view still_held_endpoint = "/still-held";
 enum class Announced : char {
   known = 'y',    // the owner has recorded the holder
   taken = 't',    // another member holds the key
+  in_use = 'u',   // the holder begins to await the owner's release, and repeats the announcement
   full = 'f',     // the owner has reached limits::placed_keys
   unknown = '?',  // the owner has not answered in time
 };

@@ -40,6 +40,11 @@ ReleaseAnswer Releases::answer_to(const std::string& owner) const {
   return answer;
 }
 
+bool Releases::is_in_use(const std::string& owner, const std::string& key) const {
+  const auto at = owners_.find(owner);
+  return at != owners_.end() && at->second.in_use.contains(key);
+}
+
 bool Releases::has_keys_in_use() const {
   return std::ranges::any_of(owners_, [](const auto& each) { return !each.second.in_use.empty(); });
 }

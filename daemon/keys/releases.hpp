@@ -22,6 +22,7 @@ class Releases {
   void forget_owners(const std::function<bool(const std::string& owner)>& is_gone);
 
   [[nodiscard]] ReleaseAnswer answer_to(const std::string& owner) const;
+  [[nodiscard]] bool is_in_use(const std::string& owner, const std::string& key) const;  // as reported to it
   [[nodiscard]] bool has_keys_in_use() const;
 
  private:

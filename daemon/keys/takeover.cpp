@@ -181,6 +181,18 @@ void Takeover::on_releases(Instant now, const Call& call, std::optional<ReleaseA
   on_time(now);
 }
 
+// A question for releases in flight is dropped, because its answer could be older than this news.
+void Takeover::on_in_use(Instant now, const std::string& owner, const std::string& key) {
+  if (!cluster_.peers.contains(owner)) return;
+  Member& member = members_[owner];
+  if (member.is_overdue) return;
+  if (!member.is_asked()) member.silent_since = now;
+  if (member.report != Member::Report::wanted) member.call = 0;
+  std::erase(member.received, key);
+  if (member.keys.insert(key).second) actions_.emplace_back(Await{key, owner});
+  on_time(now);
+}
+
 // After a split two members may use a key.
 void Takeover::release(Member& member, Release released) {
   if (member.keys.erase(released.key) == 0) return;

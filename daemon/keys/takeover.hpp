@@ -76,6 +76,8 @@ class Takeover {
   // nullopt: the question has failed.
   void on_report(Instant now, const Call&, std::optional<HeldAnswer>);
   void on_releases(Instant now, const Call&, std::optional<ReleaseAnswer>);
+  // This node has learned a key that its owner still uses (Announced::in_use).
+  void on_in_use(Instant now, const std::string& owner, const std::string& key);
   void on_time(Instant now);  // call at next_deadline()
 
   // --- results. Carry out the actions before requests see a new awaited().

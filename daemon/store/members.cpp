@@ -5,15 +5,15 @@ namespace ringside::store {
 
 // A statement that was abandoned may still run, so none may lower `beat`.
 Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool inserts) {
-  static const std::string
-      change =
-          R"( SET cluster = $1, name = $2, address = $3, role = $4, ring = $5, settled = $6, doubts = $7, beat = $8
-                   WHERE ringside_members.id = $9 AND ringside_members.beat < $8
-                   RETURNING (SELECT doubts FROM ringside_members AS other WHERE other.doubts > 0 AND other.id <> $9 LIMIT 1))",
-      update = "UPDATE ringside_members" + change,
-      insert = R"(INSERT INTO ringside_members (cluster, name, address, role, ring, settled, doubts, beat, id)
-                  VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (id) DO UPDATE)" +
-               change;
+  static const std::string change = R"(
+      SET cluster = $1, name = $2, address = $3, role = $4, ring = $5, settled = $6, doubts = $7, beat = $8
+      WHERE ringside_members.id = $9 AND ringside_members.beat < $8
+      RETURNING (SELECT doubts FROM ringside_members AS other WHERE other.doubts > 0 AND other.id <> $9 LIMIT 1))";
+  static const std::string update = "UPDATE ringside_members" + change;
+  static const std::string insert =
+      R"(INSERT INTO ringside_members (cluster, name, address, role, ring, settled, doubts, beat, id)
+         VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (id) DO UPDATE)" +
+      change;
   auto renewal = keys::Renewal::removed;
   auto done =
       modify_row(inserts ? insert : update,
@@ -30,11 +30,9 @@ Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool ins
 
 // A wait for a lock would keep this member from its own lease.
 Answer<void> SqlStore::remove_member(const keys::Presence& row) {
-  return modify_row(
-      "DELETE FROM ringside_members WHERE id IN (SELECT id FROM ringside_members WHERE id = $1 AND beat = "
-      "$2" +
-          skip_locked() + ") RETURNING beat",
-      {row.id, row.beat}, [](const ResultRow&) {});
+  const std::string found = "SELECT id FROM ringside_members WHERE id = $1 AND beat = $2" + skip_locked();
+  return modify_row("DELETE FROM ringside_members WHERE id IN (" + found + ") RETURNING beat",
+                    {row.id, row.beat}, [](const ResultRow&) {});
 }
 
 Answer<std::vector<keys::Presence>> SqlStore::members() {

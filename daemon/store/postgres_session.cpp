@@ -117,7 +117,7 @@ Answer<void> PgSession::connect(bool retries_direct) {
 Answer<void> PgSession::open(Link& link, Check check) {
   PgConnection& connection = link.connection;
   if (!connection.is_open()) {
-    link.is_checked = false;
+    link.is_checked = link.has_use_lock = false;
     if (!connection.connect()) return connection.failure();
   }
   if (link.is_checked) return {};
@@ -248,23 +248,31 @@ Answer<Status> PgSession::status() {
                "pg_relation_filenode('ringside_state'))";
   if (!worker_)
     sql += R"(, to_regclass('pg_dist_local_group'), id, format, app, generation,
-      (SELECT 1 FROM pg_index WHERE indexrelid = to_regclass('ringside_answers_key') AND indisvalid) FROM ringside_store)";
+      (SELECT 1 FROM pg_index WHERE indexrelid = to_regclass('ringside_answers_key') AND indisvalid))";
+  sql += connection().is_cockroach() ? ", NULL" : ", NULLIF(pg_is_in_recovery(), false)";
+  if (!worker_) sql += " FROM ringside_store";
+  const bool only_reads = database_->options.prepares == Options::Prepares::nothing;
   // A pool would pass a session's lock on to others. There a copy sees the member only by this wait.
-  const bool shows_use = !worker_ && connection().has_advisory_locks() &&
-                         database_->options.prepares != Options::Prepares::nothing;
+  const bool shows_use =
+      !worker_ && !direct_.has_use_lock && connection().has_advisory_locks() && !only_reads;
   const std::string lock = std::string(connection().is_pooled() ? "SELECT pg_advisory_xact_lock_shared("
                                                                 : "SELECT pg_advisory_lock_shared(") +
                            use_lock + ")";
 
   Status status{.asked = Clock::now()};
-  const auto results = run([&](PgConnection& to) {
-    if (shows_use) to.send_prepared(lock);
-    to.send_prepared(sql);
-  });
+  // Each member does this once a second, so it goes without the statement that run() adds.
+  if (shows_use) connection().send_prepared(lock);
+  connection().send_prepared(sql);
+  const auto results = connection().results();
   status.answered = Clock::now();
   const bool lacks_parts = connection().sqlstate() == "42P01" || connection().sqlstate() == "42703";
   if (!results && (!lacks_parts || !connection().is_open())) return connection().failure();
   const PgRows* const row = results && (*results)[shows_use].size() > 0 ? &(*results)[shows_use] : nullptr;
+  if (results && shows_use) direct_.has_use_lock = !connection().is_pooled();
+  if (row != nullptr && !only_reads && !row->is_null(0, row->width() - 1)) {
+    connection().refuse_standby();
+    return connection().failure();
+  }
   if (row == nullptr || (!worker_ && (row->text(0, 3) != identity().id || row->number(0, 6) == unfinished))) {
     connection().endpoint().next_generation();  // makes all sessions check the tables again
     auto there = connect();

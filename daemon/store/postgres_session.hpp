@@ -95,6 +95,7 @@ class PgSession {
   struct Link {
     PgConnection connection;
     bool is_checked = false;  // the server has the right store
+    bool has_use_lock = false;
   };
   using Check = Answer<void> (PgSession::*)(PgConnection&);
 

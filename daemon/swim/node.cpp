@@ -74,7 +74,10 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
     take_vouched(now, changes, how, sender, out);
   }
   heal_clock_.set_lonely(now.steady, members_.faulty_count() > members_.living_count());
-  if (members_.pingable_count() == 0) isolated_since_ = never;
+  if (members_.pingable_count() == 0) {
+    isolated_since_ = never;
+    forget_failed_calls(now, out);
+  }
   note_refused(applied.refused, out);
   if (how == Learned::by_gossip) take_confirmations(changes);
   if (applied.ring_changed) out.notices.emplace_back(RingInputChanged{});
@@ -257,8 +260,12 @@ Instant Node::next_deadline() const {
 void Node::on_request(Now now, ReplyId id, const ringpop::Request& request, Outbox& out) {
   detect_pause(now, out);
   heard_at_ = now.steady;
-  if (std::visit([this](const auto& body) { return members_.pingable(body.source); }, request))
+  const std::string source = std::visit([](const auto& body) { return body.source; }, request);
+  if (members_.pingable(source)) {
     isolated_since_ = never;
+    if (own_.calls.pings_back(now.steady))
+      send_ping(now, {&Node::on_ping_back}, source, config_.ping_timeout, out);
+  }
   std::visit([&](const auto& body) { serve(now, id, body, out); }, request);
 }
 
@@ -266,7 +273,12 @@ void Node::on_response(Now now, CallId id, Result<ringpop::Response> answer, Out
   detect_pause(now, out);
   auto item = calls_.extract(id);
   if (item.empty()) return;  // a late or second answer
-  if (answer) heard_at_ = now.steady;
+  if (answer) {
+    heard_at_ = now.steady;
+    forget_failed_calls(now, out);
+  } else if (config_.verify_newcomers) {
+    own_.calls.on_failure(now.steady);
+  }
   const Call& call = item.mapped();
   if (answer && members_.pingable(call.to)) isolated_since_ = never;
   (this->*call.on_answer)(now, call, answer, out);

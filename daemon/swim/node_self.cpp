@@ -1,6 +1,6 @@
 // This node's row in the member list. Only this node changes it, always with a higher incarnation (SWIM
 // section 4.2, spec C.4). The node is in the ring unless it has left, its app is down, it is damped
-// (damping.hpp), no member can connect to it (own_reach.hpp), or another member uses its name.
+// (damping.hpp), connections to it or from it fail (own_reach.hpp, own_calls.hpp), or another member uses its name.
 #include <algorithm>
 #include <tuple>
 
@@ -55,7 +55,7 @@ Member Node::first_self(const Config& config, Now now) {
 ringpop::Labels Node::labels_in(ringpop::Status status) const {
   if (status != ringpop::Status::leave || own_.left || own_.yielded)
     return own_labels(config_, nullptr, own_.gone);
-  if (own_.reach.unreachable()) return own_labels(config_, is_unreachable);
+  if (own_.reach.unreachable() || cannot_call()) return own_labels(config_, is_unreachable);
   return own_labels(config_, own_.app == App::ready && own_.damped ? is_damped : reason_of(own_.app));
 }
 
@@ -73,7 +73,7 @@ void Node::set_self(Now now, ringpop::Status status, std::int64_t above, Outbox&
 
 void Node::update_self(Now now, Outbox& out) {
   const bool out_of_ring =
-      own_.left || own_.yielded || own_.damped || is_kept_out() || own_.app != App::ready;
+      own_.left || own_.yielded || own_.damped || is_kept_out() || cannot_call() || own_.app != App::ready;
   const auto status = out_of_ring ? ringpop::Status::leave : ringpop::Status::alive;
   if (me().status == status && me().labels == labels_in(status)) return;
   const bool was_in_ring = reachable(me().status);
@@ -142,6 +142,17 @@ void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox
   const bool is_reachable = *verdict == OwnReach::Verdict::reachable;
   out.notices.emplace_back(OwnAddressJudged{self(), is_reachable, call.to, says == HelperSays::refused});
   if (ready_) update_self(now, out);
+}
+
+void Node::on_ping_back(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  take_pong(now, call, answer, out);
+  if (answer || pauses_.paused_since(call.sent)) return;
+  own_.calls.on_failed_ping_back(call.to);
+  if (cannot_call()) update_self(now, out);
+}
+
+void Node::forget_failed_calls(Now now, Outbox& out) {
+  if (std::exchange(own_.calls, {}).are_blocked()) update_self(now, out);
 }
 
 // The last member stays in the ring even if nobody can connect to it: an empty ring serves no request.

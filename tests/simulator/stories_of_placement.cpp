@@ -44,9 +44,15 @@ void Clients::stay(const std::string& key) {
   use_session(key, "/stay/", "", now());
 }
 
-// A request for an id that the app has not made yet must leave nothing behind.
+// A request for an id that the app has not made yet must leave nothing behind. A message may also come before the
+// response that names the id.
 void Clients::learn(const std::string& key) {
-  if (rng_.chance(1, 3)) expect_unknown(key);
+  if (rng_.chance(1, 3)) {
+    expect_unknown(key);
+  } else if (sometimes(Work::messages, 2)) {
+    send(history_.add({Operation::Kind::message, key, {between(rng_, 0s, 2s)}}));
+    sleep(between(rng_, 0s, 100ms));
+  }
   const Call& made = call({key}, {"POST", "/learn/new/" + key});
   if (made.response.is_success()) use_session(key, "/learn/keys/", made.response.body, made.span.begin);
 }

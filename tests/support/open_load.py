@@ -7,8 +7,10 @@ tests/support/ledger.py and tests/support/counts.py.
 """
 import asyncio
 import collections
+import concurrent.futures
 import json
 import select
+import socket
 import threading
 import time
 from urllib.parse import quote
@@ -17,6 +19,7 @@ KEYS = [f"user:{i}" for i in range(200)]
 ASK_EVERY = 0.1
 IN_FLIGHT = 2000  # further requests wait, which shows in their latency
 TIMEOUT = 15
+MOST_HOSTS = 32  # that are checked at once
 
 
 def is_open(writer):
@@ -26,6 +29,18 @@ def is_open(writer):
     poll = select.poll()
     poll.register(writer.get_extra_info("socket"), select.POLLRDHUP)
     return not poll.poll(0)
+
+
+def readiness(port):
+    """The status of /v1/readyz; 0: the connection has failed; None: no answer within a second."""
+    try:
+        with socket.create_connection(("127.0.0.1", port), timeout=1) as connection, connection.makefile("rb") as response:
+            connection.sendall(b"GET /v1/readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+            return int(response.readline().split()[1])
+    except TimeoutError:
+        return None
+    except (OSError, IndexError):
+        return 0
 
 
 class OpenLoad:
@@ -90,33 +105,17 @@ class OpenLoad:
             self._not_ready(name)
 
     async def _ask(self):
-        async def one(name, port):
-            """Returns False if the check has timed out."""
-            status = 0
-            try:
-                async with asyncio.timeout(1):
-                    reader, writer = await asyncio.open_connection("127.0.0.1", port)
-                    writer.write(b"GET /v1/readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
-                    status = int((await reader.readline()).split()[1])
-                    writer.close()
-            except TimeoutError:
-                return False
-            except (OSError, IndexError):
-                pass
-            if status == 204 and self.hosts.get(name) == port:
-                self.ready[name] = port
-            else:
-                self._not_ready(name)
-            return True
-
-        while True:
-            hosts = dict(self.hosts)
-            in_time = await asyncio.gather(*(one(name, port) for name, port in hosts.items()))
-            silent = {name for name, answered in zip(hosts, in_time) if not answered}
-            if self.ready.keys() - silent:  # if all are silent, it is this loop that is late on a busy machine
-                for name in silent:
-                    self._not_ready(name)
-            await asyncio.sleep(ASK_EVERY)
+        # The checks run in threads. On a busy machine this loop is seconds late, and its timeouts would blame the hosts.
+        with concurrent.futures.ThreadPoolExecutor(MOST_HOSTS) as threads:
+            while True:
+                hosts = dict(self.hosts)
+                statuses = await asyncio.gather(*(self.loop.run_in_executor(threads, readiness, port) for port in hosts.values()))
+                for (name, port), status in zip(hosts.items(), statuses):
+                    if status == 204 and self.hosts.get(name) == port:
+                        self.ready[name] = port
+                    elif status is not None or 204 in statuses:  # if all are silent, the whole machine has paused
+                        self._not_ready(name)
+                await asyncio.sleep(ASK_EVERY)
 
     async def _connection(self):
         """To the next ready host. One that refuses or closes is passed over: nothing was sent to it."""

@@ -104,7 +104,11 @@ bool AppHealth::on_time(Now now, const AppSigns& signs) {
 
 bool AppHealth::end_grace(Now now) {
   if (app_.state != AppState::restarting || now.steady < grace_ends_) return false;
-  enter(AppState::down, now, app_.reason);
+  // The other apps may have left the ring during the grace time, for the same reason.
+  if (signs_.has_all_turns && probe_.late && app_.is_silent && !refuses_ && may_be_working())
+    enter(AppState::up, now, "");
+  else
+    enter(AppState::down, now, app_.reason);
   return true;
 }
 
@@ -123,12 +127,17 @@ bool AppHealth::on_late(Now now) {
   return news;
 }
 
+// The app has taken a request, and none has timed out since its last answer.
+bool AppHealth::may_be_working() const {
+  return signs_.open > 0 && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
+}
+
 bool AppHealth::is_well_though_late() const {
   if (app_.state != AppState::up) return false;
   if (!has_health_path() && !asked_ && heard_at_ > probe_.began) return true;
   const int slots = settings_.max_concurrency;
-  const bool is_full = serves_several_ ? slots > 0 && signs_.slots >= slots : signs_.open > 0;
-  return is_full && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
+  const bool is_full = !serves_several_ || (slots > 0 && signs_.slots >= slots);
+  return (is_full || signs_.has_all_turns) && may_be_working();
 }
 
 void AppHealth::notice(Now now, const AppSigns& signs) {

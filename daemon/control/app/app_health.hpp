@@ -12,10 +12,11 @@
 //
 // An app may accept connections but never respond: it is stopped, deadlocked or out of threads. So it must
 // respond periodically, to a request or else to a probe. A late probe keeps waiting and counts as one more
-// failure every interval. Two kinds of apps are healthy despite a late probe (decisions/0056):
+// failure every interval. Three kinds of apps are healthy despite a late probe (decisions/0056):
 //
 //   - an app that responds to other requests meanwhile, unless the probe asks for app.health.path
 //   - an app that is known to be full: it has app.max_concurrency requests, or one and serves one connection at a time
+//   - an app that may be full of long turns, if no other member could take its keys
 #pragma once
 
 #include <optional>
@@ -55,6 +56,7 @@ struct AppSigns {
   std::int64_t open = 0;       // requests in flight at the app
   bool untaken = false;        // the app has not yet read any of the `open` requests from its sockets
   std::int64_t slots = 0;      // those of app.max_concurrency that are in use
+  bool has_all_turns = false;  // keys have turns, and this node is alone in the ring
 };
 
 class AppHealth {
@@ -91,6 +93,7 @@ class AppHealth {
   void enter(api::AppState, Now, std::string why);
   void notice(Now, const AppSigns&);
   [[nodiscard]] ProbeKind next_kind(Now) const;
+  [[nodiscard]] bool may_be_working() const;
   [[nodiscard]] bool is_well_though_late() const;
   [[nodiscard]] bool on_failure(Now, std::string why);
   [[nodiscard]] bool on_late(Now);

@@ -196,7 +196,7 @@ void AppWatch::advance() {
 }
 
 AppSigns AppWatch::signs() const {
-  AppSigns all;
+  AppSigns all{.has_all_turns = has_all_turns_};
   all.heard = metrics_.sum(&obs::WorkerMetrics::app_reads);
   all.timeouts = metrics_.sum(&obs::WorkerMetrics::app_timeouts);
   all.open = metrics_.sum(&obs::WorkerMetrics::app_open);

@@ -85,7 +85,7 @@ class AffinityStage final : public Stage {
                                             (stay_.may_name_stay() && context_.routes.back().learns())),
         .by_holder = stay_.matters() ? stay_.use() : std::nullopt,
         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
-        .is_of_handler =
+        .is_awaited_by_drain =
             metadata.of_state ||
             ((!metadata.callers.empty() || (request_.from_member && context_.view->has_turns)) && app_is_up),
         .has_only_waited = forwarding_.routing().has_waited() && !was_sent_ && !request_.from_member,

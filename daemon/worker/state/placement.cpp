@@ -36,7 +36,7 @@ keys::Member serving(const api::View& view, const keys::Holder& holder) {
 bool stands_in(const api::View& view, const PlaceWish& wish) {
   if (!wish.may_stand_in || view.drain.state == api::DrainState::none) return false;
   const bool awaits_app = api::awaits_app(view.drain);
-  if (awaits_app && wish.is_of_handler) return true;
+  if (awaits_app && wish.is_awaited_by_drain) return true;
   // This node has reported to the others, so one of them may stand in now.
   if (!awaits_app && !wish.has_only_waited && wish.is_exclusive && view.has_turns &&
       std::ranges::any_of(view.members, api::may_use_keys))

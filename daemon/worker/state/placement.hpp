@@ -15,7 +15,7 @@ struct PlaceWish {
   std::optional<keys::StayUse> by_holder{};  // how the request uses a stay; nullopt: holders are ignored
   bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
   // The request may come from a handler, which a drain awaits, or from a member for which this node stands in.
-  bool is_of_handler = false;
+  bool is_awaited_by_drain = false;
   bool has_only_waited = false;  // it has entered here, and has waited for an owner since
   Instant started{};             // when the request came to this node
   std::string_view offered{};    // as in keys::Knowledge

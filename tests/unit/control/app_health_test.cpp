@@ -400,6 +400,21 @@ TEST_CASE("a concurrent app is busy, not down, while it has app.max_concurrency 
   CHECK(w.health.app().is_silent);
 }
 
+TEST_CASE("the app of the last owner is busy, not down, until one of its turns times out") {
+  Watched w;
+  w.probe(beside);
+  w.signs.open = 2;
+  w.signs.has_all_turns = true;
+  CHECK(silence_until_down(w) >= 10min);
+  SECTION("a turn times out") {
+    ++w.signs.timeouts;
+  }
+  SECTION("another member enters the ring") {
+    w.signs.has_all_turns = false;
+  }
+  CHECK(silence_until_down(w) <= 10s);
+}
+
 TEST_CASE("a single-connection app that accepts none of its open requests is down within 10 s") {
   Watched w;
   w.probe(passed);

@@ -85,6 +85,17 @@ TEST_CASE("a new owner asks only the former one, and takes each key with its rel
   CHECK(a.core.next_deadline() == never);
 }
 
+TEST_CASE("a holder awaits a learned key that its owner uses, and an older answer does not release it") {
+  Owner a("abc");
+  a.core.on_in_use(a.now += 1min, "b", "x");
+  CHECK(a.actions() == "x at b, watch b");
+  const Takeover::Call older = a.calls.at("b");
+  a.core.on_in_use(a.now, "b", "y");
+  a.core.on_releases(a.now, older, {{{{"x"}}, false}});
+  CHECK(a.actions() == "y at b, watch b");
+  CHECK(a.release("b", {{{{"x"}, {"y"}}, false}}) == "take x, take y, watch b");
+}
+
 TEST_CASE("a report that fails, is late or has another layout counts for nothing") {
   Owner a("abc");
   a.change("ac");

@@ -287,6 +287,29 @@ TEST_CASE("a new member behind a broken link owns keys if two others reach it") 
   CHECK(bench.owns_keys(newcomer) == !has_one_helper);
 }
 
+TEST_CASE("a member that cannot connect to two of its callers leaves the ring until a call works") {
+  const int callers = GENERATE(0, 1, 2);
+  Among bench;
+  const auto fail_all = [&bench] {
+    for (std::vector<Send> sends = bench.out.sends; !sends.empty(); sends.erase(sends.begin())) {
+      bench.fail(sends.front(), Errc::timed_out);
+      sends.insert(sends.end(), bench.out.sends.begin(), bench.out.sends.end());
+    }
+  };
+  for (const Instant began = bench.now.steady; bench.now.steady < began + 14s;) {
+    bench.tick();
+    fail_all();
+    if (callers == 0) continue;
+    const std::string caller = callers == 2 && bench.now.steady > began + 7s ? "10.0.0.3:7601" : other;
+    bench.ask(ringpop::Ping{"ringside", caller, 1, bench.node.checksum(), {}});
+    fail_all();
+  }
+  CHECK(bench.node.cannot_call() == (callers == 2));
+  CHECK(bench.in_ring().size() == (callers == 2 ? 2 : 3));
+  for (int i = 0; i < 5; ++i) bench.step([](const std::string&) { return false; });
+  CHECK(bench.in_ring().size() == 3);
+}
+
 TEST_CASE("a draining member behind a broken link is not silent while others reach it") {
   const bool is_dead = GENERATE(true, false);
   Config config = verifying();
