@@ -83,6 +83,9 @@ class Rolling(ClusterTest):
     def restart(self, hosts, load):
         for host in hosts:
             self.redeploy(host)
+            # As in any rollout, the next host goes only when the balancer uses this one again.
+            checks = load.checks
+            wait_until(lambda: load.checks > checks + 1 and host.name in load.ready, 60, "the balancer has it back", self.daemons())
             self.go_on(load)
 
     def test_from_three_members_to_six_and_back_loses_and_repeats_nothing(self):

@@ -51,6 +51,7 @@ class OpenLoad:
         self.ready = collections.OrderedDict()
         self.pools = collections.defaultdict(list)
         self.sent = self.ended = self.failed = 0
+        self.checks = 0  # completed rounds of /v1/readyz
         self.stopping = False
         self.loop = asyncio.new_event_loop()
         self.thread = threading.Thread(target=self._main, daemon=True)
@@ -115,6 +116,7 @@ class OpenLoad:
                         self.ready[name] = port
                     elif status is not None or 204 in statuses:  # if all are silent, the whole machine has paused
                         self._not_ready(name)
+                self.checks += 1
                 await asyncio.sleep(ASK_EVERY)
 
     async def _connection(self):
