@@ -3,19 +3,12 @@
 #include <algorithm>
 #include <iterator>
 #include <numeric>
+#include <random>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::keys {
-namespace {
-
-// Each refused login costs a full server a process.
-Duration pause_after(const store::Failure& failure) {
-  return failure.lacks_connections ? Duration(limits::store_check) : limits::store_pause;
-}
-
-}  // namespace
 
 // Records which part of a batch each shard has added, so that each shard gets the results of its own part.
 class ServerThreads::Shares {
@@ -58,6 +51,11 @@ class ServerThreads::Shares {
 
 store::Answer<store::Store*> ServerThreads::store_of(Role role) {
   auto& store = stores_[static_cast<std::size_t>(role)];
+  if (lacks_connections()) {
+    store.reset();
+    const std::lock_guard lock(mutex_);
+    return shortage_;
+  }
   if (store) return store.get();
   auto opened = shared_.connector(id_);
   if (!opened) return std::move(opened).error();
@@ -88,6 +86,23 @@ store::Answer<store::Status> ServerThreads::ask_status(Role role) {
 void ServerThreads::works(Role role) {
   const auto& store = stores_[static_cast<std::size_t>(role)];
   shared_.health.works(id_, role, store ? store->id() : std::string());
+}
+
+// Returns when a thread tries again. A member that lacks a connection owns no keys, so all its threads leave theirs to
+// other members, and try again at the same random time. Each refused login costs a full server a process.
+Duration ServerThreads::pause_after(Role role, const store::Failure& failure) {
+  if (!failure.lacks_connections) return limits::store_pause;
+  if (id_ != 0) return limits::store_check;
+  stores_[static_cast<std::size_t>(role)].reset();
+  if (std::unique_lock lock(mutex_); !lacks_connections()) {
+    shortage_ = failure;
+    connect_at_ = Clock::now() + limits::store_check + Millis(std::random_device()() % 500);
+    lock.unlock();
+    service_.to_read[id_].add(all_shards);
+    service_.to_write[id_].add(all_shards);
+    wake_maintainer();
+  }
+  return connect_at_.load() - Clock::now();
 }
 
 // All connections are opened now: a member that lacks one must not become ready, and if a file were deleted, a
@@ -152,7 +167,7 @@ void ServerThreads::serve_reads() {
     const ShardSet shards = read_failed ? 0 : service_.to_read[id_].take(idle_until);
     if (stopping_) return;
     const bool must_verify = must_verify_.exchange(false);
-    auto outcome = shards != 0 ? read_rows(shards) : while_used(Role::reader, [&] {
+    auto outcome = shards != 0 && !lacks_connections() ? read_rows(shards) : while_used(Role::reader, [&] {
       return read_failed ? probe_reads() : connect_reader();
     });
     if (outcome) outcome = read_responses(shards);
@@ -168,7 +183,7 @@ void ServerThreads::serve_reads() {
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
     }
     if (must_verify) service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
-    if (!outcome && stops_within(pause_after(outcome.error()))) return;
+    if (!outcome && stops_within(pause_after(Role::reader, outcome.error()))) return;
   }
 }
 
@@ -269,7 +284,8 @@ void ServerThreads::serve_writes() {
     Batch batch{.server = id_};
     const Shares shares = take_batch(opened, batch, is_last, idle_until);
     if (shares.empty() && is_last) return;
-    if (shares.empty() && (batch.retries_locked || (!is_failing && Clock::now() < idle_until))) continue;
+    const bool checks = is_failing || lacks_connections() || Clock::now() >= idle_until;
+    if (shares.empty() && (batch.retries_locked || !checks)) continue;
 
     const auto outcome =
         shares.empty()
@@ -282,7 +298,7 @@ void ServerThreads::serve_writes() {
     }
     if (outcome) continue;
     write_failed(0, outcome.error());
-    if (stops_within(pause_after(outcome.error()))) return;
+    if (stops_within(pause_after(Role::writer, outcome.error()))) return;
   }
 }
 
@@ -468,7 +484,8 @@ void ServerThreads::maintain() {
       return checked ? clean() : checked;
     });
     has_failed = !outcome;
-    due = Clock::now() + (outcome ? Duration(limits::store_check) : pause_after(outcome.error()));
+    due = Clock::now() +
+          (outcome ? Duration(limits::store_check) : pause_after(Role::maintainer, outcome.error()));
     if (outcome) {
       if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
       works(Role::maintainer);

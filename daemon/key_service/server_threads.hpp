@@ -62,6 +62,8 @@ class ServerThreads {
   [[nodiscard]] store::Answer<void> while_used(Role, const std::function<store::Answer<void>()>& check);
   [[nodiscard]] store::Answer<store::Status> ask_status(Role);  // sets ServerStatus::is_down
   void works(Role);
+  [[nodiscard]] bool lacks_connections() const { return Clock::now() < connect_at_.load(); }
+  [[nodiscard]] Duration pause_after(Role, const store::Failure&);
 
   void serve_reads();
   [[nodiscard]] store::Answer<void> connect_reader();
@@ -93,9 +95,10 @@ class ServerThreads {
   const ServerId id_;
   std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
   std::atomic<bool> stopping_ = false;
-  std::atomic<std::size_t> listings_ = 0;  // queries of list_responses() that are queued or running
-  std::atomic<bool> is_checking_ = false;  // the check of the server runs, or has failed
-  std::atomic<bool> must_verify_ = false;  // the reader has yet to handle verify_rows()
+  std::atomic<std::size_t> listings_ = 0;        // queries of list_responses() that are queued or running
+  std::atomic<bool> is_checking_ = false;        // the check of the server runs, or has failed
+  std::atomic<bool> must_verify_ = false;        // the reader has yet to handle verify_rows()
+  std::atomic<Instant> connect_at_ = Instant();  // no thread has a connection before this time
 
   // --- of the writers
   std::mutex next_writer_;  // locked by the writer that begins the next transaction, and guards the next two
@@ -115,6 +118,7 @@ class ServerThreads {
   std::mutex mutex_;
   std::condition_variable has_queries_, has_stopped_, has_crowd_;
   std::deque<Query> queries_;
+  store::Failure shortage_;  // the reason for connect_at_
 
   std::vector<std::thread> threads_;
   std::vector<std::thread> further_writers_;  // guarded by mutex_ until stop()

@@ -18,7 +18,6 @@
 
 namespace ringside::store {
 
-inline constexpr auto sweep_every = std::chrono::minutes(10);
 inline constexpr std::string_view not_erased = "the database has skipped the erasure of a response";
 inline constexpr std::string_view rejection_remedy =
     "check the key and its value against the constraints, triggers and indexes of ringside_state and "
@@ -38,6 +37,11 @@ struct Bytes {
   std::string_view view{};  // a null data pointer stands for SQL NULL
 };
 using Parameter = std::variant<std::int64_t, std::string_view, Bytes>;
+
+struct SqlCall {
+  const std::string& sql;
+  std::vector<Parameter> parameters;
+};
 
 // One row of a statement's result. It is valid only during the call that receives it.
 class ResultRow {
@@ -99,11 +103,7 @@ class StreamWrites {
  public:
   explicit StreamWrites(const keys::Write&);
 
-  struct Call {
-    const std::string& sql;
-    std::vector<Parameter> parameters;
-  };
-  std::vector<Call> statements;
+  std::vector<SqlCall> statements;
 
  private:
   void add(const std::string& sql, std::string name, std::initializer_list<Parameter> more);
@@ -114,9 +114,21 @@ class StreamWrites {
   std::deque<std::string> texts_;
 };
 
+struct ExpiredStream {
+  std::string key, name;  // as they are stored
+  std::int64_t slice, id;
+  std::int64_t end;  // no chunk reaches beyond this offset
+};
+
 // The operations that are the same in both engines.
 class SqlStore : public Store {
  public:
+  using Shard = std::vector<std::int64_t>;  // its slices
+  // The statement is `head`, WHERE, the engine's condition for a shard in $1, and `rest`.
+  struct ShardSql {
+    std::string head, rest;
+  };
+
   // A database does not report which locked or rejected row made a statement fail. So write() splits a failed
   // batch in halves and retries each half, until the failing row is alone.
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
@@ -141,9 +153,6 @@ class SqlStore : public Store {
   // Reads the outboxes and the streams of rows that whole_row_of() has marked. They are never older than their row;
   // if they are newer, the row's next write is refused.
   Answer<std::vector<keys::Row>> add_parts(std::span<const std::string_view> keys, std::vector<keys::Row>);
-  // Deletes some of the streams that `find` selects, by a condition that it appends to the SQL. Returns whether
-  // there may be more.
-  Answer<bool> sweep_streams(const std::function<Answer<void>(const std::string& sql, const OnRow&)>& find);
 
  private:
   // Appends the condition for these keys to `sql`, and runs it.
@@ -165,9 +174,19 @@ class SqlStore : public Store {
   virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
   // Runs a query. In `sql` $1, $2, ... must first appear in ascending order, since SQLite numbers them by first use.
   virtual Answer<void> select(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
-  virtual Answer<void> modify(const std::string& sql, std::initializer_list<Parameter>) = 0;  // likewise
+  virtual Answer<void> modify(std::span<const SqlCall>) = 0;  // likewise, in one transaction
   // Likewise, for a row of ringside_members. `sql` ends with a RETURNING clause. No other statement is sent.
   virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
+
+  friend class Sweep;
+  // $2 is `from`, and $3 is `before`. Locked rows are left out.
+  virtual Answer<void> select_page(const Shard&, const ShardSql&, WallTime from, WallTime before,
+                                   const OnRow&) = 0;
+  // $2 is `before`. `rest` ends with the name of the column that has the ids.
+  virtual Answer<void> modify_each(const Shard&, const ShardSql&, WallTime before,
+                                   const std::vector<std::string>& ids) = 0;
+  // Returns false if the streams have too many bytes for one call.
+  Answer<bool> delete_streams(std::span<const ExpiredStream>);
 };
 
 // Returns the path in Options::where; nullopt: the store is no file.

@@ -18,6 +18,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/store/postgres_rows.hpp"
 #include "daemon/store/postgres_session.hpp"
+#include "daemon/store/sweep.hpp"
 
 namespace ringside::store {
 namespace {
@@ -26,11 +27,21 @@ using keys::Obstacle;
 using keys::Row;
 using keys::Written;
 
-constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
-constexpr int swept_at_once = 1000;         // rows per DELETE; more would delay reads and writes
-constexpr int most_tries = 10;              // attempts of a transaction that conflicts with another one
+constexpr std::size_t rows_at_once = 1000;   // most rows per INSERT; PostgreSQL allows 65,535 parameters
+constexpr std::size_t swept_at_once = 1000;  // rows per DELETE; more would delay reads and writes
+constexpr int most_tries = 10;               // attempts of a transaction that conflicts with another one
 constexpr const char* insert_answers = "INSERT INTO ringside_answers (id, key, answer, expires, slice) ";
 constexpr std::size_t answer_columns = 5;
+constexpr std::size_t was_column = 2, value_column = 3;  // in columns_of()
+
+// Whether a write leaves out the value, because the store has it. That needs a second round trip, in case the store
+// has lost it. Messages and streams need one anyway.
+bool omits_value(const keys::Write& write) {
+  const Row& row = write.row;
+  const std::size_t least = write.had != row.outbox || write.had_streams != row.streams ? 2'000 : 32'000;
+  return row.value && row.value->bytes().size() >= least && row.value_version != keys::Version{} &&
+         row.value_version <= write.was;
+}
 
 class Postgres final : public SqlStore {
  public:
@@ -128,44 +139,13 @@ class Postgres final : public SqlStore {
 
   Answer<Millis> maintain(WallTime now, const keys::Slices& slices) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    const std::tuple<const char*, const char*, const char*, const char*, WallTime> sweeps[] = {
-        {"DELETE FROM ringside_state", "ringside_state", "key",
-         "expires > 0 AND expires < $2 AND alarm = 0 AND next_message = 0 AND streams_until < $2",
-         now - keys::tombstone_time},
-        {"UPDATE ringside_state SET value = NULL, type = ''", "ringside_state", "key",
-         "expires > 0 AND expires < $2 AND value IS NOT NULL", now - keys::tombstone_time},
-        {"DELETE FROM ringside_answers", "ringside_answers", "id", "expires < $2 AND answer <> 'erased'",
-         now}};
-    std::optional<Failure> of_row;
-    bool has_more = false;
-    for (const auto& [shard, part] : by_shard(slices)) {
-      // The messages may be on a worker that is down. That must not count as a failure of this server.
-      if (const auto swept = sweep_receipts(part, now); !swept)
-        of_row = Failure{swept.error().text, false, Obstacle::rejected};
-      else
-        has_more = has_more || *swept >= swept_at_once;
-      const auto streams = sweep_streams([&, of = part](const std::string& sql, const OnRow& on_row) {
-        return ask(sql + in_slices() + "expires < $2 LIMIT 100",
-                   PgParameters::of(of, millis(now - keys::tombstone_time)), on_row);
-      });
-      if (!streams) of_row = Failure{streams.error().text, false, Obstacle::rejected};
-      has_more = has_more || (streams && *streams);
-      if (auto there = connect(); !there) return std::move(there).error();
-      for (const auto& [action, table, name, is_due, before] : sweeps) {
-        // The outer WHERE checks the expiry again: another transaction may renew a row that the subquery chose.
-        const std::string rows = " WHERE " + in_slices() + is_due;
-        const std::string sql = action + rows + " AND " + name + " = ANY(ARRAY(SELECT " + name + " FROM " +
-                                table + rows + " LIMIT $3 FOR UPDATE SKIP LOCKED)) RETURNING expires";
-        const auto parameters = PgParameters::of(part, millis(before), swept_at_once);
-        const auto removed = session_.run([&](PgConnection& to) { to.send(sql, parameters); });
-        has_more = has_more || !removed || removed->front().size() >= swept_at_once;
-        if (removed || connection().may_repeat()) continue;
-        of_row = failure_with_rows(part);
-        if (of_row->obstacle == Obstacle::none) return *of_row;
-      }
+    if (!sweep_.has_more() || sweep_.is_due(now)) {
+      std::vector<Shard> shards;
+      for (auto& [number, shard] : by_shard(slices)) shards.push_back(std::move(shard));
+      sweep_.begin(now, shards);
     }
-    if (of_row) return *of_row;
-    return has_more ? Millis(100) : Millis(sweep_every);
+    if (auto swept = sweep_.step(now); !swept) return std::move(swept).error();
+    return sweep_.has_more() ? sweep_pause : Millis(sweep_every);
   }
 
  private:
@@ -207,8 +187,12 @@ class Postgres final : public SqlStore {
                       const OnRow& on_row) override {
     return ask(sql, parameters_of(values), on_row);
   }
-  Answer<void> modify(const std::string& sql, std::initializer_list<Parameter> values) override {
-    return select(sql, values, {});
+  Answer<void> modify(std::span<const SqlCall> calls) override {
+    if (auto there = connect(); !there) return there;
+    const auto results = session_.run([&](PgConnection& to) {
+      for (const SqlCall& each : calls) to.send_prepared(each.sql, parameters_of(each.parameters));
+    });
+    return results || connection().may_repeat() ? Answer<void>() : failure();
   }
   [[nodiscard]] std::string skip_locked() const override { return " FOR UPDATE SKIP LOCKED"; }
 
@@ -243,28 +227,23 @@ class Postgres final : public SqlStore {
     return found;
   }
 
-  // Deletes expired receipts, and prolongs those whose message is still stored. Citus cannot join the two tables,
-  // because a receipt is in its receiver's slice. Returns the number of both.
-  Answer<int> sweep_receipts(const Numbers& slices, WallTime now) {
-    const std::string expired = " WHERE " + in_slices() + "expires < $2 AND ";
-    std::vector<keys::RepeatId> ids;
-    auto done =
-        ask("SELECT id FROM ringside_answers" + expired + "answer = 'erased' LIMIT $3 FOR UPDATE SKIP LOCKED",
-            PgParameters::of(slices, millis(now), swept_at_once),
-            [&ids](const ResultRow& row) { ids.push_back(id_in(row)); });
-    if (!done) return std::move(done).error();
-    if (ids.empty()) return 0;
-    const auto stored = stored_messages(ids);
-    if (!stored) return stored.error();
-    std::vector<std::string> kept, removed;
-    for (const keys::RepeatId id : ids) (stored->contains(id) ? kept : removed).push_back(to_string(id));
-    done = ask("UPDATE ringside_answers SET expires = $4" + expired + "id = ANY($3)",
-               PgParameters::of(slices, millis(now), kept, millis(now + sweep_every)));
-    if (done)
-      done = ask("DELETE FROM ringside_answers" + expired + "id = ANY($3)",
-                 PgParameters::of(slices, millis(now), removed));
-    if (!done) return std::move(done).error();
-    return static_cast<int>(ids.size());
+  Answer<void> select_page(const Shard& shard, const ShardSql& sql, WallTime from, WallTime before,
+                           const OnRow& on_row) override {
+    return ask_in(shard, {sql.head, sql.rest + skip_locked()},
+                  PgParameters::of(shard, millis(from), millis(before)), on_row);
+  }
+  Answer<void> modify_each(const Shard& shard, const ShardSql& sql, WallTime before,
+                           const std::vector<std::string>& ids) override {
+    return ask_in(shard, {sql.head, sql.rest + " = ANY($3)"}, PgParameters::of(shard, millis(before), ids),
+                  {});
+  }
+  // The rows of a statement that conflicts with another one are left for the next sweep.
+  Answer<void> ask_in(const Shard& shard, const ShardSql& sql, const PgParameters& parameters,
+                      const OnRow& on_row) {
+    if (auto there = connect(); !there) return there;
+    if (ask(sql.head + " WHERE " + in_slices() + sql.rest, parameters, on_row) || connection().may_repeat())
+      return {};
+    return failure_with_rows(shard);
   }
 
   void send_read(const KeyArrays& wanted) {
@@ -423,7 +402,8 @@ class Postgres final : public SqlStore {
                  std::vector<Written>& results) {
     const auto statements = statements_for(keys.slices);
     const bool has_more = std::ranges::any_of(writes, [](const keys::Write& write) {
-      return write.erases || write.had != write.row.outbox || write.had_streams != write.row.streams;
+      return write.erases || write.had != write.row.outbox || write.had_streams != write.row.streams ||
+             omits_value(write);
     });
     // Citus passes the limit for lock waits on to a worker only within a transaction block.
     const bool is_block = statements.size() > 1 || has_more || session_.is_distributed();
@@ -433,8 +413,14 @@ class Postgres final : public SqlStore {
     const bool continues = is_block && (has_more || !all.cells.empty());
 
     std::vector<Parameter> cells;
-    for (std::size_t i = 0; i < writes.size(); ++i)
-      std::ranges::copy(columns_of(writes[i], keys.texts[i], now), std::back_inserter(cells));
+    for (std::size_t i = 0; i < writes.size(); ++i) {
+      auto row = columns_of(writes[i], keys.texts[i], now);
+      if (omits_value(writes[i])) {
+        row[was_column] = -writes[i].was.number;
+        row[value_column] = Bytes{};
+      }
+      std::ranges::copy(row, std::back_inserter(cells));
+    }
     const keys::Generation generation = writes.front().row.generation;
     const bool checks_mark = session_.shards() != nullptr;  // a worker of Citus has no ringside_store
     session_.begin_write(is_block, continues);
@@ -459,30 +445,36 @@ class Postgres final : public SqlStore {
     const auto returned = connection().results();
     if (!returned) return false;
 
-    std::unordered_map<std::string_view, bool> was_missing;  // of each stored key
+    std::unordered_map<std::string_view, PgRow> stored;
     for (const PgRows& rows :
          std::span(*returned).last(statements.size() + checks_mark + commits).first(statements.size()))
-      for (int i = 0; i < rows.size(); ++i) was_missing.emplace(rows.text(i, 0), rows.number(i, 1) != 0);
+      for (int i = 0; i < rows.size(); ++i) stored.try_emplace(rows.text(i, 0), rows, i);
     results.assign(writes.size(), {});
-    for (std::size_t i = 0; i < writes.size(); ++i)
-      if (const auto found = was_missing.find(keys.texts[i]); found != was_missing.end())
-        results[i] = {.stored = true, .was_missing = found->second};
+    for (std::size_t i = 0; i < writes.size(); ++i) {
+      const auto found = stored.find(keys.texts[i]);
+      if (found == stored.end()) continue;
+      results[i] = {.stored = true, .was_missing = found->second.number(1) != 0};
+      if (omits_value(writes[i]) && found->second.is_null(2))
+        connection().send_prepared(
+            "UPDATE ringside_state SET value = $3 WHERE key = $1 AND slice = $2",
+            PgParameters::of(keys.texts[i], keys.slices[i], Bytes{writes[i].row.value->bytes()}));
+    }
     return !continues || finish_write(writes, keys, results);
   }
 
   // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
-  // The CASE keeps an append from writing a large value again, as PostgreSQL then reuses its TOAST rows.
+  // A negative `was` stands for omits_value(). PostgreSQL then reuses the value's TOAST rows without reading them.
   [[nodiscard]] std::string insert_text(const std::string& rows) const {
     return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, "
            "alarm_trace, next_message, streams_until, value_version, calls) " +
            rows + on_conflict("key") +
            R"(version = excluded.version, was = 0, type = excluded.type, streams_until = excluded.streams_until,
-              value = CASE WHEN excluded.streams_until > 0 AND excluded.value = ringside_state.value
+              value = CASE WHEN excluded.was < 0 AND excluded.value_version = ringside_state.value_version
                            THEN ringside_state.value ELSE excluded.value END,
               expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
               alarm_trace = excluded.alarm_trace, next_message = excluded.next_message,
               value_version = excluded.value_version, calls = excluded.calls
-              WHERE ringside_state.version = excluded.was RETURNING key, was)";
+              WHERE ringside_state.version = abs(excluded.was) RETURNING key, was, octet_length(value))";
   }
   [[nodiscard]] std::string replace_answer() const {
     return on_conflict("id") + "key = excluded.key, answer = excluded.answer, expires = excluded.expires";
@@ -574,6 +566,7 @@ class Postgres final : public SqlStore {
   }
 
   PgSession session_;
+  Sweep sweep_{*this, swept_at_once};
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 #include <optional>
+#include <thread>
 #include <tuple>
 #include <utility>
 
@@ -18,6 +19,7 @@
 #include "daemon/store/file_system.hpp"
 #include "daemon/store/lock_file.hpp"
 #include "daemon/store/sqlite_connection.hpp"
+#include "daemon/store/sweep.hpp"
 
 namespace ringside::store {
 namespace {
@@ -26,7 +28,7 @@ using keys::Row;
 using keys::Written;
 
 constexpr Millis file_check_pause{100};
-constexpr int swept_batches = 20;
+constexpr std::size_t file_sweep_rows = 200;  // of one transaction, for which all writers wait
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
 
@@ -188,12 +190,13 @@ class File final : public SqlStore, SqliteConnection {
         log != nullptr && log->pMethods != nullptr &&
         log->pMethods->xSync(log, SQLITE_SYNC_NORMAL) != SQLITE_OK)
       return Failure{path_ + " cannot be made safe from a power cut: fsync has failed"};
+    const Instant began = Clock::now();
     if (auto done = checkpoint(); !done) return std::move(done).error();
-    if (now >= sweep_at_) {
-      sweep_at_ = now + sweep_every;
-      if (auto swept = sweep(now); !swept) return std::move(swept).error();
-      if (sweep_at_ == WallTime{}) return Millis(100);
-    }
+    const auto locked = std::chrono::ceil<Millis>(Clock::now() - began);
+    if (sweep_.is_due(now)) sweep_.begin(now, {Shard()});
+    if (auto swept = sweep_.step(now); !swept) return std::move(swept).error();
+    // A sweep fills the log, and all writers wait for its checkpoints.
+    if (sweep_.has_more()) return std::clamp(2 * locked, sweep_pause, Millis(1000));
     return often ? options_.fsync : Millis(1000);
   }
 
@@ -206,8 +209,14 @@ class File final : public SqlStore, SqliteConnection {
     return {};
   }
 
-  Answer<void> modify(const std::string& sql, std::initializer_list<Parameter> parameters) override {
-    return modify_row(sql, parameters, {});
+  Answer<void> modify(std::span<const SqlCall> calls) override {
+    std::this_thread::sleep_for(Millis(1));  // flock() has no queue, so a sweep would overtake the writers
+    const auto hold = lock_->take(lock_timeout);
+    if (!hold) return locked_out();
+    if (!begin_writing()) return failure();
+    for (const SqlCall& each : calls)
+      if (!execute(cached(each.sql), each.parameters)) return roll_back(failure_with_rows());
+    return commit() ? Answer<void>() : roll_back(failure());
   }
   Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter> parameters,
                           const OnRow& on_row) override {
@@ -403,46 +412,17 @@ class File final : public SqlStore, SqliteConnection {
                    keys::Obstacle::rejected};
   }
 
-  Answer<void> sweep(WallTime now) {
-    auto swept = remove_all(
-        R"(DELETE FROM ringside_state
-           WHERE rowid IN (SELECT rowid FROM ringside_state
-             WHERE expires > 0 AND expires < ?1 AND alarm = 0 AND next_message = 0 AND streams_until < ?1 LIMIT 1000))",
-        now - keys::tombstone_time);
-    if (!swept && swept.error().obstacle == keys::Obstacle::none) return swept;
-    const auto values = remove_all(
-        R"(UPDATE ringside_state SET value = NULL, type = ''
-           WHERE rowid IN (SELECT rowid FROM ringside_state
-             WHERE expires > 0 AND expires < ?1 AND value IS NOT NULL LIMIT 1000))",
-        now - keys::tombstone_time);
-    if (!values && values.error().obstacle == keys::Obstacle::none) return values;
-    auto answers = remove_all(
-        R"(DELETE FROM ringside_answers
-           WHERE rowid IN (SELECT rowid FROM ringside_answers
-             WHERE expires < ?1 AND NOT EXISTS (SELECT 1 FROM ringside_messages WHERE id = ringside_answers.id)
-             LIMIT 1000))",
-        now);
-    const auto has_more = sweep_streams([&](const std::string& sql, const OnRow& on_row) {
-      return select(sql + "expires < ?1 LIMIT 100", {millis(now - keys::tombstone_time)}, on_row);
-    });
-    if (!has_more) return has_more.error();
-    if (*has_more) sweep_at_ = {};
-    return !answers ? answers : !swept ? swept : values;
+  Answer<void> select_page(const Shard&, const ShardSql& sql, WallTime from, WallTime before,
+                           const OnRow& on_row) override {
+    return select(sql.head + " WHERE " + sql.rest, {millis(from), millis(before)}, on_row);
   }
 
-  // Deletes in batches, so that other writers do not wait long for the lock. After some of them the rest is left
-  // for the next call, because the scans for due messages wait for this thread.
-  Answer<void> remove_all(const char* sql, WallTime before) {
-    const Statement remove = compile(sql);
-    if (!remove) return failure();
-    for (int batch = 0; batch < swept_batches; ++batch) {
-      const auto hold = lock_->take(lock_timeout);
-      if (!hold) return locked_out();
-      if (!execute(remove, {millis(before)})) return failure_with_rows();
-      if (sqlite()->sqlite3_changes(db()) == 0) return {};
-    }
-    sweep_at_ = {};
-    return {};
+  Answer<void> modify_each(const Shard&, const ShardSql& sql, WallTime before,
+                           const std::vector<std::string>& ids) override {
+    const std::string text = sql.head + " WHERE " + sql.rest + " = $3";
+    std::vector<SqlCall> calls;
+    for (const std::string& id : ids) calls.push_back({text, {millis(before), id}});
+    return modify(calls);
   }
 
   // Requires the lock.
@@ -501,7 +481,7 @@ class File final : public SqlStore, SqliteConnection {
   std::optional<LockFile> lock_;
   std::vector<std::pair<std::string, ino_t>> files_;  // path and inode of the database and its log at open()
   Identity identity_;
-  WallTime sweep_at_{};
+  Sweep sweep_{*this, file_sweep_rows};
   Instant checked_until_{};
   std::int64_t schema_version_ = 0;
   std::int64_t log_used_ = 0;  // pages of the log at the last checkpoint

@@ -118,7 +118,7 @@ class Store {
   virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
   // Periodic maintenance: syncs earlier writes to disk, and deletes expired responses, except receipts of stored
   // messages, the rest of deleted streams, and rows, values and streams that have been empty or expired for a day.
-  // Returns the delay until the next call. Locked rows are left for that call. If the
+  // Returns the delay until the next call. Locked rows are left for the next sweep. If the
   // database refuses to delete a row, the result is a Failure with an obstacle. With several servers, only
   // the shards of these slices are cleaned.
   virtual Answer<Millis> maintain(WallTime now, const keys::Slices&) = 0;

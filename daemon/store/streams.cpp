@@ -130,25 +130,25 @@ Answer<std::vector<KeyedStream>> SqlStore::list_streams(std::string_view key, st
 }
 
 // A stream's row is deleted after its chunks, so a sweep that is interrupted leaves nothing behind for good.
-Answer<bool> SqlStore::sweep_streams(
-    const std::function<Answer<void>(const std::string&, const OnRow&)>& find) {
-  std::vector<std::pair<KeyedStream, std::string>> expired;  // with the name as it is stored
-  auto done = find("SELECT " + stream_column_names + ", forks FROM ringside_streams WHERE expires > 0 AND ",
-                   [&](const ResultRow& row) { expired.emplace_back(stream_of(row), row.text(2)); });
+Answer<bool> SqlStore::delete_streams(std::span<const ExpiredStream> streams) {
+  std::vector<SqlCall> calls;
+  std::deque<std::string> names;
   std::int64_t room = deleted_at_once;
-  for (auto each = expired.begin(); done && room > 0 && each != expired.end(); ++each) {
-    const keys::Stream& stream = *each->first.stream;
-    const std::string key = key_text(each->first.key), name = chunks_name(stream.id);
-    const std::int64_t slice = keys::slice_of(each->first.key);
-    std::int64_t first = stream.length;
-    done = select("SELECT start FROM ringside_chunks" + of_stream + " ORDER BY start LIMIT 1",
-                  {key, slice, name}, [&first](const ResultRow& row) { first = row.number(0); });
-    if (done && first < stream.length) done = modify(delete_chunks, {key, slice, name, first + room});
-    room -= stream.length - first;
-    if (done && room >= 0) done = modify(delete_stream, {key, slice, each->second, stream.id});
+  for (const auto& [key, name, slice, id, end] : streams) {
+    const std::string& chunks = names.emplace_back(chunks_name(id));
+    std::int64_t first = end > room ? end : 0;
+    if (end > room)  // an earlier call may have deleted its beginning
+      if (auto done = select("SELECT start FROM ringside_chunks" + of_stream + " ORDER BY start LIMIT 1",
+                             {key, slice, chunks}, [&first](const ResultRow& row) { first = row.number(0); });
+          !done)
+        return std::move(done).error();
+    if (first < end) calls.push_back({delete_chunks, {key, slice, chunks, first + room}});
+    room -= end - first;
+    if (room < 0) break;
+    calls.push_back({delete_stream, {key, slice, name, id}});
   }
-  if (!done) return std::move(done).error();
-  return !expired.empty();
+  if (auto done = calls.empty() ? Answer<void>() : modify(calls); !done) return std::move(done).error();
+  return room >= 0;
 }
 
 }  // namespace ringside::store

@@ -309,6 +309,49 @@ TEST_CASE("a sweep removes an expired value whose key still has an alarm, and ke
   CHECK((left.value == nullptr && left.alarm == expiring.alarm && left.version == expiring.version));
 }
 
+TEST_CASE("a sweep passes any number of rows that have to stay, also if all have one time") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const SqliteSteps steps;
+  const auto store = open(place.where(), "");
+  const auto add = [&](const std::string& prefix, const std::string& alarm) {
+    place.run(
+        "INSERT INTO ringside_state (key, slice, version, was, type, expires, changed, alarm) "
+        "WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2500) SELECT '" +
+        prefix + "' || i, 0, 1, 0, '', 5, 5, " + alarm + " FROM s");
+  };
+  const auto sweep = [&](WallTime time) {
+    for (int step = 0; step < 30; ++step) REQUIRE(store->maintain(time, keys::all_slices).has_value());
+  };
+  add("kept", "9");
+  add("removed", "0");
+  sweep(now);
+  const auto rows =
+      *store->read(std::vector<std::string_view>{"kept1", "kept2500", "removed1", "removed2500"});
+  CHECK((rows[0].version.number == 1 && rows[1].version.number == 1));
+  CHECK((rows[2].version.number == 0 && rows[3].version.number == 0));
+  CHECK(steps.of([&] { sweep(now + 1h); }) < 2500);
+}
+
+TEST_CASE("a large value outlasts a write that does not change it, even if the store has lost it") {
+  const StorePlace place(GENERATE(from_range(engines())));
+  const auto store = open(place.where(), "");
+  Row first = row(1, std::string(50'000, 'x'));
+  first.value_version = first.version;
+  REQUIRE(test::outcomes(store->write(std::vector<Write>{{"a", first, {}}}, now)) == "s");
+  const std::string loss =
+      GENERATE("UPDATE ringside_state SET changed = 1", "UPDATE ringside_state SET value = NULL",
+               "UPDATE ringside_state SET value = 'y', value_version = 0", "DELETE FROM ringside_state");
+  place.run(loss);
+  Row second = first;
+  second.version = row(2, "").version;
+  const std::vector<Write> writes{{"a", second, first.version}};
+  const keys::Written written = store->write(writes, now)->front();
+  CHECK((written.stored && written.was_missing == loss.starts_with("DELETE")));
+  const Row found = store->read(std::array{std::string_view("a")})->front();
+  CHECK((found.version == second.version && found.value && *found.value == *first.value));
+  CHECK_FALSE(store->write(writes, now)->front().stored);
+}
+
 TEST_CASE("a store of another app is refused with a remedy") {
   const StorePlace place(GENERATE(from_range(engines())));
   (void)open(place.where(), "shop");

@@ -1,0 +1,137 @@
+#include "daemon/store/sweep.hpp"
+
+#include <utility>
+
+namespace ringside::store {
+namespace {
+
+constexpr Millis sweep_step_time{50};
+
+// Another transaction may have renewed a row since its page was read. The sum keeps the planner from the index on
+// `expires`, in which it would read all expired rows.
+const std::string still_expired = "expires + 0 BETWEEN 1 AND $2 AND ";
+
+std::string expires_after(Millis time) {
+  return "expires = $2 + " + std::to_string(time.count());
+}
+
+// For statements whose failure must not count as one of this server. The messages may be on a worker of Citus that
+// is down, and most requests need no stream.
+Failure as_obstacle(const Failure& failure) {
+  return {failure.text, false, keys::Obstacle::rejected};
+}
+
+}  // namespace
+
+void Sweep::begin(WallTime now, const std::vector<SqlStore::Shard>& shards) {
+  began_ = now;
+  cursors_.clear();
+  for (const Table table : {Table::state, Table::answers, Table::streams})
+    for (const SqlStore::Shard& shard : shards) cursors_.push_back({table, shard});
+}
+
+Answer<void> Sweep::step(WallTime now) {
+  Answer<void> outcome;
+  for (const Instant end = Clock::now() + sweep_step_time; !cursors_.empty();) {
+    Cursor cursor = std::move(cursors_.front());
+    cursors_.pop_front();
+    const auto swept = cursor.table == Table::state     ? sweep_state(cursor, now)
+                       : cursor.table == Table::answers ? sweep_answers(cursor, now)
+                                                        : sweep_streams(cursor, now);
+    if (!swept && swept.error().obstacle == keys::Obstacle::none) {
+      cursors_.push_back(std::move(cursor));
+      return swept;
+    }
+    if (!swept) outcome = swept;
+    const Cursor::Limit limit = cursor.limit;
+    if (limit == Cursor::Limit::none) continue;
+    cursors_.push_back(std::move(cursor));
+    if (limit == Cursor::Limit::bytes || Clock::now() >= end) break;
+  }
+  return outcome;
+}
+
+// `select` begins with `expires` and a text that identifies the row. The next page begins at the last row's time,
+// which further rows may share. If a page comes a second time, the database keeps its rows, and that time is skipped.
+Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime before, const OnRow& on_row) {
+  const std::string page =
+      "expires >= $2 AND expires < $3 AND expires > 0 ORDER BY expires LIMIT " + std::to_string(page_rows_);
+  std::size_t count = 0;
+  std::string first_id;
+  auto done =
+      store_.select_page(cursor.shard, {select, page}, cursor.from, before, [&](const ResultRow& row) {
+        if (count++ == 0) first_id = row.text(1);
+        cursor.from = row.time(0);
+        on_row(row);
+      });
+  if (std::exchange(cursor.first_id, first_id) == first_id && count > 0) cursor.from += Millis(1);
+  cursor.limit = count == page_rows_ ? Cursor::Limit::rows : Cursor::Limit::none;
+  return done;
+}
+
+Answer<void> Sweep::modify(const Cursor& cursor, const SqlStore::ShardSql& sql, WallTime before,
+                           const std::vector<std::string>& ids) {
+  if (ids.empty()) return {};
+  return store_.modify_each(cursor.shard, {sql.head, still_expired + sql.rest}, before, ids);
+}
+
+// A row with an alarm, messages or streams loses only its value, and is read again after a day.
+Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
+  const WallTime before = now - keys::tombstone_time;
+  std::vector<std::string> kept, removed;
+  auto done = read(cursor, "SELECT expires, key, alarm, next_message, streams_until FROM ringside_state",
+                   before, [&](const ResultRow& row) {
+                     const bool has_parts = row.number(2) != 0 || row.number(3) != 0 || row.time(4) >= before;
+                     (has_parts ? kept : removed).emplace_back(row.text(1));
+                   });
+  if (!done) return done;
+  const std::string without_parts = "alarm = 0 AND next_message = 0 AND streams_until < $2 AND key";
+  done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
+  if (!done && done.error().obstacle == keys::Obstacle::none) return done;
+  if (!done) kept.insert(kept.end(), removed.begin(), removed.end());  // as with a foreign key on one of them
+  const std::string clear =
+      "UPDATE ringside_state SET value = NULL, type = '', " + expires_after(keys::tombstone_time);
+  const auto cleared = modify(cursor, {clear, "key"}, before, kept);
+  return cleared ? done : cleared;
+}
+
+// A receipt stays as long as its message. Citus cannot join the two tables, because a receipt is in its receiver's slice.
+Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
+  std::vector<std::string> kept, removed;
+  std::vector<keys::RepeatId> receipts;
+  auto done = read(cursor, "SELECT expires, id, CAST(length(answer) AS bigint) FROM ringside_answers", now,
+                   [&](const ResultRow& row) {
+                     const auto id = keys::parse_repeat_id(row.text(1));
+                     if (id && row.number(2) == std::ssize(keys::erased_response))
+                       receipts.push_back(*id);
+                     else
+                       removed.emplace_back(row.text(1));
+                   });
+  if (!done) return done;
+  const auto stored = receipts.empty() ? std::set<keys::RepeatId>() : store_.stored_messages(receipts);
+  if (stored)
+    for (const keys::RepeatId id : receipts) (stored->contains(id) ? kept : removed).push_back(to_string(id));
+  done = modify(cursor, {"DELETE FROM ringside_answers", "id"}, now, removed);
+  if (done)
+    done = modify(cursor, {"UPDATE ringside_answers SET " + expires_after(sweep_every), "id"}, now, kept);
+  return done && !stored ? as_obstacle(stored.error()) : done;
+}
+
+Answer<void> Sweep::sweep_streams(Cursor& cursor, WallTime now) {
+  const WallTime from = cursor.from;
+  std::vector<ExpiredStream> expired;
+  const std::string select =
+      "SELECT expires, key || ' ' || name, key, name, slice, version, length - coalesce(length(tail), 0) "
+      "FROM ringside_streams";
+  const auto done = read(cursor, select, now - keys::tombstone_time, [&](const ResultRow& row) {
+    expired.push_back(
+        {std::string(row.text(2)), std::string(row.text(3)), row.number(4), row.number(5), row.number(6)});
+  });
+  const auto has_all = done ? store_.delete_streams(expired) : done.error();
+  if (!has_all) return as_obstacle(has_all.error());
+  if (!*has_all)
+    cursor = {.table = cursor.table, .shard = cursor.shard, .from = from, .limit = Cursor::Limit::bytes};
+  return {};
+}
+
+}  // namespace ringside::store
