@@ -5,8 +5,16 @@
 #include "daemon/key_service/key_service.hpp"
 
 namespace ringside::control {
+namespace {
 
 using keys::Announced;
+
+// Until a round of /held-keys has shown that all have this ring, a member may still ask the former owner.
+bool is_agreed(const api::View& view) {
+  return std::ranges::all_of(view.awaited.former, [&](const auto& each) { return each.ring == view.ring; });
+}
+
+}  // namespace
 
 void Directory::stop() {
   send_.cancel();
@@ -23,10 +31,7 @@ void Directory::announce(std::string key, std::function<void(Announced)> done) {
 void Directory::send() {
   const ring::Snapshot& ring = *plane_.view->ring;
   const Instant now = Clock::now();
-  // Until a round of /held-keys has shown that all have this ring, a member may still ask the former owner.
-  const bool is_agreed = std::ranges::all_of(plane_.view->awaited.former,
-                                             [&](const auto& each) { return each.ring.get() == &ring; });
-  if (!is_agreed && !waiting_.empty() && now < waiting_.front().until)
+  if (!is_agreed(*plane_.view) && !waiting_.empty() && now < waiting_.front().until)
     return send_.after(limits::holders_ask_pause);
   std::map<std::string, std::vector<Announcement>> calls;
   for (Announcement& each : std::exchange(waiting_, {})) {
@@ -56,17 +61,18 @@ void Directory::send_to(const std::string& owner, std::vector<Announcement> all)
           std::ranges::move(all, std::back_inserter(waiting_));
           return send_.after(limits::holders_ask_pause);
         }
+        Duration pause{};
         const bool is_understood = result && result->code == 0 && result->arg3.size() == all.size();
         for (std::size_t i = 0; i < all.size(); ++i) {
           const auto answer = is_understood ? static_cast<Announced>(result->arg3[i]) : Announced::unknown;
-          if (answer == Announced::in_use) {
-            plane_.holders_.await_learned(all[i].key, owner);
+          if (answer == Announced::in_use) plane_.holders_.await_learned(all[i].key, owner);
+          if (answer == Announced::later) pause = limits::holders_ask_pause;
+          if (answer == Announced::in_use || answer == Announced::later)
             waiting_.push_back(std::move(all[i]));
-          } else {
+          else
             all[i].done(answer);
-          }
         }
-        send_.after({});
+        send_.after(pause);
       });
 }
 
@@ -74,9 +80,14 @@ void Directory::send_to(const std::string& owner, std::vector<Announcement> all)
 // A key in use is recorded only when the sender awaits its release, because requests follow the record at once.
 Announced Directory::record(const std::string& key, std::string_view sender, bool& is_open_here) const {
   keys::KeyService& service = plane_.workers_.key_service();
-  if (service.with_key(key, [&key](const keys::Table& table) { return table.has_client_turn(key); }))
-    return Announced::taken;
+  if (plane_.view->has_turns && !is_agreed(*plane_.view)) return Announced::later;
   const api::MemberView* const member = api::find_member(*plane_.view, sender);
+  const auto lives_elsewhere = [&](const keys::Table& table) {
+    const std::string former = table.former_owner_of(key);
+    const bool is_at_sender = member != nullptr && former == member->address;
+    return table.has_client_turn(key) || (!former.empty() && !is_at_sender);
+  };
+  if (service.with_key(key, lives_elsewhere)) return Announced::taken;
   const bool is_held_here = service.holder(key, keys::StayUse::visit, Clock::now()).here;
   if (member != nullptr && !is_held_here && plane_.holders_.hand_over_learned(key, member->address))
     return Announced::in_use;

@@ -30,6 +30,13 @@ Duration longest_turn(const config::Config& config, const routes::Rules& routes)
   return longest;
 }
 
+// `turn: body` has no deadline, and an actor's turn has a longer one.
+bool has_longer_turns(const keys::Layout& layout, const routes::Rules& routes) {
+  return std::ranges::any_of(routes,
+                             [](const routes::Rule& rule) { return rule.turn == routes::TurnMode::body; }) ||
+         !std::ranges::all_of(layout.actor_types, &std::string::empty);
+}
+
 bool stands_in_for(const api::View& view, std::string_view asker) {
   return view.has_turns && view.has_joined && api::awaits_app(view.drain) &&
          view.app.state == api::AppState::up && keys::stands_in_before(*view.ring, view.address, asker);
@@ -62,6 +69,7 @@ void HolderQuery::complete(api::View& view) {
   is_active_ = is_active_ || has_stays || (view.has_turns && view.routes);
   if (!is_active_) return;
   cluster.patience = view.has_turns ? longest_turn(plane_.config, *view.routes) : limits::holders_ask_time;
+  cluster.has_longer_turns = view.has_turns && has_longer_turns(cluster.layout, *view.routes);
   // A member whose app has been taken away still finishes its turns.
   for (const api::MemberView& member : view.members)
     if (takeover_.has_peer(member.address) ? api::is_running_peer(member) : api::may_use_keys(member))

@@ -87,7 +87,7 @@ void Actors::deactivated(Record& record) {
   record.cleanup = Cleanup::none;
   record.outdated = record.stale = record.erased = record.has_left = false;
   record.deactivation = 0;
-  record.cancel();
+  record.change_lane(record.queue, keys::Lane::memory);
 }
 
 bool Actors::may_be_inherited(std::string_view key) const {
@@ -134,7 +134,7 @@ void Actors::ended(const Due& due, End end, Now now) {
   if (record == nullptr) return;
   if (due.timer) return timer_ended(*record, due, end, now);
   if (record->deactivation == due.number) record->deactivation = 0;
-  if (record->has_left) abandon(record->key());  // the deactivation has failed
+  if (record->has_left && end != End::crowded) abandon(record->key());  // the deactivation has failed
   if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
   // Schedules another deactivation. It is urgent only for an outdated actor, whose calls have to wait for it.
   const Millis pause =
@@ -149,7 +149,7 @@ void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
   if (at != record.timers.end()) {
     (*at)->number = 0;
     Schedule& schedule = (*at)->schedule;
-    if (end == End::undelivered &&
+    if ((end == End::undelivered || end == End::crowded) &&
         (schedule.ends == WallTime{} || now.wall + undelivered_pause < schedule.ends))
       (*at)->set(now.steady + undelivered_pause);
     else if (end == End::cancelled || !schedule.advance(now.wall))
@@ -363,9 +363,10 @@ void Actors::abandon(keys::Key& key) {
   table_.release_if_unused(key);
 }
 
-void Actors::Record::hand_over(Instant due) {
+void Actors::Record::hand_over(Instant due, keys::Lane lane) {
   if (!uses_key()) return;
   has_left = outdated = true;
+  if (lane == keys::Lane::awaited) change_lane(queue, lane);
   if (deactivation == 0 && (!queued() || due < at())) set(due);
 }
 

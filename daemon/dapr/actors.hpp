@@ -64,6 +64,7 @@ class Actors {
     over,
     cancelled,    // the app has cancelled the timer
     undelivered,  // the app certainly did not get the request: the timer is due again after a pause
+    crowded,      // likewise, but only because the app or this node was full
   };
   void ended(const Due&, End, Now);
 
@@ -110,10 +111,10 @@ class Actors {
   // After an app restart, call new_process(), and then forget() for each key that the table has in memory.
   void new_process();
   void forget(keys::Key&);
-  void release(keys::Key&,
-               Instant now);  // deactivates the key's actor, because another member serves it from now on
-  void abandon(
-      keys::Key&);  // refuses the saves of an idle instance, so that its next host need not wait for the app
+  // Deactivates the key's actor, because another member serves it from now on.
+  void release(keys::Key&, Instant now);
+  // Refuses the saves of an idle instance, so that its next host need not wait for the app.
+  void abandon(keys::Key&);
 
   using Counts = std::map<std::string, std::size_t, std::less<>>;
   [[nodiscard]] const Counts& count() const { return counts_; }  // active actors by "dapr/TYPE/" prefix
@@ -137,10 +138,9 @@ class Actors {
     Record(Actors& all, keys::Key& key, keys::TimerQueue& timer_queue)
         : keys::Timer(timer_queue, keys::Lane::memory, key), actors(all), queue(timer_queue) {}
     std::optional<keys::Due> fire(Now) override;
-    [[nodiscard]] bool uses_key() const override {
-      return active && !stale;
-    }  // it may save when it is deactivated
-    void hand_over(Instant due) override;
+    // It may save when it is deactivated.
+    [[nodiscard]] bool uses_key() const override { return active && !stale; }
+    void hand_over(Instant due, keys::Lane) override;
 
     Actors& actors;
     keys::TimerQueue& queue;

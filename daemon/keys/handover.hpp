@@ -31,6 +31,7 @@ enum class Announced : char {
   known = 'y',    // the owner has recorded the holder
   taken = 't',    // another member holds the key
   in_use = 'u',   // the holder begins to await the owner's release, and repeats the announcement
+  later = 'l',    // the owner still awaits reports, so the holder repeats it after a pause
   full = 'f',     // the owner has reached limits::placed_keys
   unknown = '?',  // the owner has not answered in time
 };

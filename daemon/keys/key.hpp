@@ -58,8 +58,8 @@ struct Attachment {
   virtual ~Attachment() = default;
   // Whether the app may change the key even between turns. Call Table::release_if_unused() when that ends.
   [[nodiscard]] virtual bool uses_key() const = 0;
-  // The key has left this node. The use must end, with the priority of a timer that is due `at` this time.
-  virtual void hand_over(Instant at) = 0;
+  // The key has left this node. The use must end, by a timer of this lane that is due `at` this time.
+  virtual void hand_over(Instant at, Lane) = 0;
 };
 
 // Whether the key's former owner still uses the key (takeover.hpp).

@@ -17,8 +17,9 @@ Instant Stay::end() const {
 
 Holder Stay::holder(Instant now) const {
   if (basis_ == Basis::none || now >= end()) return {};
-  return basis_ == Basis::here ? Holder{.here = true, .is_provisional = !is_accepted_}
-                               : Holder{false, member_, basis_ == Basis::hinted};
+  return basis_ == Basis::here
+             ? Holder{.here = true, .is_provisional = !is_accepted_, .is_unannounced = is_unannounced_}
+             : Holder{false, member_, basis_ == Basis::hinted};
 }
 
 void Stay::touch(Instant now) {

@@ -29,6 +29,7 @@ struct Holder {
   std::string member{};         // the holder's name, if another member holds the key; empty: none is known
   bool is_hint = false;         // `member` is only known from a response
   bool is_provisional = false;  // with `here`: the app has not accepted a request yet
+  bool is_unannounced = false;  // with `here`: the owner may still use the key, which was just learned
 };
 
 enum class StayUse : std::uint8_t {
@@ -57,6 +58,7 @@ class Stay {
   // Call when a request enters this node's app. A stay cannot expire until leave().
   void enter(StayUse, Instant now);
   void accept() { is_accepted_ = true; }  // the app has accepted an open request that is no visit
+  void set_unannounced(bool is) { is_unannounced_ = is; }  // as in Holder
   // Restarts the idle time, which is the longest `idle` so far, at most limits::stay_max. nullopt: the request was a
   // visit or was refused, and changes nothing.
   void leave(std::optional<Millis> idle, Instant now);
@@ -110,9 +112,10 @@ class Stay {
   boost::flyweight<std::string> member_;
   Instant at_{};                  // of a registration: older answers do not change it; otherwise the last use
   std::uint32_t limit_ = 0;       // `here`: the idle time in ms; `granted`: the bound, or 0
-  std::uint32_t open_ : 20 = 0;   // requests for the key now at this node's app, including visits
+  std::uint32_t open_ : 19 = 0;   // requests for the key now at this node's app, including visits
   std::uint32_t grants_ : 8 = 0;  // attempts in flight that are grants
   bool is_accepted_ : 1 = false;  // `here`: the stay is not provisional
+  bool is_unannounced_ : 1 = false;
   Basis basis_ : 3 = Basis::none;
 };
 

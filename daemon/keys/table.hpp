@@ -106,7 +106,8 @@ class Table {
   [[nodiscard]] bool has_client_turn(std::string_view key) const;
   // Whether one of these Access::callers is running for the key.
   [[nodiscard]] bool has_caller(std::string_view key, std::string_view callers) const;
-  void hand_over(Key&, Instant now);  // the key has left, so a Release follows when it is no longer in use
+  // The key has left, so a Release follows when it is no longer in use.
+  void hand_over(Key&, Instant now, Lane = Lane::memory);
   void release_if_unused(const Key&);
   [[nodiscard]] bool has_releases() const { return !releases_.empty(); }
   [[nodiscard]] std::vector<Release> take_releases() { return std::exchange(releases_, {}); }

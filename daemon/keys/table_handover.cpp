@@ -43,14 +43,15 @@ bool Table::has_caller(std::string_view name, std::string_view callers) const {
 }
 
 bool Table::has_client_turn(std::string_view name) const {
-  return std::ranges::any_of(traffic_of(name).queue.running, [](const TurnQueue::Running& run) {
+  const TurnQueue& queue = traffic_of(name).queue;
+  return !queue.has_own_message && std::ranges::any_of(queue.running, [](const TurnQueue::Running& run) {
     return run.takes_turn && !run.reads_only && !run.is_message;
   });
 }
 
-void Table::hand_over(Key& key, Instant now) {
+void Table::hand_over(Key& key, Instant now, Lane lane) {
   leaving_.try_emplace(&key);
-  if (key.attachment) key.attachment->hand_over(now);
+  if (key.attachment) key.attachment->hand_over(now, lane);
   release_if_unused(key);
 }
 
@@ -58,7 +59,7 @@ void Table::hand_over(Key& key, Instant now) {
 std::optional<Begun> Table::hold_guest(std::string_view name, const Access& access) {
   Key* const key = find(name);
   if (key == nullptr || !key->is_in_use()) return Begun::moved;
-  hand_over(*key, Instant());  // before the keys that nobody waits for
+  hand_over(*key, Instant(), Lane::awaited);
   const TurnQueue& queue = traffic_of(name).queue;
   const bool has_turn = std::ranges::any_of(queue.running, &TurnQueue::Running::takes_turn);
   const bool may_run = access.takes_turn ? queue.find_caller(access.callers) != nullptr : has_turn;

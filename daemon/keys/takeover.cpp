@@ -49,9 +49,11 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
 }
 
 void Takeover::note_change(Instant now, Layout before) {
-  while (!past_.empty() &&
-         (past_.size() == limits::past_rings || now - past_.front().replaced > cluster_.patience))
+  while (!past_.empty() && now - past_.front().replaced > cluster_.patience) past_.pop_front();
+  if (past_.size() == limits::past_rings) {
     past_.pop_front();
+    past_.front() = {Layout(), past_.front().replaced, false};
+  }
   past_.push_back({before, now, awaited_.former.empty()});
   if (awaited_.former.size() == limits::past_rings) awaited_.former = {Layout()};
   awaited_.former.push_back(std::move(before));
@@ -100,10 +102,9 @@ void Takeover::ask_in_place_of_gone(Instant now) {
   if (awaited_.former.size() == 1)
     gained = ring::difference(gained, ring::ranges_at(*awaited_.former.front().ring, cluster_.self));
   for (const Past& past : past_)
-    if (past.layout.ring)  // the first round has asked all members
-      for (const std::string& address : owners_in(past.layout, gained)) want_report(now, address);
+    for (const std::string& address : owners_in(past.layout, gained)) want_report(now, address);
   for (const auto& [address, peer] : cluster_.peers)
-    if (peer.has_left) want_report(now, address);
+    if (peer.has_left || cluster_.has_longer_turns) want_report(now, address);
 }
 
 // Drops the question in flight. A release in its answer could be older than the report.

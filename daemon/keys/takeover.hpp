@@ -38,8 +38,9 @@ class Takeover {
     std::string self{};                   // this node's address
     std::map<std::string, Peer> peers{};  // the members that may use keys, by address. Any other is *gone*
     bool has_joined = true;
-    bool has_stays = false;  // any member may hold any key
-    Duration patience{};     // a member that does not answer for this long is *overdue*, and is not awaited
+    bool has_stays = false;         // any member may hold any key
+    bool has_longer_turns = false;  // than `patience`
+    Duration patience{};  // a member that does not answer for this long is *overdue*, and is not awaited
   };
 
   // --- actions. Each question must get one call of on_report() or on_releases().
@@ -112,7 +113,7 @@ class Takeover {
     [[nodiscard]] bool holds_up() const { return report == Report::wanted && !is_overdue; }
   };
   struct Past {
-    Layout layout;  // a null ring: the time before this node's join
+    Layout layout;  // a null ring: unknown, as before this node's join
     Instant replaced;
     bool was_complete;  // this node has had all reports for it
   };

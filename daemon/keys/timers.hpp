@@ -26,8 +26,11 @@ struct Key;
 enum class Lane : std::uint8_t {
   stored,  // the messages of a key, with its alarm; they are in the store, so they outlive this node
   memory,  // all other timers
+  // Those of `memory` that a request waits for. The waiting requests are their only limit, because they may be calls
+  // of the handlers that fill the other windows.
+  awaited,
 };
-inline constexpr std::array lanes{Lane::stored, Lane::memory};
+inline constexpr std::array lanes{Lane::stored, Lane::memory, Lane::awaited};
 
 template <class T>
 struct PerLane : std::array<T, lanes.size()> {
@@ -40,26 +43,30 @@ using TimerQueue = PerLane<DeadlineQueue>;
 // A timer that needs a request.
 struct Due {
   std::string key;
-  MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
-  std::any what{};       // with Lane::memory: opaque data for the adapter that has set the timer
+  MessagePtr message{};                // with Lane::stored: null until OutboxTimer::claim() has chosen one
+  std::any what{};                     // with other lanes: opaque data for the adapter that has set the timer
   std::vector<std::string> permits{};  // those that it has taken from Destinations
 };
 
 // A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
 class Timer : public DeadlineQueue::Item {
  public:
-  Timer(TimerQueue& queue, Lane lane, Key& key) : queue_(queue.of(lane)), key_(key) {}
+  Timer(TimerQueue& queue, Lane lane, Key& key) : queue_(&queue.of(lane)), key_(key) {}
   virtual ~Timer() { cancel(); }
 
-  void set(Instant at) { queue_.set(*this, at); }
-  void cancel() { queue_.cancel(*this); }
+  void set(Instant at) { queue_->set(*this, at); }
+  void cancel() { queue_->cancel(*this); }
+  void change_lane(TimerQueue& queue, Lane lane) {  // also cancels the timer
+    cancel();
+    queue_ = &queue.of(lane);
+  }
   [[nodiscard]] Key& key() const { return key_; }
 
   // Called when due; may set the timer again or destroy it. Returns the request to send; nullopt: none.
   [[nodiscard]] virtual std::optional<Due> fire(Now) = 0;
 
  private:
-  DeadlineQueue& queue_;
+  DeadlineQueue* queue_;
   Key& key_;
 };
 

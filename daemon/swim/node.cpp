@@ -263,8 +263,10 @@ void Node::on_request(Now now, ReplyId id, const ringpop::Request& request, Outb
   const std::string source = std::visit([](const auto& body) { return body.source; }, request);
   if (members_.pingable(source)) {
     isolated_since_ = never;
-    if (own_.calls.pings_back(now.steady))
+    if (own_.calls.pings_back(now.steady)) {
       send_ping(now, {&Node::on_ping_back}, source, config_.ping_timeout, out);
+      out.sends.back().dials = true;
+    }
   }
   std::visit([&](const auto& body) { serve(now, id, body, out); }, request);
 }
@@ -273,12 +275,7 @@ void Node::on_response(Now now, CallId id, Result<ringpop::Response> answer, Out
   detect_pause(now, out);
   auto item = calls_.extract(id);
   if (item.empty()) return;  // a late or second answer
-  if (answer) {
-    heard_at_ = now.steady;
-    forget_failed_calls(now, out);
-  } else if (config_.verify_newcomers) {
-    own_.calls.on_failure(now.steady);
-  }
+  if (answer) heard_at_ = now.steady;
   const Call& call = item.mapped();
   if (answer && members_.pingable(call.to)) isolated_since_ = never;
   (this->*call.on_answer)(now, call, answer, out);

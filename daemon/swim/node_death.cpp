@@ -43,6 +43,7 @@ bool Node::alone_with(const std::string& address) const {
 
 void Node::on_death_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const bool answered = take_pong(now, call, answer, out);
+  if (answered && config_.verify_newcomers) own_.calls.begin_check(now.steady);
   DeathProbe* probe = find_death_probe(call.to, call.number);
   if (probe == nullptr) return;
   if (!answered && pauses_.paused_since(call.sent)) {

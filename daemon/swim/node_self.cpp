@@ -146,8 +146,9 @@ void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox
 
 void Node::on_ping_back(Now now, const Call& call, const Answer& answer, Outbox& out) {
   take_pong(now, call, answer, out);
-  if (answer || pauses_.paused_since(call.sent)) return;
-  own_.calls.on_failed_ping_back(call.to);
+  if (answer) return forget_failed_calls(now, out);
+  if (pauses_.paused_since(call.sent)) return;
+  own_.calls.on_failed_ping(call.to, members_.pingable_count());
   if (cannot_call()) update_self(now, out);
 }
 

@@ -1,23 +1,23 @@
 // Finds out whether this member can connect to the others; own_reach.hpp has the opposite direction. Behind a rule
-// against outgoing connections a member answers all pings, so nobody suspects it. But it can neither forward a
-// request nor take over a key.
+// against outgoing connections a member gossips over those that the others have opened. But it cannot forward.
 //
-// Failed probes prove nothing, because their targets may be dead. So a member whose calls all fail pings back those
-// that call it. One caller is not enough, because that one may be unreachable. Control thread only.
+// The check begins when a connection to a living member fails. This member then pings back those that call it, over
+// connections of its own. One caller is not enough, because that one may be unreachable. Control thread only.
 #pragma once
 
 #include <algorithm>
+#include <set>
 #include <string>
 
 #include "daemon/base/time.hpp"
 
 namespace ringside::swim {
 
-// Any answer to a call begins anew with a default value.
+// A default value replaces this one when such a ping is answered.
 class OwnCalls {
  public:
-  void on_failure(Instant now) {
-    if (next_ping_ == never) next_ping_ = now + patience;
+  void begin_check(Instant now) {
+    if (next_ping_ == never) next_ping_ = now;
   }
   // Call when a member of the ring calls this node. Returns whether that member is to be pinged.
   [[nodiscard]] bool pings_back(Instant now) {
@@ -25,22 +25,24 @@ class OwnCalls {
     next_ping_ = now + pause;
     return true;
   }
-  void on_failed_ping_back(const std::string& caller) {
-    if (failures_ == 0) first_caller_ = caller;
-    failures_ = std::min(failures_ + 1, failures_wanted);
-    has_two_callers_ = has_two_callers_ || caller != first_caller_;
+  // `others`: the number of other members in the ring.
+  void on_failed_ping(const std::string& caller, std::size_t others) {
+    if (are_blocked_ || next_ping_ == never) return;
+    callers_.insert(caller);
+    are_blocked_ = ++failures_ >= failures_wanted &&
+                   callers_.size() >= std::clamp<std::size_t>(others, 2, failures_wanted);
   }
 
-  [[nodiscard]] bool are_blocked() const { return failures_ == failures_wanted && has_two_callers_; }
+  [[nodiscard]] bool are_blocked() const { return are_blocked_; }
 
  private:
-  static constexpr Duration patience = std::chrono::seconds(3), pause = std::chrono::seconds(1);
-  static constexpr int failures_wanted = 5;  // after a split the old connections may be stuck for a moment
+  static constexpr Duration pause = std::chrono::seconds(1);
+  static constexpr std::size_t failures_wanted = 5;  // after a split, connections are stuck for a moment
 
-  Instant next_ping_ = never;  // `never`: no call has failed
-  int failures_ = 0;
-  std::string first_caller_;
-  bool has_two_callers_ = false;
+  Instant next_ping_ = never;  // `never`: no check runs
+  std::size_t failures_ = 0;
+  std::set<std::string> callers_;  // whose pings have failed
+  bool are_blocked_ = false;
 };
 
 }  // namespace ringside::swim

@@ -67,6 +67,7 @@ class Clients {
   // Stories about where a key is served (stories_of_placement.cpp).
   void stay(const std::string& key);
   void learn(const std::string& key);
+  void learn_in_delivery(const std::string& key);
   void learn_twice(const std::string& key);
   void crowd(const std::string& key);
   void call_actor(const std::string& name);

@@ -44,17 +44,25 @@ void Clients::stay(const std::string& key) {
   use_session(key, "/stay/", "", now());
 }
 
-// A request for an id that the app has not made yet must leave nothing behind. A message may also come before the
-// response that names the id.
+// A request for an id that the app has not made yet must leave nothing behind.
 void Clients::learn(const std::string& key) {
-  if (rng_.chance(1, 3)) {
-    expect_unknown(key);
-  } else if (sometimes(Work::messages, 2)) {
-    send(history_.add({Operation::Kind::message, key, {between(rng_, 0s, 2s)}}));
-    sleep(between(rng_, 0s, 100ms));
-  }
+  if (sometimes(Work::messages, 3)) return learn_in_delivery(key);
+  if (rng_.chance(1, 3)) expect_unknown(key);
   const Call& made = call({key}, {"POST", "/learn/new/" + key});
   if (made.response.is_success()) use_session(key, "/learn/keys/", made.response.body, made.span.begin);
+}
+
+// A message comes before the response that names the id, so it runs at the owner. The holder has to wait for it.
+// If the key is on its way to a new owner, it is not learned.
+void Clients::learn_in_delivery(const std::string& key) {
+  const Time began = now();
+  send(history_.add({Operation::Kind::message, key, {between(rng_, 0s, 2s)}}));
+  sleep(between(rng_, 0s, 100ms));
+  const Call& made = call({key}, {"POST", "/learn/new/" + key});
+  if (!made.response.is_success()) return;
+  const Call& served = route(history_.add({Operation::Kind::post, key}), "/learn/keys/");
+  if (history_.is_undisturbed({began, now()}))
+    expect_holder(key, made.response.body, served.response.field("ringside-served-by"));
 }
 
 const Call& Clients::read_learned(const std::string& key, Duration takes) {

@@ -105,7 +105,7 @@ bool AppHealth::on_time(Now now, const AppSigns& signs) {
 bool AppHealth::end_grace(Now now) {
   if (app_.state != AppState::restarting || now.steady < grace_ends_) return false;
   // The other apps may have left the ring during the grace time, for the same reason.
-  if (signs_.has_all_turns && probe_.late && app_.is_silent && !refuses_ && may_be_working())
+  if (signs_.has_all_turns && app_.is_silent && !refuses_ && may_be_working())
     enter(AppState::up, now, "");
   else
     enter(AppState::down, now, app_.reason);

@@ -81,7 +81,8 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
     // Two failures need no warning: RingsideActivate is no real method, and an undelivered call is retried.
     if (!due.activates && !result.was_not_run) warn_of(path, result);
     using End = Actors::End;
-    const End end = result.was_not_run      ? End::undelivered
+    const End end = result.found_no_room    ? End::crowded
+                    : result.was_not_run    ? End::undelivered
                     : was_cancelled(result) ? End::cancelled
                                             : End::over;
     service.use(due.key, [&](Actors& actors) { actors.ended(due, end, context.key_service->now()); });

@@ -91,12 +91,13 @@ class AffinityStage final : public Stage {
         .has_only_waited = forwarding_.routing().has_waited() && !was_sent_ && !request_.from_member,
         .started = exchange_.started(),
         .offered = metadata.stays ? std::string_view() : offers_.to,
-        .holder = metadata.holder};
+        .holder = metadata.holder == context_.view->name ? std::string_view() : metadata.holder};
     const keys::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     facts.cluster = cluster_of(context_, place, metadata.hops);
     placed_ = facts.cluster.is_holder ? Placed::by_stay : Placed::by_ring;
-    if (wish.is_exclusive && (metadata.to_holder || context_.key_service->awaits_releases()))
+    if (wish.is_exclusive &&
+        (metadata.to_holder || !metadata.holder.empty() || context_.key_service->awaits_releases()))
       follow_turn(facts.cluster);
   }
 
@@ -193,9 +194,15 @@ class AffinityStage final : public Stage {
     // A request that is at an app which hangs must be free to leave, although it uses the key itself. A call
     // must not, because it would wait at the new owner for its own caller.
     const bool may_hang = was_at_app_ && view.app.state == api::AppState::down && !request_.is_call();
-    const bool is_guest =
-        request_.metadata.to_holder && !is_here && !may_hang && context_.key_service->is_in_use(request_.key);
+    // The new owner names the former one if it cannot reach that member.
+    const std::string& holder = request_.metadata.holder;
+    const bool is_named = !holder.empty() && holder != cluster.owner.name && !is_here && !cluster.is_holder &&
+                          view.has_turns && may_be_guest();
+    const bool is_guest = (request_.metadata.to_holder || (is_named && holder == view.name)) && !is_here &&
+                          !may_hang && context_.key_service->is_in_use(request_.key);
     const api::MemberView* member = is_guest ? api::member_at(view, view.address) : nullptr;
+    if (is_named && holder != view.name && api::is_serving_holder(view, holder))
+      member = api::find_member(view, holder);
     if (is_here && may_be_guest())
       member = api::member_at(view, context_.key_service->former_owner_of(request_.key));
     if (member == nullptr) return;
@@ -276,7 +283,7 @@ class AffinityStage final : public Stage {
     context_.dispatcher->answered(exchange_);
     if (can_return()) return name_holder(notes.holder);
     request_.metadata.direct = Direct::no;
-    if (notes.holder != context_.view->name) request_.metadata.holder = notes.holder;
+    request_.metadata.holder = notes.holder;
     exchange_.failed(forward::Outcome::declined, "the key is at another member");
     return Next::stop;
   }
@@ -284,16 +291,22 @@ class AffinityStage final : public Stage {
   // The attempt has not run. Looks for another way than a wait for the same member.
   Next avoid_wait() {
     const forward::Routing& routing = forwarding_.routing();
+    const bool sender_may_try = can_return() && exchange_.can_resend_body();  // its links may work
     if (stay_.is_granting()) {
       stay_.end_attempt(keys::Stay::GrantEnd::not_sent);  // the key may begin elsewhere
     } else if (!request_.metadata.holder.empty()) {
       request_.metadata.holder.clear();
+      if (placed_ == Placed::at_former_owner) return Next::go;  // the owner would name it again at once
+    } else if (was_here_ && !routing.local() && !routing.to_holder() && sender_may_try) {
+      return deny_key();
     } else {
       // A suspect holder may be dead. The request is safer here, because it has not been sent.
       const api::MemberView* const holder = api::find_member(*context_.view, routing.owner());
       const bool is_sound = routing.to_holder() && !routing.local() && holder != nullptr &&
                             holder->status != ringpop::Status::suspect;
-      const bool entry_may_try = request_.from_member && request_.metadata.direct != Direct::no;
+      const bool entry_may_try = placed_ == Placed::at_former_owner
+                                     ? sender_may_try
+                                     : request_.from_member && request_.metadata.direct != Direct::no;
       return is_sound && entry_may_try ? name_holder(routing.owner()) : Next::go;
     }
     return act(forwarding_.ring_changed(exchange_.facts()));

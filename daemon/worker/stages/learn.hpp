@@ -112,17 +112,19 @@ class LearnStage final : public Stage {
 
   Next hold(std::string key) {
     keys::KeyService& service = *context_.key_service;
+    const keys::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
     bool is_new = false, is_taken = false;
     const auto may_enter = [&](keys::Stay& stay) {
       const keys::Holder known = stay.holder(Clock::now());
       is_new = !known.here;
       is_taken = !known.is_hint && api::is_serving_holder(*context_.view, known.member);
-      return !is_new || (!is_taken && !service.is_full());
+      if (is_new && (is_taken || service.is_full())) return false;
+      if (is_new) stay.set_unannounced(owner.address != context_.self_address);
+      return true;
     };
     if (!leases_.emplace_back(service).acquire(key, keys::StayUse::request, may_enter))
       return on_result(is_taken ? keys::Announced::taken : keys::Announced::full, context_.view->name);
     leases_.back().accept(request_.metadata.stay_time);
-    const keys::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
     // The client knows its own key. Any other may still be unconfirmed, even if this node holds it already.
     if ((!is_new && key == request_.key) ||
         (owner.address == context_.self_address && context_.view->awaited.former.empty()))
@@ -142,6 +144,7 @@ class LearnStage final : public Stage {
                                    result = keys::Announced::unknown;  // clients use the key
                                  if (result == keys::Announced::taken || result == keys::Announced::full)
                                    service.use_stay(key, &keys::Stay::give_up);
+                                 service.use_stay(key, [](keys::Stay& stay) { stay.set_unannounced(false); });
                                  boost::asio::post(io, [resume, result] { resume(result); });
                                });
     return Next::go;

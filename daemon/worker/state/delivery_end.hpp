@@ -19,10 +19,11 @@ struct OwnResult {
   };
   End end = End::failed;
   std::string cause = "the response broke off";
-  std::string_view remedy{};  // empty: none is known
-  bool was_not_run = false;   // the request failed, and certainly did not reach the app
-  bool is_final = false;      // the app has refused the request, and would do so again
-  std::string field{};        // value of the response field named by Delivery::send()'s `field`
+  std::string_view remedy{};   // empty: none is known
+  bool was_not_run = false;    // the request failed, and certainly did not reach the app
+  bool found_no_room = false;  // with `was_not_run`: the app or this node was full
+  bool is_final = false;       // the app has refused the request, and would do so again
+  std::string field{};         // value of the response field named by Delivery::send()'s `field`
 };
 
 enum class DeliveryEnd : std::uint8_t {

@@ -38,7 +38,8 @@ OwnResult result_of(const http::ResponseHead& head) {
                           ? "if this repeats, the handler changes the value both by a call and by its "
                             "response; do only one"
                           : "config/reference.md explains this error of ringside",
-            .was_not_run = problem != nullptr && !problem->executed_maybe};
+            .was_not_run = problem != nullptr && !problem->executed_maybe,
+            .found_no_room = problem != nullptr && problem->code == api::Code::overloaded};
   if (head.status / 100 == 2) return result_of_grpc(http::find(head.fields, "grpc-status").value_or("0"));
 
   OwnResult failure{.cause = "status " + std::to_string(head.status),
@@ -140,7 +141,7 @@ Scheduler::Scheduler(Context& context)
       service_(*context.key_service),
       destinations_(deliveries_at_once(context.config) / 4),
       windows_{{keys::SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
-                keys::SendWindow(limits::alarms_at_once, 0)}},
+                keys::SendWindow(limits::alarms_at_once, 0), keys::SendWindow(SIZE_MAX, 0)}},
       next_poll_(context.timers, [this] { poll(); }),
       next_due_(context.timers, [this] { run(); }) {
   service_.on_sooner([this] { boost::asio::post(context_.io, [this] { run_soon(); }); });
@@ -272,7 +273,7 @@ void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
   delivery.due = std::move(due);
   delivery.lane_ = lane;
   delivery.slot_ = windows_.of(lane).begin(now);
-  if (lane == Lane::memory) return context_.adapter->deliver(delivery);
+  if (lane != Lane::stored) return context_.adapter->deliver(delivery);
   if (serves(delivery.due.key)) return look(delivery);
   if (!delivery.due.message && stays_elsewhere(delivery.due.key)) return ask_holder(delivery);
   delivery.finish(DueEnd::elsewhere);
@@ -413,6 +414,9 @@ void Scheduler::ask_holder(Delivery& delivery) {
 
 bool Scheduler::serves(std::string_view key) const {
   const keys::Place place = place_of(context_, key);
+  if (place.rule == keys::Place::Rule::holder &&
+      service_.holder(key, keys::StayUse::visit, Clock::now()).is_unannounced)
+    return false;
   return place.member.address == context_.self_address && !place.awaits_handover &&
          !context_.view->awaits_lease &&
          (!service_.awaits_releases() || service_.former_owner_of(key).empty());

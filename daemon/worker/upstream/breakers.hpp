@@ -44,6 +44,7 @@ class Breakers {
     forward::Breaker breaker;
   };
   [[nodiscard]] Answer ask_troubled(std::string_view address, bool may_go_round);
+  [[nodiscard]] bool may_finish_turns(const api::MemberView&) const;   // although it has left the ring
   [[nodiscard]] std::string_view way_round(std::string_view address);  // a relay's address; empty: none
   [[nodiscard]] Record* find(std::string_view address);
   void remove(std::string_view address);

@@ -70,10 +70,12 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   if (way.verdict != Breakers::Verdict::send && !attempt.is_detour) {
     const std::string why = receiver_of(request, exchange.forwarding().routing()) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
-    // The entry, or the key's owner, may reach a holder that this node cannot (stages/affinity.hpp).
+    // The entry, or the key's owner, may reach a member that this node cannot (stages/affinity.hpp).
+    const bool to_holder = exchange.forwarding().routing().to_holder();
+    const bool may_return =
+        request.has_turns(context_) || (to_holder && request.metadata.direct != Direct::no);
     const bool has_other_way =
-        exchange.forwarding().routing().to_holder() &&
-        ((request.from_member && request.metadata.direct != Direct::no) || !request.metadata.holder.empty());
+        (request.from_member && may_return) || (to_holder && !request.metadata.holder.empty());
     if (way.verdict == Breakers::Verdict::hold || is_offer || has_other_way)
       return exchange.failed(Outcome::not_sent, why);
     return exchange.answer(

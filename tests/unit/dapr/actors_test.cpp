@@ -194,6 +194,22 @@ TEST_CASE("actors that have moved are deactivated, and all actors are forgotten 
   CHECK(host.table.find(a) == nullptr);
 }
 
+TEST_CASE("a deactivation that a call waits for has a lane of its own, and is not given up at a full app") {
+  Host host;
+  host.call();
+  host.table.hand_over(*host.table.find(a), host.now.steady);
+  host.table.hand_over(*host.table.find(a), host.now.steady, keys::Lane::awaited);
+  CHECK_FALSE(host.next());
+  const auto next = [&host] {
+    return std::any_cast<Actors::Due>(host.table.fire(keys::Lane::awaited, host.now).value().what);
+  };
+  host.actors.ended(next(), Actors::End::crowded, host.now);
+  CHECK_FALSE(host.table.has_releases());
+  host.pass(1s);
+  host.actors.ended(next(), Actors::End::undelivered, host.now);
+  CHECK(host.table.has_releases());
+}
+
 TEST_CASE("an actor that has only timers is dropped at once when it moves") {
   Host host;
   REQUIRE(host.add_timer(a, "t"));

@@ -15,7 +15,7 @@ using namespace keys;
 
 struct IdleAttachment : Attachment {
   [[nodiscard]] bool uses_key() const override { return false; }
-  void hand_over(Instant) override {}
+  void hand_over(Instant, keys::Lane) override {}
 };
 
 // A table, its clock, and a store that holds what it was given.

@@ -203,9 +203,30 @@ TEST_CASE("the keys of a member that dies, restarts or stays silent are fenced")
 
 TEST_CASE("a member that drains is asked in place of a former owner that is gone") {
   Owner a("ab");
+  a.now += 2 * a.cluster.patience;
   a.cluster.peers.at("c").has_left = true;
   a.cluster.peers.erase("b");
   CHECK(a.change("a") == "ask c");
+}
+
+TEST_CASE(
+    "all are asked in place of a former owner that is gone, if a turn may be older than the known layouts") {
+  Owner a("ab");
+  SECTION("this member has just joined") {}
+  SECTION("turns have no deadline") {
+    a.now += 2 * a.cluster.patience;
+    a.cluster.has_longer_turns = true;
+  }
+  SECTION("the ring has changed often") {
+    a.now += 2 * a.cluster.patience;
+    for (std::size_t i = 0; i < limits::past_rings; ++i) {
+      a.change("b");
+      a.change("ab");
+      a.report("b");
+    }
+  }
+  a.cluster.peers.erase("b");
+  CHECK(a.change("a") == "ask c, ask d");
 }
 
 TEST_CASE("a change of actor types begins a round") {

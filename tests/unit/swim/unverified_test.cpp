@@ -287,26 +287,29 @@ TEST_CASE("a new member behind a broken link owns keys if two others reach it") 
   CHECK(bench.owns_keys(newcomer) == !has_one_helper);
 }
 
-TEST_CASE("a member that cannot connect to two of its callers leaves the ring until a call works") {
-  const int callers = GENERATE(0, 1, 2);
-  Among bench;
-  const auto fail_all = [&bench] {
-    for (std::vector<Send> sends = bench.out.sends; !sends.empty(); sends.erase(sends.begin())) {
-      bench.fail(sends.front(), Errc::timed_out);
-      sends.insert(sends.end(), bench.out.sends.begin(), bench.out.sends.end());
-    }
+TEST_CASE("a member that can connect to none of its callers leaves the ring until it can") {
+  const bool has_two_callers = GENERATE(true, false);
+  Config config = verifying();
+  config.proof_of_death = true;
+  Among bench(config);
+  const auto answer = [&](const Send& send) {
+    bench.answer(Send(send), ringpop::PingResponse{{}, 0, send.to, 1});
   };
-  for (const Instant began = bench.now.steady; bench.now.steady < began + 14s;) {
-    bench.tick();
-    fail_all();
-    if (callers == 0) continue;
-    const std::string caller = callers == 2 && bench.now.steady > began + 7s ? "10.0.0.3:7601" : other;
+  const auto ping_back = [&](const std::string& caller) {
+    for (const Instant end = bench.now.steady + 1s; bench.now.steady < end;)
+      bench.step([](const std::string&) { return false; });
     bench.ask(ringpop::Ping{"ringside", caller, 1, bench.node.checksum(), {}});
-    fail_all();
+    REQUIRE((bench.out.sends.size() == 1 && bench.out.sends.front().dials));
+    return bench.out.sends.front();
+  };
+  bench.node.connection_lost(bench.now, other, bench.out);
+  answer(bench.out.sends.back());
+  for (int i = 0; i < 5; ++i) {
+    CHECK(bench.in_ring().size() == 3);
+    bench.fail(ping_back(has_two_callers && i == 1 ? "10.0.0.3:7601" : other), Errc::timed_out);
   }
-  CHECK(bench.node.cannot_call() == (callers == 2));
-  CHECK(bench.in_ring().size() == (callers == 2 ? 2 : 3));
-  for (int i = 0; i < 5; ++i) bench.step([](const std::string&) { return false; });
+  CHECK(bench.in_ring().size() == (has_two_callers ? 2 : 3));
+  answer(ping_back(other));
   CHECK(bench.in_ring().size() == 3);
 }
 
