@@ -75,6 +75,22 @@ class OutvotedMember(MoveTest):
         self.assert_answer(self.post(a, "next"), a, 1)
 
 
+class BrokenLink(MoveTest):
+    def test_a_call_comes_back_to_its_turn_and_the_queue_moves(self):
+        a, b, c = hosts = self.start("--dev", names="abc")
+        first = self.begin(c, "first", {"X-Look": "1"})
+        second = self.queue(c, "second", at=a)
+        self.call(a, "PUT", "/v1/faults/b", b'{"drop": true}')
+        self.call(b, "PUT", "/v1/faults/a", b'{"drop": true}')
+        self.drain(a)
+        for count, entry in enumerate(reversed(hosts), 1):
+            back = self.clients.submit(self.call, entry, "POST", route(self.key), f"back {count}", self.run_of("first").chain)
+            self.assert_answer(back, a, count)
+        self.gates["first"].set()
+        self.assert_answer(first, a, 0)
+        self.assert_answer(second, b, 4)
+
+
 class UnhealthyApp(MoveTest):
     """The health page of an app fails, and its handlers go on."""
     unhealthy = None

@@ -149,6 +149,7 @@ class Judge {
         const auto excuses = [&](const Fault& fault) {
           // With no member to take over, a queue can last until drain.timeout, which cuts its turn.
           if (fault.kind == Fault::Kind::shutdown) return other->span.end > fault.at + 30s;
+          if (fault.kind == Fault::Kind::kill) return fault.hits(other->host);
           return !fault.is_planned() &&
                  (run->host != other->host || (fault.hits(run->host) && !fault.is_of_store()));
         };
