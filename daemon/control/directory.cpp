@@ -48,9 +48,15 @@ void Directory::send() {
 
 void Directory::send_to(const std::string& owner, std::vector<Announcement> all) {
   keys::HeldAnswer message;
-  for (const Announcement& each : all) message.keys.push_back(each.key);
+  bool is_urgent = false;
+  for (const Announcement& each : all) {
+    message.keys.push_back(each.key);
+    if (each.is_awaited) message.in_use.push_back(each.key);
+    is_urgent = is_urgent || Clock::now() >= each.until - limits::announce_time / 2;
+  }
   auto call = json_call(net::ringside_service, keys::learned_keys_endpoint, keys::to_text(message));
   call.headers.emplace_back(keys::member_header, plane_.view->name);
+  if (is_urgent) call.arg2 = "now";  // an owner that never records the key would serve it too
   called_.insert(owner);
   plane_.peers->call(
       owner, std::move(call), Clock::now() + limits::announce_call_time,
@@ -65,7 +71,8 @@ void Directory::send_to(const std::string& owner, std::vector<Announcement> all)
         const bool is_understood = result && result->code == 0 && result->arg3.size() == all.size();
         for (std::size_t i = 0; i < all.size(); ++i) {
           const auto answer = is_understood ? static_cast<Announced>(result->arg3[i]) : Announced::unknown;
-          if (answer == Announced::in_use) plane_.holders_.await_learned(all[i].key, owner);
+          all[i].is_awaited = answer == Announced::in_use;
+          if (all[i].is_awaited) plane_.holders_.await_learned(all[i].key, owner);
           if (answer == Announced::later) pause = limits::holders_ask_pause;
           if (answer == Announced::in_use || answer == Announced::later)
             waiting_.push_back(std::move(all[i]));
@@ -78,9 +85,9 @@ void Directory::send_to(const std::string& owner, std::vector<Announcement> all)
 
 // An announcement is recorded whatever this node's ring says, because the sender may know of a change first.
 // A key in use is recorded only when the sender awaits its release, because requests follow the record at once.
-Announced Directory::record(const std::string& key, std::string_view sender, bool& is_open_here) const {
+Announced Directory::record(const std::string& key, std::string_view sender, bool is_awaited,
+                            bool& is_open_here) const {
   keys::KeyService& service = plane_.workers_.key_service();
-  if (plane_.view->has_turns && !is_agreed(*plane_.view)) return Announced::later;
   const api::MemberView* const member = api::find_member(*plane_.view, sender);
   const auto lives_elsewhere = [&](const keys::Table& table) {
     const std::string former = table.former_owner_of(key);
@@ -89,7 +96,8 @@ Announced Directory::record(const std::string& key, std::string_view sender, boo
   };
   if (service.with_key(key, lives_elsewhere)) return Announced::taken;
   const bool is_held_here = service.holder(key, keys::StayUse::visit, Clock::now()).here;
-  if (member != nullptr && !is_held_here && plane_.holders_.hand_over_learned(key, member->address))
+  if (member != nullptr && !is_held_here &&
+      plane_.holders_.hand_over_learned(key, member->address, is_awaited))
     return Announced::in_use;
 
   Announced result{};
@@ -111,13 +119,16 @@ void Directory::receive(const net::IncomingCall& call) const {
   const bool announces = call.request.arg1 == keys::learned_keys_endpoint;
   if (!message || (announces && sender.empty()) || std::ranges::any_of(message->keys, &std::string::empty))
     return reject(call.responder, "ringside.bad-request", "no keys, or no member");
+  if (announces && plane_.view->has_turns && !is_agreed(*plane_.view) && call.request.arg2 != "now")
+    return call.responder.answer(0, std::string(message->keys.size(), static_cast<char>(Announced::later)));
   keys::KeyService& service = plane_.workers_.key_service();
   const Instant now = Clock::now();
   std::string answer;
   bool is_open_here = false;
   for (const std::string& key : message->keys) {
     if (announces)
-      answer += static_cast<char>(record(key, sender, is_open_here));
+      answer +=
+          static_cast<char>(record(key, sender, std::ranges::count(message->in_use, key) > 0, is_open_here));
     else if (const keys::Holder held = service.holder(key, keys::StayUse::visit, now); held.here)
       answer += held.is_provisional ? 'p' : 'y';
     else

@@ -32,10 +32,11 @@ class Directory {
     std::string key;
     std::function<void(keys::Announced)> done;
     Instant until;
+    bool is_awaited = false;  // the last answer was Announced::in_use
   };
   void send();
   void send_to(const std::string& owner, std::vector<Announcement>);
-  [[nodiscard]] keys::Announced record(const std::string& key, std::string_view sender,
+  [[nodiscard]] keys::Announced record(const std::string& key, std::string_view sender, bool is_awaited,
                                        bool& is_open_here) const;
   void tick();
   void check(const std::string& member, std::vector<std::string> keys) const;

@@ -179,14 +179,15 @@ void HolderQuery::tell_loser(const api::View& view, keys::HeldBy loser) {
 
 // --- as the former owner
 
-bool HolderQuery::hand_over_learned(const std::string& key, const std::string& holder) {
+bool HolderQuery::hand_over_learned(const std::string& key, const std::string& holder, bool is_awaited) {
   on_release();  // as in report()
   const auto hand_over = [&key](keys::Table& table) {
     if (!table.is_in_use(key)) return false;
     table.hand_over(*table.find(key), Clock::now());
     return true;
   };
-  if (releases_.is_in_use(holder, key) || !plane_.workers_.key_service().with_key(key, hand_over))
+  if ((is_awaited && releases_.is_in_use(holder, key)) ||
+      !plane_.workers_.key_service().with_key(key, hand_over))
     return false;
   releases_.on_reported(holder, std::span(&key, 1));
   return true;

@@ -30,8 +30,8 @@ class HolderQuery {
   void receive_loss(const net::IncomingCall&) const;
 
   // A learned key moves from its owner to its holder. Both are addresses. The owner calls the first function, which
-  // returns true if the holder has yet to call the second.
-  [[nodiscard]] bool hand_over_learned(const std::string& key, const std::string& holder);
+  // returns true if the holder has to call the second. `is_awaited`: the holder says that it has.
+  [[nodiscard]] bool hand_over_learned(const std::string& key, const std::string& holder, bool is_awaited);
   void await_learned(const std::string& key, const std::string& owner);
 
   [[nodiscard]] bool has_keys_to_release() const { return releases_.has_keys_in_use(); }

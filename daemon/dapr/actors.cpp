@@ -13,6 +13,8 @@ namespace {
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
 // After this many error responses a deactivation counts as done, because SDKs return 500 for unknown actors.
 constexpr int refusals_max = 3;
+// The next host stops waiting after this many deactivations have found no room, which takes a minute or more.
+constexpr int crowded_max = 60;
 constexpr int timeouts_max =
     2;  // after this many deactivations time out, ringside activates the actor and then deactivates it again
 constexpr std::size_t timer_overhead = 400;  // bytes per timer in addition to its strings
@@ -134,7 +136,8 @@ void Actors::ended(const Due& due, End end, Now now) {
   if (record == nullptr) return;
   if (due.timer) return timer_ended(*record, due, end, now);
   if (record->deactivation == due.number) record->deactivation = 0;
-  if (record->has_left && end != End::crowded) abandon(record->key());  // the deactivation has failed
+  if (record->has_left && (end != End::crowded || ++record->crowded >= crowded_max))
+    abandon(record->key());  // the deactivation has failed
   if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
   // Schedules another deactivation. It is urgent only for an outdated actor, whose calls have to wait for it.
   const Millis pause =

@@ -156,6 +156,7 @@ class Actors {
     Cleanup cleanup = Cleanup::none;
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
+    int crowded = 0;   // deactivations that have found no room since `has_left`
     int timeouts = 0;  // consecutive deactivations without a response
     int cleanups = 0;  // activations sent for Cleanup since the last normal call; limited by refusals_max
     std::optional<std::list<Record*>::iterator> place{};  // the record's position in by_use_

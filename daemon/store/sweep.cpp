@@ -6,6 +6,7 @@ namespace ringside::store {
 namespace {
 
 constexpr Millis sweep_step_time{50};
+constexpr std::size_t swept_streams = 100;  // in one page; each has statements of its own
 
 // Another transaction may have renewed a row since its page was read. The sum keeps the planner from the index on
 // `expires`, in which it would read all expired rows.
@@ -54,8 +55,9 @@ Answer<void> Sweep::step(WallTime now) {
 // `select` begins with `expires` and a text that identifies the row. The next page begins at the last row's time,
 // which further rows may share. If a page comes a second time, the database keeps its rows, and that time is skipped.
 Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime before, const OnRow& on_row) {
+  const std::size_t rows = cursor.table == Table::streams ? swept_streams : page_rows_;
   const std::string page =
-      "expires >= $2 AND expires < $3 AND expires > 0 ORDER BY expires LIMIT " + std::to_string(page_rows_);
+      "expires >= $2 AND expires < $3 AND expires > 0 ORDER BY expires LIMIT " + std::to_string(rows);
   std::size_t count = 0;
   std::string first_id;
   auto done =
@@ -65,7 +67,7 @@ Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime bef
         on_row(row);
       });
   if (std::exchange(cursor.first_id, first_id) == first_id && count > 0) cursor.from += Millis(1);
-  cursor.limit = count == page_rows_ ? Cursor::Limit::rows : Cursor::Limit::none;
+  cursor.limit = count == rows ? Cursor::Limit::rows : Cursor::Limit::none;
   return done;
 }
 

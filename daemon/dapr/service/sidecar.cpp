@@ -79,7 +79,9 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
       .method = due.timer || due.activates ? "PUT" : "DELETE", .timer = due.number, .pinned = true};
   call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
     // Two failures need no warning: RingsideActivate is no real method, and an undelivered call is retried.
-    if (!due.activates && !result.was_not_run) warn_of(path, result);
+    // But the calls of an actor may wait for a deactivation that finds no room.
+    if (!due.activates && (!result.was_not_run || (result.found_no_room && !due.timer)))
+      warn_of(path, result);
     using End = Actors::End;
     const End end = result.found_no_room    ? End::crowded
                     : result.was_not_run    ? End::undelivered

@@ -154,7 +154,7 @@ class AffinityStage final : public Stage {
 
   void on_end() override {
     if (stay_.matters()) stay_.end();
-    was_passed_on_ = was_here_ = was_at_app_ = was_sent_ = false;
+    was_passed_on_ = was_here_ = was_at_app_ = was_sent_ = was_sent_back_ = false;
     former_owner_ = FormerOwner::not_asked;
   }
 
@@ -277,14 +277,16 @@ class AffinityStage final : public Stage {
     return answer({api::Code::not_owner, "send the request directly to " + named_holder_});
   }
 
-  // The entry follows only once. If the holder then refuses the request or cannot be reached, any way will do.
+  // If the named member then refuses the request or cannot be reached, any way will do.
   Next on_sent_back(const ReplyNotes& notes) {
     stay_.end_attempt(keys::Stay::GrantEnd::provisional);
     context_.dispatcher->answered(exchange_);
     if (can_return()) return name_holder(notes.holder);
     request_.metadata.direct = Direct::no;
     request_.metadata.holder = notes.holder;
-    exchange_.failed(forward::Outcome::declined, "the key is at another member");
+    const bool pauses = std::exchange(was_sent_back_, true);  // unless the request now goes to another member
+    exchange_.failed(pauses ? forward::Outcome::not_sent : forward::Outcome::declined,
+                     "the key is at another member");
     return Next::stop;
   }
 
@@ -393,6 +395,7 @@ class AffinityStage final : public Stage {
   bool was_here_ = false;       // an attempt was for this node
   bool was_at_app_ = false;     // it has also had its turn here
   bool was_sent_ = false;       // an attempt was for another member
+  bool was_sent_back_ = false;  // a member has named another one
   Placed placed_ = Placed::by_ring;
   FormerOwner former_owner_ = FormerOwner::not_asked;
   std::string age_;  // the value of Ringside-Age

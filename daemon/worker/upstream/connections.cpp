@@ -71,9 +71,11 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
     const std::string why = receiver_of(request, exchange.forwarding().routing()) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
     // The entry, or the key's owner, may reach a member that this node cannot (stages/affinity.hpp).
-    const bool to_holder = exchange.forwarding().routing().to_holder();
-    const bool may_return =
-        request.has_turns(context_) || (to_holder && request.metadata.direct != Direct::no);
+    const forward::Routing& routing = exchange.forwarding().routing();
+    const bool to_holder = routing.to_holder();
+    const bool is_in_handover = request.has_turns(context_) && (to_holder || routing.rerouted()) &&
+                                !routing.executed_maybe() && exchange.can_resend_body();
+    const bool may_return = is_in_handover || (to_holder && request.metadata.direct != Direct::no);
     const bool has_other_way =
         (request.from_member && may_return) || (to_holder && !request.metadata.holder.empty());
     if (way.verdict == Breakers::Verdict::hold || is_offer || has_other_way)
