@@ -260,14 +260,8 @@ Instant Node::next_deadline() const {
 void Node::on_request(Now now, ReplyId id, const ringpop::Request& request, Outbox& out) {
   detect_pause(now, out);
   heard_at_ = now.steady;
-  const std::string source = std::visit([](const auto& body) { return body.source; }, request);
-  if (members_.pingable(source)) {
+  if (std::visit([this](const auto& body) { return members_.pingable(body.source); }, request))
     isolated_since_ = never;
-    if (own_.calls.pings_back(now.steady)) {
-      send_ping(now, {&Node::on_ping_back}, source, config_.ping_timeout, out);
-      out.sends.back().dials = true;
-    }
-  }
   std::visit([&](const auto& body) { serve(now, id, body, out); }, request);
 }
 

@@ -273,7 +273,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void end_damping(Now now, Outbox& out);
   void check_own_reach(Now now, Outbox& out);
   void on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void on_ping_back(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void count_detour(Now now, const Call& call, const std::string& target, Outbox& out);
   void forget_failed_calls(Now now, Outbox& out);
   [[nodiscard]] bool is_kept_out() const;  // this node is out of the ring: no member can connect to it
   // Whether `member` is another member that is in the ring and has this node's name.

@@ -43,7 +43,6 @@ bool Node::alone_with(const std::string& address) const {
 
 void Node::on_death_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const bool answered = take_pong(now, call, answer, out);
-  if (answered && config_.verify_newcomers) own_.calls.begin_check(now.steady);
   DeathProbe* probe = find_death_probe(call.to, call.number);
   if (probe == nullptr) return;
   if (!answered && pauses_.paused_since(call.sent)) {
@@ -79,6 +78,7 @@ void Node::on_death_help(Now now, const Call& call, const Answer& answer, Outbox
   const bool heard = says == HelperSays::reachable || says == HelperSays::refused;
   if (!heard && pauses_.paused_since(call.sent)) says = HelperSays::nothing;
   advance(now, call.target, *probe, probe->on_helper(says), out);
+  if (says == HelperSays::reachable) count_detour(now, call, call.target, out);
 }
 
 void Node::advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next,

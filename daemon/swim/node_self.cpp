@@ -144,11 +144,10 @@ void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox
   if (ready_) update_self(now, out);
 }
 
-void Node::on_ping_back(Now now, const Call& call, const Answer& answer, Outbox& out) {
-  take_pong(now, call, answer, out);
-  if (answer) return forget_failed_calls(now, out);
-  if (pauses_.paused_since(call.sent)) return;
-  own_.calls.on_failed_ping(call.to, members_.pingable_count());
+// If the helper's answer is slow too, the ping may only have been late.
+void Node::count_detour(Now now, const Call& call, const std::string& target, Outbox& out) {
+  if (!config_.verify_newcomers || now.steady - call.sent >= config_.ping_timeout_min) return;
+  own_.calls.on_detour(target, members_.pingable_count());
   if (cannot_call()) update_self(now, out);
 }
 

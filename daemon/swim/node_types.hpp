@@ -50,7 +50,6 @@ struct Send {
   // other_member_rejection (decision 0081). Empty: any member at the address may answer.
   std::string addressee{};
   bool is_from_join = false;  // `to` is a seed given to join(), not a peer added by Joiner::offer()
-  bool dials = false;         // the call must not use a connection that the other member has opened
 };
 inline constexpr std::string_view other_member_rejection = "ringside.other-member";  // a Rejection's type
 struct Reply {

@@ -1,47 +1,33 @@
 // Finds out whether this member can connect to the others; own_reach.hpp has the opposite direction. Behind a rule
-// against outgoing connections a member gossips over those that the others have opened. But it cannot forward.
-//
-// The check begins when a connection to a living member fails. This member then pings back those that call it, over
-// connections of its own. One caller is not enough, because that one may be unreachable. Control thread only.
+// against outgoing connections a member cannot forward. Yet nobody becomes a suspect: its pings fail, but its
+// ping-reqs use the connections that the others have opened. Control thread only.
 #pragma once
 
 #include <algorithm>
 #include <set>
 #include <string>
 
-#include "daemon/base/time.hpp"
-
 namespace ringside::swim {
 
-// A default value replaces this one when such a ping is answered.
+// A default value replaces this one when any ping is answered.
 class OwnCalls {
  public:
-  void begin_check(Instant now) {
-    if (next_ping_ == never) next_ping_ = now;
-  }
-  // Call when a member of the ring calls this node. Returns whether that member is to be pinged.
-  [[nodiscard]] bool pings_back(Instant now) {
-    if (now < next_ping_) return false;
-    next_ping_ = now + pause;
-    return true;
-  }
-  // `others`: the number of other members in the ring.
-  void on_failed_ping(const std::string& caller, std::size_t others) {
-    if (are_blocked_ || next_ping_ == never) return;
-    callers_.insert(caller);
-    are_blocked_ = ++failures_ >= failures_wanted &&
-                   callers_.size() >= std::clamp<std::size_t>(others, 2, failures_wanted);
+  // A ping has failed, and a helper has reached its target. `others`: the number of other members in the ring.
+  // One target is not enough, because only that link may be broken.
+  void on_detour(const std::string& target, std::size_t others) {
+    if (are_blocked_) return;
+    targets_.insert(target);
+    are_blocked_ =
+        ++detours_ >= detours_wanted && targets_.size() >= std::clamp<std::size_t>(others, 2, detours_wanted);
   }
 
   [[nodiscard]] bool are_blocked() const { return are_blocked_; }
 
  private:
-  static constexpr Duration pause = std::chrono::seconds(1);
-  static constexpr std::size_t failures_wanted = 5;  // after a split, connections are stuck for a moment
+  static constexpr std::size_t detours_wanted = 8;
 
-  Instant next_ping_ = never;  // `never`: no check runs
-  std::size_t failures_ = 0;
-  std::set<std::string> callers_;  // whose pings have failed
+  std::size_t detours_ = 0;
+  std::set<std::string> targets_;
   bool are_blocked_ = false;
 };
 

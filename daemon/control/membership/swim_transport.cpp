@@ -88,8 +88,7 @@ void SwimTransport::send(swim::Send&& send) {
       [this, call = send.call, to = send.to, endpoint](net::CallResult result) {
         on_answer(call, to, endpoint, std::move(result));
       },
-      net::Lane::gossip,
-      proves || send.dials ? net::TchannelPeers::Over::dialled : net::TchannelPeers::Over::any);
+      net::Lane::gossip, proves ? net::TchannelPeers::Over::dialled : net::TchannelPeers::Over::any);
 }
 
 void SwimTransport::on_answer(CallId call, const std::string& to, std::string_view endpoint,

@@ -49,6 +49,7 @@ struct Among : Bench {
   [[nodiscard]] bool owns_keys(const std::string& address) const { return in_ring().contains(address); }
   std::size_t most = 0;
   std::string behind_broken_link;  // only other members reach this address
+  bool cannot_dial = false;        // pings fail, and ping-reqs use the connections of others
 
  private:
   void answer_all(std::vector<Send> sends, const std::function<bool(const std::string&)>& dead) {
@@ -56,7 +57,7 @@ struct Among : Bench {
       std::vector<Send> more;
       for (const Send& send : sends) {
         const auto* asked = std::get_if<ringpop::PingReq>(&send.body);
-        if (send.to == behind_broken_link)
+        if (send.to == behind_broken_link || (cannot_dial && asked == nullptr))
           fail(send, Errc::timed_out);
         else if (dead(send.to))
           fail(send, Errc::refused);
@@ -287,30 +288,18 @@ TEST_CASE("a new member behind a broken link owns keys if two others reach it") 
   CHECK(bench.owns_keys(newcomer) == !has_one_helper);
 }
 
-TEST_CASE("a member that can connect to none of its callers leaves the ring until it can") {
-  const bool has_two_callers = GENERATE(true, false);
-  Config config = verifying();
-  config.proof_of_death = true;
-  Among bench(config);
-  const auto answer = [&](const Send& send) {
-    bench.answer(Send(send), ringpop::PingResponse{{}, 0, send.to, 1});
+TEST_CASE("a member that reaches the others only through helpers leaves the ring until a ping works") {
+  Among bench;
+  const auto ring_after_probes = [&bench] {
+    for (int i = 0; i < 50; ++i) bench.step([](const std::string&) { return false; });
+    return bench.in_ring().size();
   };
-  const auto ping_back = [&](const std::string& caller) {
-    for (const Instant end = bench.now.steady + 1s; bench.now.steady < end;)
-      bench.step([](const std::string&) { return false; });
-    bench.ask(ringpop::Ping{"ringside", caller, 1, bench.node.checksum(), {}});
-    REQUIRE((bench.out.sends.size() == 1 && bench.out.sends.front().dials));
-    return bench.out.sends.front();
-  };
-  bench.node.connection_lost(bench.now, other, bench.out);
-  answer(bench.out.sends.back());
-  for (int i = 0; i < 5; ++i) {
-    CHECK(bench.in_ring().size() == 3);
-    bench.fail(ping_back(has_two_callers && i == 1 ? "10.0.0.3:7601" : other), Errc::timed_out);
-  }
-  CHECK(bench.in_ring().size() == (has_two_callers ? 2 : 3));
-  answer(ping_back(other));
-  CHECK(bench.in_ring().size() == 3);
+  bench.cannot_dial = true;
+  CHECK(ring_after_probes() == 2);
+  CHECK(bench.node.cannot_call());
+  bench.cannot_dial = false;
+  bench.behind_broken_link = other;
+  CHECK(ring_after_probes() == 3);
 }
 
 TEST_CASE("a draining member behind a broken link is not silent while others reach it") {
