@@ -13,8 +13,6 @@ namespace {
 constexpr Millis undelivered_pause = std::chrono::seconds(1), refused_pause{100};
 // After this many error responses a deactivation counts as done, because SDKs return 500 for unknown actors.
 constexpr int refusals_max = 3;
-// The next host stops waiting after this many deactivations have found no room, which takes a minute or more.
-constexpr int crowded_max = 60;
 constexpr int timeouts_max =
     2;  // after this many deactivations time out, ringside activates the actor and then deactivates it again
 constexpr std::size_t timer_overhead = 400;  // bytes per timer in addition to its strings
@@ -87,7 +85,7 @@ void Actors::deactivated(Record& record) {
   if (!keeps_timers || record.cleanup == Cleanup::none) return erase(record);
   deactivate(record);
   record.cleanup = Cleanup::none;
-  record.outdated = record.stale = record.erased = record.has_left = false;
+  record.outdated = record.stale = record.erased = record.has_left = record.is_awaited = false;
   record.deactivation = 0;
   record.change_lane(record.queue, keys::Lane::memory);
 }
@@ -136,8 +134,7 @@ void Actors::ended(const Due& due, End end, Now now) {
   if (record == nullptr) return;
   if (due.timer) return timer_ended(*record, due, end, now);
   if (record->deactivation == due.number) record->deactivation = 0;
-  if (record->has_left && (end != End::crowded || ++record->crowded >= crowded_max))
-    abandon(record->key());  // the deactivation has failed
+  if (record->has_left) abandon(record->key());  // the deactivation has failed
   if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
   // Schedules another deactivation. It is urgent only for an outdated actor, whose calls have to wait for it.
   const Millis pause =
@@ -152,7 +149,7 @@ void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
   if (at != record.timers.end()) {
     (*at)->number = 0;
     Schedule& schedule = (*at)->schedule;
-    if ((end == End::undelivered || end == End::crowded) &&
+    if (end == End::undelivered &&
         (schedule.ends == WallTime{} || now.wall + undelivered_pause < schedule.ends))
       (*at)->set(now.steady + undelivered_pause);
     else if (end == End::cancelled || !schedule.advance(now.wall))
@@ -369,17 +366,18 @@ void Actors::abandon(keys::Key& key) {
 void Actors::Record::hand_over(Instant due, keys::Lane lane) {
   if (!uses_key()) return;
   has_left = outdated = true;
-  if (lane == keys::Lane::awaited) change_lane(queue, lane);
-  if (deactivation == 0 && (!queued() || due < at())) set(due);
+  if (is_awaited) return;
+  is_awaited = lane == keys::Lane::awaited;
+  change_lane(queue, lane);
+  if (deactivation == 0) set(due);
 }
 
 void Actors::release(keys::Key& key, Instant now) {
   auto* const record = static_cast<Record*>(key.attachment.get());
   if (record == nullptr || record->outdated) return;
-  if (record->active)
-    expire(*record, now);
-  else
-    erase(*record);
+  if (!record->active) return erase(*record);
+  record->change_lane(record->queue, keys::Lane::moved);
+  expire(*record, now);
 }
 
 }  // namespace ringside::dapr

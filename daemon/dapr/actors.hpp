@@ -64,7 +64,6 @@ class Actors {
     over,
     cancelled,    // the app has cancelled the timer
     undelivered,  // the app certainly did not get the request: the timer is due again after a pause
-    crowded,      // likewise, but only because the app or this node was full
   };
   void ended(const Due&, End, Now);
 
@@ -149,14 +148,14 @@ class Actors {
     std::uint64_t deactivation_at_app = 0;      // Due::number of the last deactivation sent to the app
     std::uint64_t timer_call = 0;               // Due::number of the actor's timer call in flight; 0: none
     bool active = false;
-    bool outdated = false;  // the actor must be deactivated before its next call
-    bool stale = false;     // the app's cached state is outdated, so the app's saves are refused
-    bool erased = false;    // see has_erased_instance()
-    bool has_left = false;  // the next host waits for the deactivation
+    bool outdated = false;    // the actor must be deactivated before its next call
+    bool stale = false;       // the app's cached state is outdated, so the app's saves are refused
+    bool erased = false;      // see has_erased_instance()
+    bool has_left = false;    // the next host waits for the deactivation
+    bool is_awaited = false;  // so does a call, and the timer is in Lane::awaited
     Cleanup cleanup = Cleanup::none;
     int calls = 0;
     int refusals = 0;  // deactivations in a row that the app has answered with an error
-    int crowded = 0;   // deactivations that have found no room since `has_left`
     int timeouts = 0;  // consecutive deactivations without a response
     int cleanups = 0;  // activations sent for Cleanup since the last normal call; limited by refusals_max
     std::optional<std::list<Record*>::iterator> place{};  // the record's position in by_use_

@@ -172,7 +172,7 @@ class KeyService {
     Table table;
     // The table's counts and next due times when the lock was last released.
     Table::Counts counts;
-    PerLane<std::atomic<Instant>> due{{never, never, never}};
+    PerLane<std::atomic<Instant>> due{{never, never, never, never}};
   };
   struct alignas(64) SharedLedger {
     Ledger ledger;
@@ -206,7 +206,7 @@ class KeyService {
       Duration::min();  // the store's clock minus the steady one; min: unknown
   std::atomic<std::size_t> untried_alarms_ = 0, granted_ = 0;
   PerLane<std::atomic<Instant>> armed_{
-      {never, never, never}};  // when the scheduler next checks for due timers
+      {never, never, never, never}};  // when the scheduler next checks for due timers
 
   mutable std::mutex mutex_;  // guards call_waits_ and sooner_, which requests seldom need
   CallWaits call_waits_;

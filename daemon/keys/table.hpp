@@ -107,7 +107,7 @@ class Table {
   // Whether one of these Access::callers is running for the key.
   [[nodiscard]] bool has_caller(std::string_view key, std::string_view callers) const;
   // The key has left, so a Release follows when it is no longer in use.
-  void hand_over(Key&, Instant now, Lane = Lane::memory);
+  void hand_over(Key&, Instant now, Lane = Lane::moved);
   void release_if_unused(const Key&);
   [[nodiscard]] bool has_releases() const { return !releases_.empty(); }
   [[nodiscard]] std::vector<Release> take_releases() { return std::exchange(releases_, {}); }

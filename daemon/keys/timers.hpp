@@ -25,12 +25,13 @@ struct Key;
 // A class of timers. Each has its own SendWindow, so a backlog of messages does not delay the other timers.
 enum class Lane : std::uint8_t {
   stored,  // the messages of a key, with its alarm; they are in the store, so they outlive this node
-  memory,  // all other timers
-  // Those of `memory` that a request waits for. The waiting requests are their only limit, because they may be calls
+  memory,  // the timers of stays and of adapters, except the following
+  moved,   // those that end the use of a key that has left; they come by the thousand
+  // Those of `moved` that a request waits for. The waiting requests are their only limit, because they may be calls
   // of the handlers that fill the other windows.
   awaited,
 };
-inline constexpr std::array lanes{Lane::stored, Lane::memory, Lane::awaited};
+inline constexpr std::array lanes{Lane::stored, Lane::memory, Lane::moved, Lane::awaited};
 
 template <class T>
 struct PerLane : std::array<T, lanes.size()> {

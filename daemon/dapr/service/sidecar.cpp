@@ -6,6 +6,10 @@
 namespace ringside::dapr {
 namespace {
 
+// Long enough for a usual call to end. But the calls in all slots may wait for this actor, which then moves without
+// its deactivation.
+constexpr Millis deactivation_slot_wait = std::chrono::seconds(10);
+
 std::string path_of_key(std::string_view key) {
   return path_of(actor_of(key).value_or(ActorName()));
 }
@@ -75,16 +79,17 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
     path += "/method/RingsideActivate";  // an SDK creates the instance before it looks up the method
     delivery.body = "{}";
   }
-  const OwnRequest request{
-      .method = due.timer || due.activates ? "PUT" : "DELETE", .timer = due.number, .pinned = true};
+  const OwnRequest request{.method = due.timer || due.activates ? "PUT" : "DELETE",
+                           .timer = due.number,
+                           .slot_wait = due.timer ? Millis() : deactivation_slot_wait,
+                           .pinned = true};
   call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
     // Two failures need no warning: RingsideActivate is no real method, and an undelivered call is retried.
-    // But the calls of an actor may wait for a deactivation that finds no room.
+    // But the next host does not wait for a deactivation that has found no room.
     if (!due.activates && (!result.was_not_run || (result.found_no_room && !due.timer)))
       warn_of(path, result);
     using End = Actors::End;
-    const End end = result.found_no_room    ? End::crowded
-                    : result.was_not_run    ? End::undelivered
+    const End end = result.was_not_run      ? End::undelivered
                     : was_cancelled(result) ? End::cancelled
                                             : End::over;
     service.use(due.key, [&](Actors& actors) { actors.ended(due, end, context.key_service->now()); });

@@ -31,6 +31,10 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   [[nodiscard]] bool count_as_unread() { return context_.app_queue->enter_unread(*this); }
   void count_as_read() { context_.app_queue->leave_share(*this); }
 
+  void on_source(RequestSource source) override {
+    own_wait_ = source.own != nullptr ? source.own->slot_wait : Millis();
+  }
+
   // Any client can ask for an event stream, so only a route's long polls need no slot.
   Next on_app() override {
     if (request_.metadata.awaits_news && !request_.is_event_stream() && exchange_.body_finished())
@@ -157,7 +161,8 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   // Event streams reconnect all at once after a deploy, and an EventSource never comes back after a 503.
   Next wait() {
     const auto& config = context_.config.forward;
-    forwarding_.slots_taken(Clock::now() + (wants_events() ? config.timeout : config.queue_wait));
+    forwarding_.slots_taken(Clock::now() +
+                            (wants_events() ? config.timeout : std::max(config.queue_wait, own_wait_)));
     exchange_.set_timer();
     timing_.enter(obs::Step::queue);
     return Next::stop;
@@ -172,6 +177,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   TimingStage& timing_;
   net::Timer retry_;              // resumes an upload that has ended while it waited for the share
   net::Timer grace_;              // pending while a request for an event stream has a slot and no response
+  Millis own_wait_{};             // as OwnRequest::slot_wait
   bool outlives_client_ = false;  // only to keep its slot; nobody needs the response
 };
 

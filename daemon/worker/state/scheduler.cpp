@@ -65,6 +65,12 @@ std::size_t deliveries_at_once(const config::Config& config) {
   return most == 0 ? limits::alarms_at_once : std::min(most, limits::alarms_at_once);
 }
 
+// The keys that stay keep half of the app's slots.
+std::size_t moves_at_once(const config::Config& config) {
+  const auto most = static_cast<std::size_t>(config.app.max_concurrency);
+  return most == 0 ? limits::alarms_at_once : std::clamp<std::size_t>(most / 2, 1, limits::alarms_at_once);
+}
+
 }  // namespace
 
 // --- Delivery: sends the request for one due timer
@@ -141,7 +147,8 @@ Scheduler::Scheduler(Context& context)
       service_(*context.key_service),
       destinations_(deliveries_at_once(context.config) / 4),
       windows_{{keys::SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
-                keys::SendWindow(limits::alarms_at_once, 0), keys::SendWindow(SIZE_MAX, 0)}},
+                keys::SendWindow(limits::alarms_at_once, 0),
+                keys::SendWindow(moves_at_once(context.config), 0), keys::SendWindow(SIZE_MAX, 0)}},
       next_poll_(context.timers, [this] { poll(); }),
       next_due_(context.timers, [this] { run(); }) {
   service_.on_sooner([this] { boost::asio::post(context_.io, [this] { run_soon(); }); });

@@ -31,12 +31,13 @@ struct Host {
   [[nodiscard]] Instant wake_at() const { return table.next_due(keys::Lane::memory); }
   // Fires the timers that are due, until one needs a request.
   std::optional<Actors::Due> next() {
-    while (wake_at() <= now.steady)
-      if (const auto due = table.fire(keys::Lane::memory, now)) {
-        const auto what = std::any_cast<Actors::Due>(due->what);
-        CHECK(what.key == due->key);
-        return what;
-      }
+    for (const keys::Lane lane : keys::lanes)
+      while (table.next_due(lane) <= now.steady)
+        if (const auto due = table.fire(lane, now)) {
+          const auto what = std::any_cast<Actors::Due>(due->what);
+          CHECK(what.key == due->key);
+          return what;
+        }
     return std::nullopt;
   }
   void scan(const std::function<void(keys::Key&)>& visit) {
@@ -194,20 +195,20 @@ TEST_CASE("actors that have moved are deactivated, and all actors are forgotten 
   CHECK(host.table.find(a) == nullptr);
 }
 
-TEST_CASE("a deactivation that a call waits for has a lane of its own, and is not given up at a full app") {
+TEST_CASE(
+    "the deactivation of a moved actor has a lane of its own, and another one once a call waits for it") {
   Host host;
   host.call();
-  host.table.hand_over(*host.table.find(a), host.now.steady);
-  host.table.hand_over(*host.table.find(a), host.now.steady, keys::Lane::awaited);
-  CHECK_FALSE(host.next());
-  const auto next = [&host] {
-    return std::any_cast<Actors::Due>(host.table.fire(keys::Lane::awaited, host.now).value().what);
+  const auto due_lanes = [&host](keys::Lane lane) {
+    host.table.hand_over(*host.table.find(a), host.now.steady, lane);
+    std::vector<keys::Lane> due;
+    for (const keys::Lane each : keys::lanes)
+      if (host.table.next_due(each) != never) due.push_back(each);
+    return due;
   };
-  host.actors.ended(next(), Actors::End::crowded, host.now);
-  CHECK_FALSE(host.table.has_releases());
-  host.pass(1s);
-  host.actors.ended(next(), Actors::End::undelivered, host.now);
-  CHECK(host.table.has_releases());
+  CHECK(due_lanes(keys::Lane::moved) == std::vector{keys::Lane::moved});
+  CHECK(due_lanes(keys::Lane::awaited) == std::vector{keys::Lane::awaited});
+  CHECK(due_lanes(keys::Lane::moved) == std::vector{keys::Lane::awaited});
 }
 
 TEST_CASE("an actor that has only timers is dropped at once when it moves") {
