@@ -175,7 +175,7 @@ class SqlStore : public Store {
   // Runs a query. In `sql` $1, $2, ... must first appear in ascending order, since SQLite numbers them by first use.
   virtual Answer<void> select(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
   virtual Answer<void> modify(std::span<const SqlCall>) = 0;  // likewise, in one transaction
-  // Likewise, for a row of ringside_members. `sql` ends with a RETURNING clause. No other statement is sent.
+  // Likewise, for a row of ringside_members. `sql` ends with a RETURNING clause.
   virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
 
   friend class Sweep;

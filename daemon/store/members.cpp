@@ -3,25 +3,29 @@
 
 namespace ringside::store {
 
-// A statement that was abandoned may still run, so none may lower `beat`.
+// A statement that was abandoned may still run, so none may lower `beat`. The INSERT is apart, because in
+// a distributed schema of Citus it cannot have a subquery.
 Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool inserts) {
-  static const std::string change = R"(
-      SET cluster = $1, name = $2, address = $3, role = $4, ring = $5, settled = $6, doubts = $7, beat = $8
-      WHERE ringside_members.id = $9 AND ringside_members.beat < $8
-      RETURNING (SELECT doubts FROM ringside_members AS other WHERE other.doubts > 0 AND other.id <> $9 LIMIT 1))";
-  static const std::string update = "UPDATE ringside_members" + change;
   static const std::string insert =
       R"(INSERT INTO ringside_members (cluster, name, address, role, ring, settled, doubts, beat, id)
-         VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (id) DO UPDATE)" +
-      change;
+         VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (id) DO NOTHING RETURNING beat)";
+  static const std::string update = R"(UPDATE ringside_members
+      SET cluster = $1, name = $2, address = $3, role = $4, ring = $5, settled = $6, doubts = $7, beat = $8
+      WHERE ringside_members.id = $9 AND ringside_members.beat <= $8
+      RETURNING (SELECT doubts FROM ringside_members AS other WHERE other.doubts > 0 AND other.id <> $9 LIMIT 1))";
+  const auto run = [&](const std::string& sql, const OnRow& on_row) {
+    return modify_row(
+        sql,
+        {key_text(own.cluster), key_text(own.name), own.address, static_cast<std::int64_t>(own.role),
+         own.ring, std::int64_t{own.is_settled}, std::int64_t{own.doubts}, own.beat, own.id},
+        on_row);
+  };
   auto renewal = keys::Renewal::removed;
-  auto done =
-      modify_row(inserts ? insert : update,
-                 {key_text(own.cluster), key_text(own.name), own.address, static_cast<std::int64_t>(own.role),
-                  own.ring, std::int64_t{own.is_settled}, std::int64_t{own.doubts}, own.beat, own.id},
-                 [&](const ResultRow& row) {
-                   renewal = row.is_null(0) ? keys::Renewal::calm : keys::Renewal::in_doubt;
-                 });
+  auto done = inserts ? run(insert, [](const ResultRow&) {}) : Answer<void>();
+  if (done)
+    done = run(update, [&](const ResultRow& row) {
+      renewal = row.is_null(0) ? keys::Renewal::calm : keys::Renewal::in_doubt;
+    });
   if (!done) return std::move(done).error();
   if (inserts && renewal == keys::Renewal::removed)
     return Failure{"the database has skipped this member's row; check the triggers of ringside_members"};

@@ -342,9 +342,11 @@ std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgCon
 Answer<void> PgSession::run_alone(const std::string& sql, const PgParameters& parameters,
                                   const OnRow& on_row) {
   if (auto there = connect(); !there) return there;
-  const char* const locally =
-      connection().is_cockroach() ? "" : ", set_config('synchronous_commit', 'local', true)";
-  connection().send_prepared(sql + locally, parameters);
+  const std::string locally = "set_config('synchronous_commit', 'local', true)";
+  // Citus allows no such function in the RETURNING clause of a table that it manages.
+  if (is_distributed()) connection().send_prepared("SELECT " + locally);
+  connection().send_prepared(is_distributed() || connection().is_cockroach() ? sql : sql + ", " + locally,
+                             parameters);
   const auto results = connection().results();
   if (!results) return connection().failure();
   for (int i = 0; i < results->back().size(); ++i) on_row(PgRow(results->back(), i));

@@ -313,20 +313,21 @@ TEST_CASE("a sweep passes any number of rows that have to stay, also if all have
   const StorePlace place(GENERATE(from_range(engines())));
   const SqliteSteps steps;
   const auto store = open(place.where(), "");
-  const auto add = [&](const std::string& prefix, const std::string& alarm) {
-    place.run(
-        "INSERT INTO ringside_state (key, slice, version, was, type, expires, changed, alarm) "
-        "WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2500) SELECT '" +
-        prefix + "' || i, 0, 1, 0, '', 5, 5, " + alarm + " FROM s");
+  const auto add = [&](const std::string& prefix, WallTime alarm) {
+    std::vector<std::string> names;
+    for (int i = 1001; i <= 3500; ++i) names.push_back(prefix + std::to_string(i));
+    std::vector<Write> writes;
+    for (const std::string& name : names) writes.push_back({name, {{1}, nullptr, now - 25h, alarm}, {}});
+    REQUIRE(store->write(writes, now).has_value());
   };
   const auto sweep = [&](WallTime time) {
     for (int step = 0; step < 30; ++step) REQUIRE(store->maintain(time, keys::all_slices).has_value());
   };
-  add("kept", "9");
-  add("removed", "0");
+  add("kept", now + 99h);
+  add("removed", {});
   sweep(now);
   const auto rows =
-      *store->read(std::vector<std::string_view>{"kept1", "kept2500", "removed1", "removed2500"});
+      *store->read(std::vector<std::string_view>{"kept1001", "kept3500", "removed1001", "removed3500"});
   CHECK((rows[0].version.number == 1 && rows[1].version.number == 1));
   CHECK((rows[2].version.number == 0 && rows[3].version.number == 0));
   CHECK(steps.of([&] { sweep(now + 1h); }) < 2500);
