@@ -19,7 +19,7 @@ class Client:
 
     def __init__(self, number, hosts, registers, history, seed):
         self.dice, self.hosts = random.Random(f"{seed} {number}"), hosts
-        self.registers, self.history = registers, history  # shared by all clients
+        self.registers, self.history = registers, history  # shared with other clients
         self.values = (f"{number}.{each}" for each in itertools.count())
         self.known = {}  # key: value and version, as last seen
         self.ended = 0  # operations, also those that had no effect

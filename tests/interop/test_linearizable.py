@@ -9,8 +9,11 @@ import peers
 from faulty_cluster import SEED, FaultyCluster
 from support import wait_until
 
-REGISTERS = 8  # in use at the same time; each fault gets new ones, because the check of a long history takes too long
+REGISTERS = 3  # of a group; each fault gets new ones, because the check of a long history takes too long
 CLIENTS = 24
+# Each group of clients has its own registers. Otherwise all clients gather at the one key that waits in a fault, and the time of the
+# check grows exponentially with the operations that overlap.
+GROUPS = 3
 
 
 class Linearizable(FaultyCluster):
@@ -20,7 +23,8 @@ class Linearizable(FaultyCluster):
 
     def next_round(self):
         self.rounds += 1
-        self.registers[:] = [f"register:{self.rounds}:{number}" for number in range(REGISTERS)]
+        for group, registers in enumerate(self.registers):
+            registers[:] = [f"register:{self.rounds}:{group}:{number}" for number in range(REGISTERS)]
 
     def go_on(self):
         until = sum(client.ended for client in self.clients) + 150
@@ -29,9 +33,10 @@ class Linearizable(FaultyCluster):
     def operate(self, play):
         """The operations of clients until `play` returns."""
         self.start(f"file:{self.folder}/state.db")
-        self.rounds, self.registers, history = 0, [], []
+        self.rounds, self.registers, history = 0, [[] for _ in range(GROUPS)], []
         self.next_round()
-        self.clients = [histories.Client(number, self.cluster.hosts, self.registers, history, SEED) for number in range(CLIENTS)]
+        self.clients = [histories.Client(number, self.cluster.hosts, self.registers[number % GROUPS], history, SEED)
+                        for number in range(CLIENTS)]
         self.addCleanup(self.stop)
         self.go_on()
         play()
