@@ -8,8 +8,9 @@
 namespace ringside::keys {
 
 Slices StoreStatus::slices_of(ServerId server) const {
-  Slices slices;
-  for (std::size_t slice = 0; slice < slice_count; ++slice) slices[slice] = map[slice] == server;
+  Slices slices = all_slices;  // most stores have one server
+  for (std::size_t slice = 0; slice < slice_count; ++slice)
+    if (map[slice] != server) slices[slice] = false;
   return slices;
 }
 

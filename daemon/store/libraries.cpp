@@ -25,6 +25,8 @@ std::optional<Sqlite> load_sqlite() {
   void* const library = load_library("libsqlite3.so.0");
   Sqlite functions{};
   RINGSIDE_SQLITE_FUNCTIONS(RINGSIDE_FIND)
+  // Its statistics lock a global mutex for each allocation. If the process already uses SQLite, they stay on.
+  functions.sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
   return functions;
 }
 

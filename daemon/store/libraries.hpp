@@ -10,7 +10,7 @@ namespace ringside::store {
 // The library functions that ringside calls.
 // clang-format off
 #define RINGSIDE_SQLITE_FUNCTIONS(F) \
-  F(sqlite3_bind_blob) F(sqlite3_bind_int64) F(sqlite3_bind_text) F(sqlite3_busy_timeout) \
+  F(sqlite3_bind_blob) F(sqlite3_bind_int64) F(sqlite3_bind_text) F(sqlite3_busy_timeout) F(sqlite3_config) \
   F(sqlite3_changes) F(sqlite3_close_v2) F(sqlite3_column_blob) F(sqlite3_column_bytes) F(sqlite3_db_config) \
   F(sqlite3_column_int64) F(sqlite3_last_insert_rowid) F(sqlite3_set_last_insert_rowid) \
   F(sqlite3_column_type) F(sqlite3_errcode) F(sqlite3_errmsg) F(sqlite3_exec) F(sqlite3_file_control) \

@@ -185,10 +185,13 @@ void Scheduler::poll() {
   next_poll_.after(limits::alarm_poll);
   stalled_ = destinations_.count_stalled();
   if (context_.view->app.state == api::AppState::up) {
-    const keys::Slices own = own_slices();
+    keys::Slices rest = own_slices();
     std::map<keys::ServerId, keys::Slices> slices;
-    for (std::size_t slice = 0; slice < keys::slice_count; ++slice)
-      if (own[slice]) slices[service_.store.map[slice]].set(slice);
+    for (keys::ServerId server = 0; server < keys::most_servers && rest.any(); ++server) {
+      const keys::Slices its = rest & service_.store.slices_of(server);
+      if (its.any()) slices[server] = its;
+      rest ^= its;
+    }
     for (const auto& [server, its] : slices)
       for (const bool of_messages : {false, true}) polls_.try_emplace({server, of_messages});
     const Now now = service_.now();
