@@ -3,7 +3,8 @@
 
 A request enters at one member and is served by a second one. Both run under callgrind, which counts the instructions of all their
 threads outside the kernel. Unlike a time, the count does not depend on what else the machine does. It does depend on how many requests
-share an iteration of the event loop, so the row with 64 clients differs by about 1 % between runs, and those with one client by 0.1 %.
+share an iteration of the event loop, so the row with 64 clients differs by about 1 % between runs, and the row `get` by 0.1 %.
+The row `state` has so few requests that the work of each second counts, so it can differ by 2 %. Repeat it: `--only state,state,state`.
 """
 import argparse
 import pathlib
