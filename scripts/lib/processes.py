@@ -132,11 +132,11 @@ def accepts(where):
         return probe.connect_ex(("127.0.0.1", where) if is_port else str(where)) == 0
 
 
-def cpu_seconds(pid):
-    """User and system time of a process so far, all its threads."""
+def cpu_seconds(pid, with_children=False):
+    """User and system time of a process so far, all its threads. `with_children` adds that of its children that have ended."""
     with open(f"/proc/{pid}/stat", encoding="ascii") as file:
         fields = file.read().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    return sum(map(int, fields[11:15 if with_children else 13])) / os.sysconf("SC_CLK_TCK")
 
 
 def resident_bytes(pid):

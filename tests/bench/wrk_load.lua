@@ -1,5 +1,6 @@
 -- The requests of wrk_load.py. arguments: METHOD PATH KEYS TEXT [PREFIX]
 -- The keys are used in turn; with 0 a request has none. TEXT is the body, unless it is empty.
+-- If PATH contains {}, the key's number replaces that, and no header names the key.
 -- With PREFIX each request has an Idempotency-Key of its own.
 local method, path, keys, prefix, body, content_type
 local sent = 0
@@ -14,11 +15,12 @@ end
 
 function request()
   sent = sent + 1
-  local headers = {["Ringside-Key"] = keys > 0 and "k" .. sent % keys or nil, ["Content-Type"] = content_type}
+  local target, replaced = path:gsub("{}", sent % math.max(keys, 1))
+  local headers = {["Ringside-Key"] = keys > 0 and replaced == 0 and "k" .. sent % keys or nil, ["Content-Type"] = content_type}
   if prefix then
     headers["Idempotency-Key"] = prefix .. "-" .. sent
   end
-  return wrk.format(method, path, headers, body)
+  return wrk.format(method, target, headers, body)
 end
 
 -- wrk's "timeouts" are no failures: they count answers that were slow.
