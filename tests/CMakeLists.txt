@@ -79,6 +79,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
         --warmup 0 --keys 2000)
   check(benchmark_store benchmarks 120 python3 tests/bench/store.py ${briefly} --only against --against $<TARGET_FILE:ringside>)
   check(benchmark_costs benchmarks 120 python3 tests/bench/costs.py $<TARGET_FILE:ringside> ${briefly} --only transfer,append)
+  check(benchmark_growth benchmarks 120 python3 tests/bench/growth.py ${briefly} --rows 5000)
   check(benchmark_keys benchmarks 120 python3 tests/bench/keys.py ${briefly} --only alarms,calls --alarms 1000)
   check(benchmark_messages benchmarks 120 python3 tests/bench/messages.py ${briefly} --only latency,rates,waiting,burst
         --members 1 --accounts 50 --waiting 1000 --watch 0.1 --due 200 --lead 0.1)

@@ -15,30 +15,28 @@ std::string page_after(std::string_view key, std::string_view prefix, int limit)
 
 }  // namespace
 
-std::string state_keys(const std::vector<store::Listed>& listed, std::string_view prefix, int limit) {
+std::string state_keys(const store::Page<store::Listed>& page, std::string_view prefix, int limit) {
   Json keys = Json::array();
-  for (const auto& [key, row, changed] : listed) {
+  for (const store::Listed& row : page.items) {
     Json& each = keys.emplace_back();
-    put_key(each, key);
-    each["version"] = keys::to_string(row.value_version);
-    each["bytes"] = row.value ? row.value->bytes().size() : 0;
-    each["changed"] = rfc3339(changed);
-    if (row.value && !row.value->type().empty()) each["type"] = row.value->type();
-    if (row.value && row.expires != WallTime{}) each["expires"] = rfc3339(row.expires);
+    put_key(each, row.key);
+    each["version"] = keys::to_string(row.version);
+    each["bytes"] = row.bytes;
+    each["changed"] = rfc3339(row.changed);
+    if (!row.type.empty()) each["type"] = row.type;
+    if (row.expires != WallTime{}) each["expires"] = rfc3339(row.expires);
     if (row.alarm != WallTime{}) each["alarm"] = rfc3339(row.alarm);
   }
   Json body{{"keys", std::move(keys)}};
-  if (static_cast<int>(listed.size()) == limit) body["next"] = page_after(listed.back().key, prefix, limit);
+  if (page.last) body["next"] = page_after(page.last->key, prefix, limit);
   return dump(body) + "\n";
 }
 
-std::string answered_keys(const std::vector<std::string>& listed, std::string_view prefix, int limit) {
+std::string answered_keys(const store::Page<std::string>& page, std::string_view prefix, int limit) {
   Json keys = Json::array();
-  for (const std::string& key : listed)
-    if (key.starts_with(prefix)) put_key(keys.emplace_back(), key);
+  for (const std::string& key : page.items) put_key(keys.emplace_back(), key);
   Json body{{"answered", std::move(keys)}};
-  if (static_cast<int>(listed.size()) == limit)
-    body["next"] = page_after(listed.back(), prefix, limit) + "&answered=true";
+  if (page.last) body["next"] = page_after(*page.last, prefix, limit) + "&answered=true";
   return dump(body) + "\n";
 }
 
@@ -82,9 +80,9 @@ std::string state_messages(const std::vector<store::KeyedMessage>& listed, bool 
   return dump(body) + "\n";
 }
 
-std::string state_streams(const std::vector<store::KeyedStream>& listed, int limit) {
+std::string state_streams(const store::Page<store::KeyedStream>& page, int limit) {
   Json streams = Json::array();
-  for (const auto& [key, stream] : listed) {
+  for (const auto& [key, stream] : page.items) {
     Json& each = streams.emplace_back();
     put_key(each, key);
     each["name"] = stream->name;
@@ -95,10 +93,10 @@ std::string state_streams(const std::vector<store::KeyedStream>& listed, int lim
     if (stream->expires != WallTime::max()) each["expires"] = rfc3339(stream->expires);
   }
   Json body{{"streams", std::move(streams)}};
-  if (static_cast<int>(listed.size()) == limit)
+  if (page.last)
     body["next"] = "/v1/streams?limit=" + std::to_string(limit) +
-                   "&after=" + http::percent_encode(listed.back().key) +
-                   "&after_name=" + http::percent_encode(listed.back().stream->name);
+                   "&after=" + http::percent_encode(page.last->key) +
+                   "&after_name=" + http::percent_encode(page.last->stream->name);
   return dump(body) + "\n";
 }
 

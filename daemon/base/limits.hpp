@@ -415,6 +415,7 @@ inline constexpr std::size_t store_witnesses = 5;  // the members that it asks e
 // PostgreSQL's commit_siblings and commit_delay do the same.
 inline constexpr std::size_t commit_siblings = 8;
 inline constexpr auto commit_period = 1ms;
+inline constexpr std::size_t large_value_bytes = 4096;  // a longer value is written only when it has changed
 // While changes wait for the transactions of a server that is at least store_far away, several are in flight.
 inline constexpr std::size_t store_writers = 3;
 inline constexpr auto store_far = 1ms;                // a round trip
@@ -433,6 +434,7 @@ inline constexpr std::int64_t refusals_divisor = 16;
 inline constexpr std::int64_t state_answers_per_key = 1 << 30;  // upper bound of that option, in bytes
 inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
 inline constexpr int state_list = 1000;         // most keys on one page of GET /v1/state
+inline constexpr int state_list_rows = 10'000;  // most rows that are examined for a page of any list
 // Upper bounds of the options state.answer_max, state.value_max and state.stream_max, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;

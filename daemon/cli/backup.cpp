@@ -14,7 +14,6 @@ namespace ringside::cli {
 namespace {
 
 constexpr int backup_page = 100;  // keys, with their values
-constexpr int no_next_page = -1;
 
 std::optional<std::string_view> file_of(std::string_view where) {
   return take_prefix(where, "file:") ? std::optional(where) : std::nullopt;
@@ -199,9 +198,11 @@ keys::Row Backup::row(const std::string& key) {
 }
 
 void Backup::for_each_key(const std::string& prefix, const std::function<void(const store::Listed&)>& visit) {
-  for (auto page = checked(store_->list(prefix, "", backup_page, now_)); !page.empty();
-       page = checked(store_->list(prefix, page.back().key, backup_page, now_)))
-    for (const store::Listed& each : page) visit(each);
+  for (std::optional<store::Listed> last(std::in_place); last;) {
+    const auto page = checked(store_->list(prefix, last->key, backup_page, now_));
+    for (const store::Listed& each : page.items) visit(each);
+    last = page.last;
+  }
 }
 
 // Short chunks are joined, because each piece may cost a request.
@@ -233,7 +234,7 @@ std::string Backup::value(const std::string& key) {
 Json Backup::list_keys(const std::string& prefix) {
   Json all = Json::array();
   for_each_key(prefix, [&](const store::Listed& each) {
-    all.push_back(Json::parse(api::state_keys({each}, prefix, no_next_page)).at("keys").front());
+    all.push_back(Json::parse(api::state_keys({.items = {each}}, prefix, backup_page)).at("keys").front());
   });
   return all;
 }
@@ -241,14 +242,17 @@ Json Backup::list_keys(const std::string& prefix) {
 Json Backup::list_streams(const std::string& key) {
   std::vector<store::KeyedStream> all;
   if (key.empty()) {
-    for (auto page = checked(store_->list_streams("", "", backup_page, now_)); !page.empty();
-         page = checked(store_->list_streams(all.back().key, all.back().stream->name, backup_page, now_)))
-      all.insert(all.end(), page.begin(), page.end());
+    for (std::optional<store::KeyedStream> last(std::in_place); last;) {
+      const auto page =
+          checked(store_->list_streams(last->key, last->stream ? last->stream->name : "", backup_page, now_));
+      all.insert(all.end(), page.items.begin(), page.items.end());
+      last = page.last;
+    }
   } else {
     const keys::Row found = row(key);
     for (const keys::StreamPtr& each : keys::streams_of(found.streams)) all.push_back({key, each});
   }
-  return Json::parse(api::state_streams(all, no_next_page)).at("streams");
+  return Json::parse(api::state_streams({all}, backup_page)).at("streams");
 }
 
 void Backup::print_stream(std::ostream& out, const std::string& key, const std::string& name,

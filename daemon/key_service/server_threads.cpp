@@ -239,7 +239,7 @@ store::Answer<void> ServerThreads::probe_reads() {
     std::string any_key;
     for (int i = 0; !slices[static_cast<std::size_t>(slice_of(any_key))]; ++i) any_key = std::to_string(i);
     const std::string_view key = any_key;
-    const WantedResponse response{{}, slice_of(key)};
+    const WantedResponse response{{}, key};
     const auto rows = store.load(std::span(&key, 1));
     const auto found = rows ? store.answers(std::span(&response, 1), service_.now().wall) : rows.error();
     return found ? store::Answer<void>() : found.error();
@@ -375,8 +375,7 @@ void ServerThreads::write_failed(std::size_t writer, const store::Failure& failu
                      [&](Table& table, std::size_t) { table.write_failed(service_.now(), id_, writer); });
 }
 
-store::Answer<void> ServerThreads::write_batch(store::Store& store, const Batch& batch,
-                                               const Shares& shares) {
+store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch, const Shares& shares) {
   const Instant begun = Clock::now();
   const auto results = write(store, batch.writes);
   if (!results) return results.error();
@@ -415,15 +414,16 @@ bool ServerThreads::expects_changes(const Batch& last, bool had_more) {
 
 // Sorts the writes by key, as all members do; otherwise two transactions could deadlock. The results are in
 // the order of `writes`.
-store::Answer<std::vector<Written>> ServerThreads::write(store::Store& store, std::span<const Write> writes) {
+store::Answer<std::vector<Written>> ServerThreads::write(store::Store& store, std::span<Write> writes) {
   std::vector<std::size_t> order(writes.size());
   std::iota(order.begin(), order.end(), 0);
   std::ranges::sort(order, {}, [writes](std::size_t i) { return writes[i].key; });
   std::vector<Write> sorted;
   sorted.reserve(order.size());
-  for (const std::size_t i : order) sorted.push_back(writes[i]);
+  for (const std::size_t i : order) sorted.push_back(std::move(writes[i]));
 
   auto results = store.write(sorted, service_.now().wall);
+  for (std::size_t i = 0; i < order.size(); ++i) writes[order[i]] = std::move(sorted[i]);
   if (!results) return results;
   std::vector<Written> in_order(writes.size());
   for (std::size_t i = 0; i < order.size(); ++i) in_order[order[i]] = std::move((*results)[i]);

@@ -78,9 +78,9 @@ class ServerThreads {
   [[nodiscard]] bool is_crowded() const;
   [[nodiscard]] Shares take_batch(store::Store*, Batch&, bool is_last, Instant idle_until);
   void write_failed(std::size_t writer, const store::Failure&);
-  [[nodiscard]] store::Answer<void> write_batch(store::Store&, const Batch&, const Shares&);
+  [[nodiscard]] store::Answer<void> write_batch(store::Store&, Batch&, const Shares&);
   [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
-  [[nodiscard]] store::Answer<std::vector<Written>> write(store::Store&, std::span<const Write>);
+  [[nodiscard]] store::Answer<std::vector<Written>> write(store::Store&, std::span<Write>);
   void add_query(Query, bool is_urgent);
   void list_responses(Listing);
   [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);

@@ -435,7 +435,9 @@ void Key::want_write(KeyContext& context) {
 }
 
 std::size_t Key::write_bytes() const {
-  return bytes + traffic->repeats.unstored_bytes(name.size());
+  // The store leaves out a large value that it has.
+  const std::size_t kept = row.value && row.value_version <= stored ? row.value->bytes().size() : 0;
+  return bytes - (kept > limits::large_value_bytes ? kept : 0) + traffic->repeats.unstored_bytes(name.size());
 }
 
 Write Key::start_write() {

@@ -150,9 +150,11 @@ MessagePtr find_message(const OutboxPtr& outbox, std::string_view name) {
 
 void for_each_ready(const OutboxPtr& outbox, const std::function<void(const MessagePtr&)>& visit) {
   boost::unordered_flat_set<std::string_view, TextHash> receivers;
+  const auto is_first = [&](const MessagePtr& message) {  // a lone message needs no memory for the set
+    return outbox->messages.size() == 1 || receivers.insert(message->receiver).second;
+  };
   for (const MessagePtr& message : messages_of(outbox))
-    if (!message->is_dead() && (!message->keeps_order || receivers.insert(message->receiver).second))
-      visit(message);
+    if (!message->is_dead() && (!message->keeps_order || is_first(message))) visit(message);
 }
 
 WallTime next_due(const OutboxPtr& outbox) {
@@ -163,7 +165,11 @@ WallTime next_due(const OutboxPtr& outbox) {
 }
 
 bool has_room(const OutboxPtr& outbox, std::span<const MessageChange> changes, std::size_t factor) {
-  const OutboxPtr after = changes.empty() ? nullptr : Outbox::with(outbox, changes, {});
+  std::size_t bytes = outbox ? outbox->bytes : 0;
+  for (const auto& [id, message] : changes) bytes += message ? message->bytes() : 0;
+  if (messages_of(outbox).size() + changes.size() <= limits::outbox_messages && bytes <= limits::outbox_bytes)
+    return true;  // even if no message is replaced
+  const OutboxPtr after = Outbox::with(outbox, changes, {});
   return !after ||
          (after->messages.size() <= std::max(messages_of(outbox).size(), factor * limits::outbox_messages) &&
           after->bytes <= std::max(outbox ? outbox->bytes : 0, factor * limits::outbox_bytes));

@@ -32,7 +32,10 @@ void intrusive_ptr_release(const Value* value) {
 }
 
 std::string to_string(RepeatId id) {
-  return hex(id.high, 16) + hex(id.low, 16);
+  std::string text(32, '0');
+  write_hex(text.data(), id.high, 16);
+  write_hex(text.data() + 16, id.low, 16);
+  return text;
 }
 
 std::optional<RepeatId> parse_repeat_id(std::string_view text) {

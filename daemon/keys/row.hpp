@@ -110,7 +110,7 @@ struct RepeatId {
 
 struct WantedResponse {  // where the store looks for the response to a request
   RepeatId id;
-  Slice slice;  // of the request's key
+  std::string_view key;  // of the request
   // The response is the receipt of a message. The store returns it even if it has expired. The store also
   // reports a receipt for a message that is_late() and is in no outbox, because the real one may be deleted.
   bool is_receipt = false;

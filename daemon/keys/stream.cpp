@@ -24,7 +24,8 @@ StreamVerdict judge_append(const Stream& stream, const StreamChange& change) {
   const StreamVerdict of_producer = change.producer ? judge_producer(stream, *change.producer) : applies;
   if (of_producer == repeated) return repeated;
   if (stream.is_closed) return change.data || change.producer ? closed : repeated;
-  if (change.data && media_type(change.type) != media_type(stream.type)) return differs;
+  if (change.data && change.type != stream.type && media_type(change.type) != media_type(stream.type))
+    return differs;
   if (of_producer != applies) return of_producer;
   return !change.seq.empty() && change.seq <= stream.seq ? stale_seq : applies;
 }
@@ -58,13 +59,25 @@ StreamPtr changed_stream(Stream stream, const StreamChange& change, WallTime now
   if (change.data) stream.tail += change.data->bytes();
   stream.length += static_cast<std::int64_t>(change.bytes());
   if (stream.tail.size() >= limits::stream_tail_bytes) {
-    stream.chunks.push_back({stream.tail_start(), Value::make(stream.tail)});
+    stream.chunks = stream.chunks.with({stream.tail_start(), Value::make(stream.tail)});
     std::string().swap(stream.tail);
   }
   return std::make_shared<const Stream>(std::move(stream));
 }
 
 }  // namespace
+
+Chunks Chunks::with(Chunk last) const {
+  std::vector<Chunk> all;
+  all.reserve(size() + 1);
+  all.assign(begin(), end());
+  all.push_back(std::move(last));
+  return Chunks(std::move(all));
+}
+
+Chunks Chunks::from(std::int64_t start) const {
+  return Chunks(std::vector<Chunk>(std::ranges::lower_bound(*this, start, {}, &Chunk::start), end()));
+}
 
 void intrusive_ptr_add_ref(const Streams* streams) {
   boost::sp_adl_block::intrusive_ptr_add_ref(streams);
@@ -147,7 +160,7 @@ StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
     all->chunk_bytes += static_cast<std::size_t>(each->tail_start() - each->memory_start());
     all->bytes += sizeof(Stream) + 4 * allocation + each->name.size() + each->type.size() + each->seq.size() +
                   each->producers.capacity() + each->forks.size() + each->tail.capacity() +
-                  each->chunks.capacity() * (sizeof(Chunk) + allocation);
+                  each->chunks.size() * (sizeof(Chunk) + allocation);
     all->expires = std::max(all->expires, each->expires);
   }
   all->bytes = 2 * (all->bytes + all->chunk_bytes);  // one arena of malloc cannot use what the other frees
@@ -186,8 +199,7 @@ StreamsPtr Streams::trimmed(const StreamsPtr& all, const StreamsPtr& stored) {
     const StreamPtr there = has_chunks(each) ? find_stream(stored, each->name) : nullptr;
     if (!there || there->id != each->id) continue;
     Stream shorter = *each;
-    std::erase_if(shorter.chunks,
-                  [&](const Chunk& chunk) { return chunk.start < there->tail_start() - share; });
+    shorter.chunks = each->chunks.from(there->tail_start() - share);
     each = std::make_shared<const Stream>(std::move(shorter));
   }
   return make(std::move(next));

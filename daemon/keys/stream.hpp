@@ -20,6 +20,24 @@ struct Chunk {
   [[nodiscard]] std::int64_t end() const { return start + std::ssize(bytes->bytes()); }
 };
 
+// Consecutive chunks. Copies share them, because each append copies its stream.
+class Chunks {
+ public:
+  Chunks() = default;
+  explicit Chunks(std::vector<Chunk> all)
+      : all_(std::make_shared<const std::vector<Chunk>>(std::move(all))) {}
+
+  [[nodiscard]] const Chunk* begin() const { return all_ ? all_->data() : nullptr; }
+  [[nodiscard]] const Chunk* end() const { return begin() + size(); }
+  [[nodiscard]] std::size_t size() const { return all_ ? all_->size() : 0; }
+  [[nodiscard]] bool empty() const { return size() == 0; }
+  [[nodiscard]] Chunks with(Chunk last) const;
+  [[nodiscard]] Chunks from(std::int64_t start) const;  // those that begin there or later
+
+ private:
+  std::shared_ptr<const std::vector<Chunk>> all_;
+};
+
 // A writer whose appends count once (section 5.2.1).
 struct Producer {
   std::string id;  // without spaces and line breaks
@@ -38,7 +56,7 @@ struct Stream {
   std::string producers{};  // "\nID EPOCH SEQ" for each, the most recent last
   // The bytes after the last chunk. They are stored with the fields above, so that most appends add no row.
   std::string tail{};
-  std::vector<Chunk> chunks{};  // those before `tail` that are in memory, among them all that are not stored
+  Chunks chunks{};  // those before `tail` that are in memory, among them all that are not stored
   // " LENGTH GENERATION" for each copy or restore of the store that found the stream open, the latest last. What
   // follows LENGTH may differ between the two stores, so offsets get a new id there (decisions/0099).
   std::string forks{};
@@ -48,7 +66,7 @@ struct Stream {
   [[nodiscard]] bool has_offset(std::int64_t offset_id, std::int64_t position) const;
   [[nodiscard]] std::int64_t tail_start() const { return length - std::ssize(tail); }
   [[nodiscard]] std::int64_t memory_start() const {
-    return chunks.empty() ? tail_start() : chunks.front().start;
+    return chunks.empty() ? tail_start() : chunks.begin()->start;
   }
   [[nodiscard]] std::optional<Producer> producer(const std::string& producer_id) const;
   [[nodiscard]] bool needs_renewal(WallTime now) const { return lifetime && expires < now + *lifetime; }

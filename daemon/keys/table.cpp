@@ -249,7 +249,7 @@ std::size_t Table::take_lookups(std::vector<WantedResponse>& wanted, Instant now
     rest(*key);  // the key may be idle now, if all its waiting requests have ended
   }
   for (const Lookup& lookup : queue.looking_up)
-    wanted.push_back({lookup.repeat, slice_of(lookup.key->hash), lookup.is_message});
+    wanted.push_back({lookup.repeat, lookup.key->name, lookup.is_message});
   if (!queue.looking_up.empty()) context_.store.servers[server].reading_since = now;
   return queue.looking_up.size();
 }

@@ -60,7 +60,7 @@ class Table {
 
   [[nodiscard]] ServerSet servers_with_reads() const;  // of rows, or lookups of stored responses
   [[nodiscard]] ServerSet servers_with_writes() const;
-  // `keys` are valid until read().
+  // The keys are valid until read() or looked_up().
   std::size_t take_reads(std::vector<std::string_view>& keys, Instant now, ServerId = 0);
   std::size_t take_lookups(std::vector<WantedResponse>&, Instant now, ServerId = 0);
   std::size_t take_writes(Batch& batch, Instant now) {

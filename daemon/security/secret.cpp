@@ -175,9 +175,8 @@ bool equal(const Digest& left, const Digest& right) noexcept {
 }
 
 std::string hex(std::span<const unsigned char> bytes) {
-  std::string text;
-  text.reserve(2 * bytes.size());
-  for (const unsigned char byte : bytes) append_hex(text, byte, 2);
+  std::string text(2 * bytes.size(), '0');
+  for (std::size_t i = 0; i < bytes.size(); ++i) write_hex(&text[2 * i], bytes[i], 2);
   return text;
 }
 

@@ -68,9 +68,9 @@ bool distribute_tables(PgConnection& connection, const std::string& mark, std::i
   connection.send(set_lock_wait(conversion_lock_wait));
   connection.send("LOCK TABLE ringside_state, ringside_answers");
   if (!connection.ask(set_lock_wait(longest_lock_wait))) return false;
-  if (format == plain_format &&
-      !(add_slice_to_key(connection, "ringside_state", "key") &&
-        add_slice_to_key(connection, "ringside_answers", "id") && connection.ask(add_mark(mark))))
+  if (format == plain_format && !(add_slice_to_key(connection, "ringside_state", "key") &&
+                                  add_slice_to_key(connection, "ringside_answers", "key, id, expires") &&
+                                  connection.ask(add_mark(mark))))
     return false;
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
   for (const std::string table :
@@ -207,7 +207,7 @@ void send_mark_check(PgConnection& connection, const std::string& store_id, keys
 }
 
 bool has_other_mark(const PgConnection& connection) {
-  return connection.sqlstate() == "22012";  // division by zero
+  return connection.sqlstate() == division_by_zero;
 }
 
 Answer<void> change_mark(PgConnection& coordinator, const std::string& store_id,

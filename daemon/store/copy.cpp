@@ -41,10 +41,13 @@ const std::vector<TableColumns>& copied_tables() {
 // The rows of one table on their way to the target. The cells are key, slice, numbers, texts and bytes.
 class RowBatch {
  public:
-  explicit RowBatch(const TableColumns& of) : numbers_(1 + of.numbers.size()), texts_(of.texts.size()) {
+  RowBatch(const TableColumns& of, const Tables& from)
+      : numbers_(1 + of.numbers.size()), texts_(of.texts.size()) {
     for (const auto* names : {&of.numbers, &of.texts, &of.bytes})
       names_.insert(names_.end(), names->begin(), names->end());
-    query_ = "SELECT " + joined(names_, ", ") + " FROM " + of.table;
+    std::vector<std::string> selected = names_;
+    std::ranges::replace(selected, std::string("value"), from.value);
+    query_ = "SELECT " + joined(selected, ", ") + " FROM " + of.table;
     into_ = of.table + " (" + joined(names_, ", ") + ")";
   }
 
@@ -185,7 +188,7 @@ Answer<Copied> copy_rows(Tables& from, Tables& to, const std::function<void(cons
   Copied sum;
   LiveRows live(from.now);
   for (const TableColumns& each : copied_tables()) {
-    RowBatch batch(each);
+    RowBatch batch(each, from);
     auto done = from.run(batch.query(), [&](const ResultRow& row) {
       batch.add(row);
       if (!live.keeps(each.table, batch))

@@ -56,62 +56,39 @@ class ResultRow {
 };
 using OnRow = std::function<void(const ResultRow&)>;
 
-inline const std::string row_column_names = "key, version, value, type, expires, alarm, value_version";
-inline const std::string whole_row_column_names =
-    row_column_names + ", alarm_trace, next_message, streams_until, calls";
-inline constexpr int row_columns = 7, whole_row_columns = 11;
-keys::Row row_of(const ResultRow&);        // reads row_column_names
-keys::Row whole_row_of(const ResultRow&);  // reads whole_row_column_names
+std::string row_column_names(const std::string& value = "value");
+inline constexpr int row_columns = 11;
+keys::Row row_of(const ResultRow&);  // reads those columns
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
 
 // Adds slice, key and alarm to the page, which then has a `last` if it has reached `most` alarms.
 void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
 
-// A write sets these columns, in this order: key, version, was, value, type, expires, changed, alarm, slice,
-// alarm_trace, next_message, streams_until, value_version, calls.
-inline constexpr std::size_t columns = 14;
-std::array<Parameter, columns> columns_of(const keys::Write&, std::string_view encoded_key, WallTime now);
-
 // The statements of both engines name these columns of ringside_messages, in this order.
 inline const std::string message_column_names =
     "key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, request";
-inline constexpr std::size_t message_columns = 12;
 KeyedMessage message_of(const ResultRow&);
-
-// The changes of outboxes, as rows to delete and then to insert. The column `request` has four lines, and then the
-// body: the flags `s` (has_sender) and `o` (keeps_order), the target, the Content-Type, and the trace.
-class MessageRows {
- public:
-  void add(const keys::Write&);
-
-  std::vector<keys::RepeatId> removed;
-  std::vector<Parameter> cells;
-  std::vector<std::int64_t> slices;  // of each row of `cells`
-
- private:
-  std::deque<std::string> texts_;
-};
 
 inline const std::string stream_column_names =
     "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail";
 KeyedStream stream_of(const ResultRow&);  // reads those columns, and `forks`, which members never write
 std::string chunks_name(std::int64_t stream_id);  // the column `name` of the stream's chunks
 
-// The statements that store the changes of a key's streams. They point into the write.
-class StreamWrites {
- public:
-  explicit StreamWrites(const keys::Write&);
+inline const std::string of_stream = " WHERE key = $1 AND slice = $2 AND name = $3";
+inline const std::string delete_stream = "DELETE FROM ringside_streams" + of_stream + " AND version = $4";
+inline const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stream + " AND start < $4";
+// Bytes of chunks in one transaction; more would delay the writes of other keys.
+inline constexpr std::int64_t deleted_at_once = 8 << 20;
 
-  std::vector<SqlCall> statements;
+// Rows of ringside_state, or with `ids` of ringside_answers. The texts are as they are stored.
+struct RowNames {
+  std::vector<std::string> keys{}, ids{};
 
- private:
-  void add(const std::string& sql, std::string name, std::initializer_list<Parameter> more);
-  void add_stream(const keys::Stream&, std::int64_t stored);  // the store has the chunks before `stored`
-
-  std::string key_;
-  std::int64_t slice_;
-  std::deque<std::string> texts_;
+  void add(std::string_view key, std::string_view id) {
+    keys.emplace_back(key);
+    ids.emplace_back(id);
+  }
 };
 
 struct ExpiredStream {
@@ -132,17 +109,15 @@ class SqlStore : public Store {
   // A database does not report which locked or rejected row made a statement fail. So write() splits a failed
   // batch in halves and retries each half, until the failing row is alone.
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) final;
-  Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
-                                   WallTime now) final;
-  Answer<std::vector<std::string>> list_answered(std::string_view first, std::string_view after,
-                                                 int most) final;
+  Answer<Page<Listed>> list(std::string_view prefix, std::string_view after, int most, WallTime now) final;
+  Answer<Page<std::string>> list_answered(std::string_view prefix, std::string_view after, int most) final;
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
   Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
                                                   bool only_failing, int most) final;
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
                                                        WallTime now) final;
-  Answer<std::vector<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
-                                                WallTime now) final;
+  Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
+                                         WallTime now) final;
   Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,
                                                std::int64_t from) final;
   Answer<keys::Renewal> renew_member(const keys::Presence&, bool inserts) final;
@@ -150,7 +125,7 @@ class SqlStore : public Store {
   Answer<std::vector<keys::Presence>> members() final;
 
  protected:
-  // Reads the outboxes and the streams of rows that whole_row_of() has marked. They are never older than their row;
+  // Reads the outboxes and the streams of rows that row_of() has marked. They are never older than their row;
   // if they are newer, the row's next write is refused.
   Answer<std::vector<keys::Row>> add_parts(std::span<const std::string_view> keys, std::vector<keys::Row>);
 
@@ -167,6 +142,8 @@ class SqlStore : public Store {
   virtual Answer<std::vector<keys::Written>> read_unwritten(std::span<const std::string_view> keys);
   Answer<std::vector<keys::Written>> write_apart(std::span<const keys::Write>, WallTime now);
 
+  // Returns the SQL for an expression on the column `value` of ringside_state.
+  [[nodiscard]] virtual std::string of_value(const std::string& expression) const { return expression; }
   // What a SELECT needs to leave out the rows that another session has locked.
   [[nodiscard]] virtual std::string skip_locked() const { return {}; }
   virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch
@@ -182,9 +159,8 @@ class SqlStore : public Store {
   // $2 is `from`, and $3 is `before`. Locked rows are left out.
   virtual Answer<void> select_page(const Shard&, const ShardSql&, WallTime from, WallTime before,
                                    const OnRow&) = 0;
-  // $2 is `before`. `rest` ends with the name of the column that has the ids.
-  virtual Answer<void> modify_each(const Shard&, const ShardSql&, WallTime before,
-                                   const std::vector<std::string>& ids) = 0;
+  // $2 is `before`. A condition for the named rows follows `rest`.
+  virtual Answer<void> modify_each(const Shard&, const ShardSql&, WallTime before, const RowNames&) = 0;
   // Returns false if the streams have too many bytes for one call.
   Answer<bool> delete_streams(std::span<const ExpiredStream>);
 };

@@ -17,7 +17,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/store/postgres_rows.hpp"
-#include "daemon/store/postgres_session.hpp"
+#include "daemon/store/postgres_write.hpp"
 #include "daemon/store/sweep.hpp"
 
 namespace ringside::store {
@@ -27,21 +27,10 @@ using keys::Obstacle;
 using keys::Row;
 using keys::Written;
 
-constexpr std::size_t rows_at_once = 1000;   // most rows per INSERT; PostgreSQL allows 65,535 parameters
 constexpr std::size_t swept_at_once = 1000;  // rows per DELETE; more would delay reads and writes
 constexpr int most_tries = 10;               // attempts of a transaction that conflicts with another one
-constexpr const char* insert_answers = "INSERT INTO ringside_answers (id, key, answer, expires, slice) ";
-constexpr std::size_t answer_columns = 5;
-constexpr std::size_t was_column = 2, value_column = 3;  // in columns_of()
-
-// Whether a write leaves out the value, because the store has it. That needs a second round trip, in case the store
-// has lost it. Messages and streams need one anyway.
-bool omits_value(const keys::Write& write) {
-  const Row& row = write.row;
-  const std::size_t least = write.had != row.outbox || write.had_streams != row.streams ? 2'000 : 32'000;
-  return row.value && row.value->bytes().size() >= least && row.value_version != keys::Version{} &&
-         row.value_version <= write.was;
-}
+// While fewer alarms are due in the whole store, a scan searches only their slices.
+constexpr int few_alarms = 8;
 
 class Postgres final : public SqlStore {
  public:
@@ -65,7 +54,7 @@ class Postgres final : public SqlStore {
   Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
     const KeyArrays wanted(keys);
-    bool reads_ids = session_.has_key_index() && !keys.empty();
+    bool reads_ids = !keys.empty();
     const std::size_t most_of_key = limits::response_ids_read + 1;
     const std::size_t most = std::min<std::size_t>(keys.size(), 100) * most_of_key;
     const auto send = [&](PgConnection&) {
@@ -101,7 +90,6 @@ class Postgres final : public SqlStore {
 
   Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    if (!session_.has_key_index()) return keys::ResponseList();
     const auto results = session_.run([&](PgConnection&) { send_ids(KeyArrays({&key, 1}), most + 1); });
     if (!results) return failure();
     keys::ResponseList list(std::in_place);
@@ -113,15 +101,17 @@ class Postgres final : public SqlStore {
   // Goes from shard to shard, because Citus would read a whole page from each shard of one statement.
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    auto parts = by_shard(scan.slices);
     const std::string due = scan.of_messages ? "next_message" : "alarm";
+    const auto slices = scan.after ? scan.slices : slices_with_alarms(scan, due);
+    if (!slices) return slices.error();
+    auto parts = by_shard(*slices);
     const std::string sql = "SELECT slice, key, " + due + " FROM ringside_state WHERE slice = ANY($1) AND " +
                             due + " >= $2 AND " + due + " < $3 AND " + due + " > 0 AND (slice <> $4 OR (" +
                             due + ", key) > ($5, $6)) ORDER BY slice, " + due + ", key LIMIT $7";
     const auto [first, after] = scan.after.value_or(keys::AlarmScan::Position{});
     if (scan.after) {
-      parts.erase(parts.begin(), parts.lower_bound(shard_of(first)));
-      if (parts.contains(shard_of(first)))
+      parts.erase(parts.begin(), parts.lower_bound(session_.shard_of(first)));
+      if (parts.contains(session_.shard_of(first)))
         std::erase_if(parts.begin()->second, [at = first](auto each) { return each < at; });
     }
     const std::string last = key_text(after.key);
@@ -152,24 +142,11 @@ class Postgres final : public SqlStore {
   [[nodiscard]] PgConnection& connection() { return session_.connection(); }
   [[nodiscard]] const Failure& failure() { return connection().failure(); }
 
-  // --- slices
-
-  // Begins a WHERE clause whose $1 is an array of slices. Only Citus needs them, to find the shards.
-  [[nodiscard]] std::string in_slices() const {
-    return session_.shards() == nullptr ? "" : "slice = ANY($1) AND ";
-  }
-  [[nodiscard]] std::string on_conflict(const std::string& column) const {
-    const bool has_slice = session_.identity().format == distributed_format;
-    return " ON CONFLICT (" + column + (has_slice ? ", slice" : "") + ") DO UPDATE SET ";
-  }
-  [[nodiscard]] int shard_of(std::int64_t slice) const {
-    return session_.shards() == nullptr ? 0 : session_.shards()->shard_of[static_cast<std::size_t>(slice)];
-  }
   // Citus locks rows, and runs a subquery in a DELETE, only within one shard.
   [[nodiscard]] std::map<int, Numbers> by_shard(const keys::Slices& slices) const {
     std::map<int, Numbers> parts;
     for (std::int64_t slice = 0; std::cmp_less(slice, slices.size()); ++slice)
-      if (slices[static_cast<std::size_t>(slice)]) parts[shard_of(slice)].push_back(slice);
+      if (slices[static_cast<std::size_t>(slice)]) parts[session_.shard_of(slice)].push_back(slice);
     return parts;
   }
 
@@ -181,6 +158,26 @@ class Postgres final : public SqlStore {
     if (!results) return failure();
     for (int i = 0; i < results->front().size(); ++i) on_row(PgRow(results->front(), i));
     return {};
+  }
+
+  // A search in each slice reads thousands of pages, so the index by time is asked first.
+  Answer<keys::Slices> slices_with_alarms(const keys::AlarmScan& scan, const std::string& due) {
+    const std::string sql = "SELECT slice FROM ringside_state WHERE " + session_.in_slices() + due +
+                            " >= $2 AND " + due + " < $3 AND " + due + " > 0 ORDER BY " + due + " LIMIT " +
+                            std::to_string(few_alarms);
+    keys::Slices found;
+    int count = 0;
+    for (auto& [shard, slices] :
+         session_.shards() == nullptr ? std::map<int, Numbers>{{0, {}}} : by_shard(scan.slices)) {
+      auto done = ask(sql, PgParameters::of(slices, millis(scan.from), millis(scan.until)),
+                      [&](const ResultRow& row) {
+                        found.set(static_cast<std::size_t>(row.number(0)) % keys::slice_count);
+                        ++count;
+                      });
+      if (!done) return std::move(done).error();
+      if (count >= few_alarms) return scan.slices;
+    }
+    return found & scan.slices;
   }
 
   Answer<void> select(const std::string& sql, std::initializer_list<Parameter> values,
@@ -204,25 +201,28 @@ class Postgres final : public SqlStore {
   Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                               const OnRow& on_row) override {
     const KeyArrays wanted(keys);
-    return ask(sql + in_slices() + "key = ANY($2)", PgParameters::of(wanted.slices, wanted.texts), on_row);
+    return ask(sql + session_.in_slices() + "key = ANY($2)", PgParameters::of(wanted.slices, wanted.texts),
+               on_row);
   }
 
   Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
-    std::vector<std::string> names;
-    Numbers slices;
-    for (const auto& each : wanted) {
-      names.push_back(to_string(each.id));
-      slices.push_back(each.slice);
-    }
     if (auto there = connect(); !there) return there;
-    return ask("SELECT id, answer, expires FROM ringside_answers WHERE " + in_slices() + "id = ANY($2)",
-               PgParameters::of(slices, names), on_row);
+    const auto results = session_.run([&](PgConnection& to) {
+      for (const auto& each : wanted)
+        to.send_prepared(
+            "SELECT id, answer, expires FROM ringside_answers WHERE key = $1 AND slice = $2 AND id = $3",
+            PgParameters::of(key_text(each.key), keys::slice_of(each.key), to_string(each.id)));
+    });
+    if (!results) return failure();
+    for (const PgRows& rows : *results)
+      for (int i = 0; i < rows.size(); ++i) on_row(PgRow(rows, i));
+    return {};
   }
 
   Answer<std::set<keys::RepeatId>> stored_messages(std::span<const keys::RepeatId> ids) override {
     std::set<keys::RepeatId> found;
-    auto done = ask("SELECT id FROM ringside_messages WHERE " + in_slices() + "id = ANY($2)", by_ids(ids),
-                    [&found](const ResultRow& row) { found.insert(id_in(row)); });
+    auto done = ask("SELECT id FROM ringside_messages WHERE " + session_.in_slices() + "id = ANY($2)",
+                    by_ids(ids), [&found](const ResultRow& row) { found.insert(id_in(row)); });
     if (!done) return std::move(done).error();
     return found;
   }
@@ -233,22 +233,28 @@ class Postgres final : public SqlStore {
                   PgParameters::of(shard, millis(from), millis(before)), on_row);
   }
   Answer<void> modify_each(const Shard& shard, const ShardSql& sql, WallTime before,
-                           const std::vector<std::string>& ids) override {
-    return ask_in(shard, {sql.head, sql.rest + " = ANY($3)"}, PgParameters::of(shard, millis(before), ids),
-                  {});
+                           const RowNames& rows) override {
+    const char* const named =
+        rows.ids.empty() ? "key = ANY($3)" : "(key, id) IN (SELECT unnest($3), unnest($4))";
+    return ask_in(shard, {sql.head, sql.rest + named},
+                  PgParameters::of(shard, millis(before), rows.keys, rows.ids), {});
   }
-  // The rows of a statement that conflicts with another one are left for the next sweep.
+  // The rows of a statement that conflicts with another one are left for the next sweep. The statement is not
+  // prepared, because a plan for a small table would still be used when it has grown.
   Answer<void> ask_in(const Shard& shard, const ShardSql& sql, const PgParameters& parameters,
                       const OnRow& on_row) {
     if (auto there = connect(); !there) return there;
-    if (ask(sql.head + " WHERE " + in_slices() + sql.rest, parameters, on_row) || connection().may_repeat())
-      return {};
-    return failure_with_rows(shard);
+    const auto results = session_.run([&](PgConnection& to) {
+      to.send(sql.head + " WHERE " + session_.in_slices() + sql.rest, parameters);
+    });
+    if (!results) return connection().may_repeat() ? Answer<void>() : failure_with_rows(shard);
+    for (int i = 0; i < results->front().size(); ++i) on_row(PgRow(results->front(), i));
+    return {};
   }
 
   void send_read(const KeyArrays& wanted) {
-    connection().send_prepared("SELECT " + whole_row_column_names + ", was FROM ringside_state WHERE " +
-                                   in_slices() + "key = ANY($2)",
+    connection().send_prepared("SELECT " + row_column_names() + ", was FROM ringside_state WHERE " +
+                                   session_.in_slices() + "key = ANY($2)",
                                PgParameters::of(wanted.slices, wanted.texts));
   }
   // The session has learned its generation before the read, so no row is older than its generation says.
@@ -258,7 +264,7 @@ class Postgres final : public SqlStore {
     std::vector<Row> found;
     for (const auto& text : wanted.texts) {
       const auto place = places.find(text);
-      found.push_back(place == places.end() ? Row{} : whole_row_of(PgRow(rows, place->second)));
+      found.push_back(place == places.end() ? Row{} : row_of(PgRow(rows, place->second)));
       found.back().generation = session_.identity().generation;
     }
     return found;
@@ -266,8 +272,8 @@ class Postgres final : public SqlStore {
 
   void send_ids(const KeyArrays& wanted, std::size_t most) {
     connection().send_prepared(
-        "SELECT key, id, expires, octet_length(answer)::bigint FROM ringside_answers WHERE " + in_slices() +
-            "key = ANY($2) ORDER BY key LIMIT $3",
+        "SELECT key, id, expires, octet_length(answer)::bigint FROM ringside_answers WHERE " +
+            session_.in_slices() + "key = ANY($2) ORDER BY key LIMIT $3",
         PgParameters::of(wanted.slices, wanted.texts, static_cast<std::int64_t>(most)));
   }
   // Adds the lists that the result of send_ids() shows to be complete or too long; that is at least one.
@@ -293,9 +299,9 @@ class Postgres final : public SqlStore {
     const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
     if (!results) return failure();
     const PgRows& rows = results->front();
-    std::set<std::string_view> inserted;  // see insert_text()
+    std::set<std::string_view> inserted;  // see insert_state() in postgres_write.cpp
     for (int i = 0; i < rows.size(); ++i)
-      if (rows.number(i, whole_row_columns) != 0) inserted.insert(rows.text(i, 0));
+      if (rows.number(i, row_columns) != 0) inserted.insert(rows.text(i, 0));
     std::vector<Written> found;
     auto whole = add_parts(keys, rows_in(rows, wanted));
     if (!whole) return std::move(whole).error();
@@ -314,7 +320,7 @@ class Postgres final : public SqlStore {
     if (!connection().may_be_of_row()) return first;
     const std::string probe = session_.shards() == nullptr
                                   ? "INSERT INTO ringside_state SELECT * FROM ringside_state WHERE false" +
-                                        on_conflict("key") + "was = 0"
+                                        session_.on_conflict("key") + "was = 0"
                                   : "UPDATE ringside_state SET was = 0 WHERE slice = ANY($1) AND key = ''";
     if (!session_.run([&](PgConnection& to) { to.send(probe, PgParameters::of(slices)); })) return failure();
     if (is_locked)
@@ -327,6 +333,7 @@ class Postgres final : public SqlStore {
 
   static KeyArrays keys_of(std::span<const keys::Write> writes) {
     std::vector<std::string_view> keys;
+    keys.reserve(writes.size());
     for (const auto& each : writes) keys.push_back(each.key);
     return KeyArrays(keys);
   }
@@ -334,8 +341,8 @@ class Postgres final : public SqlStore {
   // Returns the keys whose rows another transaction has locked; nullopt: the query has failed.
   std::optional<std::set<std::string>> find_locked(const KeyArrays& keys) {
     std::map<int, Numbers> parts;
-    for (const auto slice : keys.slices) parts[shard_of(slice)].push_back(slice);
-    const std::string rows = "SELECT key FROM ringside_state WHERE " + in_slices() + "key = ANY($2)";
+    for (const auto slice : keys.slices) parts[session_.shard_of(slice)].push_back(slice);
+    const std::string rows = "SELECT key FROM ringside_state WHERE " + session_.in_slices() + "key = ANY($2)";
     const auto results = session_.run([&](PgConnection& to) {
       for (const auto& [shard, part] : parts)
         to.send(rows + " AND key NOT IN (" + rows + " FOR NO KEY UPDATE SKIP LOCKED)",
@@ -373,196 +380,13 @@ class Postgres final : public SqlStore {
   Answer<std::vector<Written>> write_with_retries(std::span<const keys::Write> writes, WallTime now) {
     const KeyArrays keys = keys_of(writes);
     std::vector<Written> results;
-    for (int tries = 1; !writes.empty() && !write_all(writes, keys, now, results); ++tries) {
+    for (int tries = 1; !writes.empty() && !write_in_postgres(session_, writes, keys, now, results);
+         ++tries) {
       if (session_.shards() != nullptr && has_other_mark(connection()))
         return std::vector<Written>(writes.size());
       if (!connection().may_repeat() || tries == most_tries) return failure_with_rows(keys.slices);
     }
     return results;
-  }
-
-  // Divides rows among statements. Returns the indexes of each statement's rows.
-  std::vector<std::vector<std::size_t>> statements_for(const Numbers& slices) const {
-    std::vector<std::vector<std::size_t>> statements;
-    std::map<int, std::size_t> last;  // the latest statement of each shard
-    for (std::size_t i = 0; i < slices.size(); ++i) {
-      const auto [at, is_new] = last.try_emplace(session_.is_indirect() ? shard_of(slices[i]) : 0, 0);
-      if (is_new || statements[at->second].size() == rows_at_once) {
-        at->second = statements.size();
-        statements.emplace_back();
-      }
-      statements[at->second].push_back(i);
-    }
-    return statements;
-  }
-
-  // Writes in one transaction. Returns false if nothing was stored or the connection was lost. What depends on
-  // the result for the rows needs a second round trip, unless it can be part of their statement.
-  bool write_all(std::span<const keys::Write> writes, const KeyArrays& keys, WallTime now,
-                 std::vector<Written>& results) {
-    const auto statements = statements_for(keys.slices);
-    const bool has_more = std::ranges::any_of(writes, [](const keys::Write& write) {
-      return write.erases || write.had != write.row.outbox || write.had_streams != write.row.streams ||
-             omits_value(write);
-    });
-    // Citus passes the limit for lock waits on to a worker only within a transaction block.
-    const bool is_block = statements.size() > 1 || has_more || session_.is_distributed();
-    AnswerRows all;
-    for (const keys::Write& write : writes)
-      for (const auto& answer : write.answers) all.add(write.key, *answer);
-    const bool continues = is_block && (has_more || !all.cells.empty());
-
-    std::vector<Parameter> cells;
-    for (std::size_t i = 0; i < writes.size(); ++i) {
-      auto row = columns_of(writes[i], keys.texts[i], now);
-      if (omits_value(writes[i])) {
-        row[was_column] = -writes[i].was.number;
-        row[value_column] = Bytes{};
-      }
-      std::ranges::copy(row, std::back_inserter(cells));
-    }
-    const keys::Generation generation = writes.front().row.generation;
-    const bool checks_mark = session_.shards() != nullptr;  // a worker of Citus has no ringside_store
-    session_.begin_write(is_block, continues);
-    for (const auto& rows : statements) {
-      PgParameters parameters(rows.size() * columns + answer_columns + 1);
-      std::string source = add_rows(pick(cells, columns, rows), columns, parameters);
-      if (!checks_mark) {
-        parameters.add(generation);
-        source += " WHERE (SELECT generation FROM ringside_store) = $" + std::to_string(parameters.size());
-      }
-      std::string sql = insert_text(source);
-      if (!is_block && !all.cells.empty())
-        sql = "WITH stored AS (" + sql + "), kept AS (" + insert_answers +
-              add_rows(all.cells, answer_columns, parameters) +
-              " AS new (id, key) WHERE new.key IN (SELECT key FROM stored)" + replace_answer() +
-              ") SELECT * FROM stored";
-      send_insert(sql, parameters, rows.size());
-    }
-    if (checks_mark) send_mark_check(connection(), id(), generation);
-    const bool commits = is_block && !continues;
-    if (commits) connection().send_prepared("COMMIT");
-    const auto returned = connection().results();
-    if (!returned) return false;
-
-    std::unordered_map<std::string_view, PgRow> stored;
-    for (const PgRows& rows :
-         std::span(*returned).last(statements.size() + checks_mark + commits).first(statements.size()))
-      for (int i = 0; i < rows.size(); ++i) stored.try_emplace(rows.text(i, 0), rows, i);
-    results.assign(writes.size(), {});
-    for (std::size_t i = 0; i < writes.size(); ++i) {
-      const auto found = stored.find(keys.texts[i]);
-      if (found == stored.end()) continue;
-      results[i] = {.stored = true, .was_missing = found->second.number(1) != 0};
-      if (omits_value(writes[i]) && found->second.is_null(2))
-        connection().send_prepared(
-            "UPDATE ringside_state SET value = $3 WHERE key = $1 AND slice = $2",
-            PgParameters::of(keys.texts[i], keys.slices[i], Bytes{writes[i].row.value->bytes()}));
-    }
-    return !continues || finish_write(writes, keys, results);
-  }
-
-  // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
-  // A negative `was` stands for omits_value(). PostgreSQL then reuses the value's TOAST rows without reading them.
-  [[nodiscard]] std::string insert_text(const std::string& rows) const {
-    return "INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, "
-           "alarm_trace, next_message, streams_until, value_version, calls) " +
-           rows + on_conflict("key") +
-           R"(version = excluded.version, was = 0, type = excluded.type, streams_until = excluded.streams_until,
-              value = CASE WHEN excluded.was < 0 AND excluded.value_version = ringside_state.value_version
-                           THEN ringside_state.value ELSE excluded.value END,
-              expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
-              alarm_trace = excluded.alarm_trace, next_message = excluded.next_message,
-              value_version = excluded.value_version, calls = excluded.calls
-              WHERE ringside_state.version = abs(excluded.was) RETURNING key, was, octet_length(value))";
-  }
-  [[nodiscard]] std::string replace_answer() const {
-    return on_conflict("id") + "key = excluded.key, answer = excluded.answer, expires = excluded.expires";
-  }
-
-  // Adds rows to the parameters, and returns the SQL that yields them. Arrays make the statement the same for any
-  // number of rows, and it is cheaper to parse. Citus routes VALUES several times faster.
-  std::string add_rows(std::span<const Parameter> cells, std::size_t width, PgParameters& parameters) const {
-    const bool as_arrays = session_.shards() == nullptr;
-    std::string sql = as_arrays ? "SELECT * FROM unnest(" : "VALUES (";
-    for (std::size_t i = 0; i < (as_arrays ? width : cells.size()); ++i) {
-      if (as_arrays)
-        parameters.add_column(cells.subspan(i), width);
-      else
-        parameters.add(cells[i]);
-      sql.append(i == 0 ? "$" : i % width == 0 ? "), ($" : ", $").append(std::to_string(parameters.size()));
-    }
-    return sql + ")";
-  }
-  // Several VALUES are never prepared. Citus 13.0 to 13.2.0 keeps the plan of an execution whose rows were in one shard,
-  // and then puts the rows of other shards there too (citusdata/citus#8371).
-  void send_insert(const std::string& sql, const PgParameters& parameters, std::size_t rows) {
-    if (session_.shards() == nullptr || rows == 1) return connection().send_prepared(sql, parameters);
-    connection().send(sql, parameters);
-  }
-
-  void send_answers(const AnswerRows& all) {
-    for (const auto& rows : statements_for(all.slices)) {
-      PgParameters parameters(rows.size() * answer_columns);
-      const std::string source = add_rows(pick(all.cells, answer_columns, rows), answer_columns, parameters);
-      send_insert(insert_answers + source + replace_answer(), parameters, rows.size());
-    }
-  }
-
-  // The table is often nearly empty, and a plan that reads all of it would still be used when it has grown.
-  void send_messages(const MessageRows& all) {
-    Numbers slices;
-    for (const keys::RepeatId id : all.removed) slices.push_back(keys::slice_of(id));
-    if (!slices.empty() && !connection().is_cockroach())
-      connection().send_prepared("SET LOCAL enable_seqscan = off");
-    for (const auto& rows : statements_for(slices)) {
-      std::vector<keys::RepeatId> ids;
-      for (const std::size_t row : rows) ids.push_back(all.removed[row]);
-      connection().send_prepared("DELETE FROM ringside_messages WHERE " + in_slices() + "id = ANY($2)",
-                                 by_ids(ids));
-    }
-    for (const auto& rows : statements_for(all.slices)) {
-      PgParameters parameters(rows.size() * message_columns);
-      const std::string source =
-          add_rows(pick(all.cells, message_columns, rows), message_columns, parameters);
-      send_insert("INSERT INTO ringside_messages (" + message_column_names + ") " + source, parameters,
-                  rows.size());
-    }
-  }
-
-  // Writes the responses, the messages and the streams of the stored rows, and commits.
-  bool finish_write(std::span<const keys::Write> writes, const KeyArrays& keys,
-                    std::span<const Written> results) {
-    AnswerRows added;
-    MessageRows messages;
-    for (std::size_t i = 0; i < writes.size(); ++i) {
-      if (!results[i].stored) continue;
-      if (writes[i].erases && !erase_answers(keys.texts[i], keys.slices[i])) return false;
-      for (const auto& answer : writes[i].answers) added.add(writes[i].key, *answer);
-      messages.add(writes[i]);
-    }
-    send_answers(added);
-    send_messages(messages);
-    for (std::size_t i = 0; i < writes.size(); ++i)
-      if (results[i].stored && (writes[i].erases || writes[i].had_streams != writes[i].row.streams))
-        for (const StreamWrites all(writes[i]); const auto& each : all.statements)
-          connection().send_prepared(each.sql, parameters_of(each.parameters));
-    connection().send_prepared("COMMIT");
-    return connection().results().has_value();
-  }
-
-  // Also deletes the messages, with any that the key's row does not know of.
-  bool erase_answers(const std::string& encoded, std::int64_t slice) {
-    connection().send("DELETE FROM ringside_messages WHERE " + in_slices() + "key = $2",
-                      PgParameters::of(Numbers{slice}, encoded));
-    const auto parameters = PgParameters::of(Numbers{slice}, encoded, Bytes{keys::erased_response});
-    const std::string unerased = " WHERE " + in_slices() + "key = $2 AND answer <> $3";
-    connection().send("UPDATE ringside_answers SET answer = $3" + unerased, parameters);
-    // Checks that no response was missed, because a trigger or a policy can skip rows without an error.
-    const PgRows left =
-        connection().ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
-    if (left && left.size() > 0) connection().reject(not_erased);
-    return left && left.size() == 0;
   }
 
   PgSession session_;

@@ -3,8 +3,10 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <boost/endian/conversion.hpp>
 #include <cassert>
 #include <chrono>
+#include <cstring>
 #include <thread>
 #include <utility>
 
@@ -115,8 +117,17 @@ PGconn* log_in(PgSettings settings, const std::string& password) {
 
 void ignore_notice(void*, const char*) {}
 
-void append_number(std::string& out, std::uint64_t number, int bytes = 4) {
-  for (int shift = 8 * (bytes - 1); shift >= 0; shift -= 8) out += static_cast<char>(number >> shift);
+// Writes a number in network byte order, and returns its end.
+template <class Number>
+char* put_number(char* to, auto number) {
+  const Number big = boost::endian::native_to_big(static_cast<Number>(number));
+  std::memcpy(to, &big, sizeof big);
+  return to + sizeof big;
+}
+
+std::string_view text_or_bytes(const Parameter& cell) {
+  const auto* const bytes = std::get_if<Bytes>(&cell);
+  return bytes != nullptr ? bytes->view : std::get<std::string_view>(cell);
 }
 
 }  // namespace
@@ -137,7 +148,7 @@ void PgParameters::append(PgType type, std::string_view value) {
 void PgParameters::add(const Parameter& value) {
   if (const auto* text = std::get_if<std::string_view>(&value)) return add_text(*text);
   if (const auto* bytes = std::get_if<Bytes>(&value)) return append(pg_bytes, bytes->view);
-  append_number(encoded_.emplace_back(), static_cast<std::uint64_t>(std::get<std::int64_t>(value)), 8);
+  put_number<std::int64_t>(encoded_.emplace_back(8, '\0').data(), std::get<std::int64_t>(value));
   append(pg_number, encoded_.back());
 }
 
@@ -145,21 +156,22 @@ void PgParameters::add(const Parameter& value) {
 // each dimension its size and its first index; then the elements.
 void PgParameters::add_array(PgType element, PgType array, std::span<const Parameter> cells,
                              std::size_t step) {
-  std::string& out = encoded_.emplace_back();
-  for (const auto each :
-       std::initializer_list<std::uint64_t>{1, 1, element, (cells.size() + step - 1) / step, 1})
-    append_number(out, each);
+  const std::array<std::size_t, 5> head{1, 1, element, (cells.size() + step - 1) / step, 1};
+  std::size_t size = 4 * head.size();
+  for (std::size_t i = 0; i < cells.size(); i += step)
+    size += 4 + (element == pg_number ? 8 : text_or_bytes(cells[i]).size());
+  std::string& out = encoded_.emplace_back(size, '\0');
+  char* to = out.data();
+  for (const std::size_t each : head) to = put_number<std::int32_t>(to, each);
   for (std::size_t i = 0; i < cells.size(); i += step) {
-    if (const auto* number = std::get_if<std::int64_t>(&cells[i])) {
-      append_number(out, 8);
-      append_number(out, static_cast<std::uint64_t>(*number), 8);
+    if (element == pg_number) {
+      to = put_number<std::int64_t>(put_number<std::int32_t>(to, 8), std::get<std::int64_t>(cells[i]));
       continue;
     }
-    const auto* const bytes = std::get_if<Bytes>(&cells[i]);
-    const std::string_view text = bytes != nullptr ? bytes->view : std::get<std::string_view>(cells[i]);
-    append_number(out,
-                  bytes != nullptr && text.data() == nullptr ? ~std::uint64_t{0} : text.size());  // -1: null
-    out += text;
+    const std::string_view text = text_or_bytes(cells[i]);
+    const bool is_null = element == pg_bytes && text.data() == nullptr;
+    to = put_number<std::int32_t>(to, is_null ? -1 : std::ssize(text));
+    to += text.copy(to, text.size());
   }
   append(array, out);
 }

@@ -22,6 +22,9 @@ namespace ringside::store {
 inline constexpr const char* longest_lock_wait = "2500ms";
 inline constexpr const char* conversion_lock_wait = "100ms";
 
+// The SQLSTATE by which a statement of ringside makes its own transaction fail.
+inline constexpr std::string_view division_by_zero = "22012";
+
 // Type OIDs. They are the same in every PostgreSQL (pg_type.dat) and in compatible servers.
 enum PgType : Oid {
   pg_bytes = 17,

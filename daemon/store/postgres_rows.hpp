@@ -1,8 +1,5 @@
-// Keys, responses and ids as the parameters of statements, and the rows of results. Private to store/.
+// Keys and ids as the parameters of statements, and the rows of results. Private to store/.
 #pragma once
-
-#include <algorithm>
-#include <iterator>
 
 #include "daemon/store/postgres_connection.hpp"
 
@@ -13,6 +10,8 @@ using Numbers = std::vector<std::int64_t>;
 // Keys as the parameters of a statement.
 struct KeyArrays {
   explicit KeyArrays(std::span<const std::string_view> keys) {
+    texts.reserve(keys.size());
+    slices.reserve(keys.size());
     for (const auto key : keys) {
       texts.push_back(key_text(key));
       slices.push_back(keys::slice_of(key));
@@ -21,31 +20,6 @@ struct KeyArrays {
   std::vector<std::string> texts;
   Numbers slices;
 };
-
-// Stored responses as the rows of insert_answers. The responses are not copied.
-class AnswerRows {
- public:
-  void add(std::string_view key, const keys::StoredResponse& answer) {
-    const std::string& id = texts_.emplace_back(to_string(answer.id));
-    const std::string& encoded = texts_.emplace_back(key_text(key));
-    slices.push_back(keys::slice_of(key));
-    cells.insert(cells.end(), {id, encoded, Bytes{answer.response}, millis(answer.expires), slices.back()});
-  }
-  std::vector<Parameter> cells;
-  Numbers slices;
-
- private:
-  std::deque<std::string> texts_;
-};
-
-// Returns the cells of the rows with these indexes.
-inline std::vector<Parameter> pick(std::span<const Parameter> cells, std::size_t width,
-                                   std::span<const std::size_t> rows) {
-  std::vector<Parameter> picked;
-  for (const std::size_t row : rows)
-    std::ranges::copy(cells.subspan(row * width, width), std::back_inserter(picked));
-  return picked;
-}
 
 inline PgParameters parameters_of(std::span<const Parameter> values) {
   PgParameters parameters(values.size());

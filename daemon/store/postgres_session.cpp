@@ -89,9 +89,8 @@ Answer<PgContents> read_contents(PgConnection& connection, const Expected& expec
                      true};
   }
 
-  // CockroachDB sorts bytewise by default, and rejects COLLATE "C".
-  const ColumnTypes types{connection.is_cockroach() ? "text" : "text COLLATE \"C\"", "bytea"};
-  auto missing = missing_parts(has, types, connection.database(), expected);
+  const Dialect dialect = connection.is_cockroach() ? Dialect::cockroach : Dialect::postgres;
+  auto missing = missing_parts(has, dialect, connection.database(), expected);
   if (!missing) return std::move(missing).error();
   has.missing = std::move(*missing);
   return has;
@@ -197,14 +196,12 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
         if (!done && !retries()) return std::move(done).error();
         continue;
       }
-    const bool has_key_index = has->parts.contains("ringside_answers_key") &&
-                               std::ranges::count(has->invalid_indexes, "ringside_answers_key") == 0;
-    return learn(std::move(*has->identity), has->has_citus, has_key_index);
+    return learn(std::move(*has->identity), has->has_citus);
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
 }
 
-Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_index) {
+Answer<void> PgSession::learn(Identity identity, bool has_citus) {
   // Tables that Citus manages in another way, as in a distributed schema, are used through the coordinator.
   auto shards = has_citus && identity.format == distributed_format
                     ? read_shards(direct_.connection, database_->known().shards)
@@ -213,7 +210,7 @@ Answer<void> PgSession::learn(Identity identity, bool has_citus, bool has_key_in
   const auto distributed =
       has_citus && !*shards ? store::is_distributed(direct_.connection) : Answer<bool>(*shards != nullptr);
   if (!distributed) return distributed.error();
-  known_ = {std::move(identity), std::move(*shards), has_key_index, *distributed};
+  known_ = {std::move(identity), std::move(*shards), *distributed};
   database_->learn(known_);
   return {};
 }
@@ -246,9 +243,7 @@ Answer<Status> PgSession::status() {
              ? "''"
              : "concat(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time(), "
                "pg_relation_filenode('ringside_state'))";
-  if (!worker_)
-    sql += R"(, to_regclass('pg_dist_local_group'), id, format, app, generation,
-      (SELECT 1 FROM pg_index WHERE indexrelid = to_regclass('ringside_answers_key') AND indisvalid))";
+  if (!worker_) sql += ", to_regclass('pg_dist_local_group'), id, format, app, generation";
   sql += connection().is_cockroach() ? ", NULL" : ", NULLIF(pg_is_in_recovery(), false)";
   if (!worker_) sql += " FROM ringside_store";
   const bool only_reads = database_->options.prepares == Options::Prepares::nothing;
@@ -279,7 +274,7 @@ Answer<Status> PgSession::status() {
     return there ? Failure{"the tables of the store were missing for a moment"} : std::move(there).error();
   }
   if (!worker_)
-    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2), !row->is_null(0, 7)); !learned)
+    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2)); !learned)
       return std::move(learned).error();
 
   status.clock += std::chrono::microseconds(row->number(0, 0));
@@ -291,10 +286,6 @@ Answer<Status> PgSession::status() {
   if (detour_)
     status.warning = "the worker " + worker_->address +
                      " is reached through the coordinator, which is slower: " + detour_cause_;
-  if (!worker_ && !has_key_index())
-    status.warning =
-        "the index ringside_answers_key is missing or invalid, so requests with an Idempotency-Key are "
-        "slower; unless it is being built, see `ringside state check`";
   // Open connections do not notice a wrong password, so the operator would learn of it only at a restart.
   Password& password = *database_->options.password;
   if (!worker_ && password.take_trial(Clock::now()))
@@ -323,7 +314,8 @@ std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgCon
       to.is_cockroach()
           ? "SELECT NULL"
           : R"(SELECT NULLIF(pg_is_in_recovery(), false), set_config('enable_seqscan', 'off', true),
-                                            set_config('enable_sort', 'off', true), set_config('jit', 'off', true))");
+                                            set_config('enable_sort', 'off', true), set_config('jit', 'off', true),
+                                            set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true))");
   send(to);
   if (is_block) to.send("COMMIT");
   auto results = to.results();
@@ -353,14 +345,20 @@ Answer<void> PgSession::run_alone(const std::string& sql, const PgParameters& pa
   return {};
 }
 
-void PgSession::begin_write(bool is_block, bool continues) {
+// A plan for the statement's own arrays would seem cheaper, and would be made again for each batch.
+void PgSession::begin_statement(bool searches) {
+  std::string sql = "SELECT set_config('lock_timeout', '" +
+                    std::to_string(database_->options.lock_wait.count()) + "', true)";
+  if (searches)
+    sql += R"(, set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true),
+              set_config('plan_cache_mode', 'force_generic_plan', true))";
+  connection().send_prepared(sql);
+}
+
+// Citus passes the limit for lock waits on to a worker only within a transaction block.
+void PgSession::begin_block(bool continues) {
   PgConnection& to = connection();
   const std::string lock_wait = "'" + std::to_string(database_->options.lock_wait.count()) + "'";
-  if (!is_block) {
-    // CockroachDB cannot change a setting by a function.
-    if (!to.is_cockroach()) to.send_prepared("SELECT set_config('lock_timeout', " + lock_wait + ", true)");
-    return;
-  }
   to.send_prepared("BEGIN");
   if (is_indirect()) to.send_prepared("SET LOCAL citus.propagate_set_commands = 'local'");
   to.send_prepared("SET LOCAL lock_timeout = " + lock_wait);

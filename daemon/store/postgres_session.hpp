@@ -21,7 +21,6 @@ class PgDatabase {
   struct Known {
     Identity identity{};          // an empty id: no session has reached the store yet
     CitusShardsPtr shards{};      // null: the tables are not distributed by slices
-    bool has_key_index = false;   // ringside_answers has a valid index by key
     bool is_distributed = false;  // by slices, or in another way, as in a distributed schema
   };
 
@@ -80,16 +79,26 @@ class PgSession {
   [[nodiscard]] bool is_distributed() const { return known_.is_distributed; }
   // Whether Citus passes statements on to other nodes. One that spans shards then needs a two-phase commit.
   [[nodiscard]] bool is_indirect() const { return is_distributed() && (!worker_ || detour_); }
-  [[nodiscard]] bool has_key_index() const { return known_.has_key_index; }
+
+  // Begins a WHERE clause whose $1 is an array of slices. Only Citus needs them, to find the shards.
+  [[nodiscard]] std::string in_slices() const { return shards() == nullptr ? "" : "slice = ANY($1) AND "; }
+  [[nodiscard]] std::string on_conflict(const std::string& column) const {
+    const bool has_slice = identity().format == distributed_format;
+    return " ON CONFLICT (" + column + (has_slice ? ", slice" : "") + ") DO UPDATE SET ";
+  }
+  [[nodiscard]] int shard_of(std::int64_t slice) const {
+    return shards() == nullptr ? 0 : shards()->shard_of[static_cast<std::size_t>(slice)];
+  }
 
   // Runs the statements that `send` sends, in one transaction and one round trip, on the primary and with
   // index scans. Returns their results; nullopt: see connection().failure().
   [[nodiscard]] std::optional<std::vector<PgRows>> run(const std::function<void(PgConnection&)>& send);
   // Connects, and runs one statement that ends with a RETURNING clause, without the settings of run().
   [[nodiscard]] Answer<void> run_alone(const std::string& sql, const PgParameters&, const OnRow&);
-  // Sends what precedes a write, and limits its waits for locks. `is_block`: the write ends with a COMMIT.
-  // `continues`: that COMMIT comes in a later round trip.
-  void begin_write(bool is_block, bool continues);
+  // These two send what precedes a write, and limit its waits for locks. `searches`: the statement must use indexes,
+  // as in run(). `continues`: the block's COMMIT comes in a later round trip.
+  void begin_statement(bool searches);
+  void begin_block(bool continues);
 
  private:
   struct Link {
@@ -106,7 +115,7 @@ class PgSession {
   [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
   [[nodiscard]] Answer<void> check_worker(PgConnection&);
   [[nodiscard]] Answer<void> check_detour(PgConnection&);
-  [[nodiscard]] Answer<void> learn(Identity, bool has_citus, bool has_key_index);
+  [[nodiscard]] Answer<void> learn(Identity, bool has_citus);
 
   const std::shared_ptr<PgDatabase> database_;
   const keys::ServerId server_;

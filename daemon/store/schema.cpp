@@ -9,62 +9,81 @@ struct Part {
   std::string name, sql;
 };
 
-Part table(const std::string& name, const std::string& columns) {
-  return {name, "CREATE TABLE IF NOT EXISTS " + name + " (" + columns + ")"};
+Part table(const std::string& name, const std::string& columns, const std::string& options = {}) {
+  return {name, "CREATE TABLE IF NOT EXISTS " + name + " (" + columns + ")" + options};
 }
 Part index(const std::string& name, const std::string& on) {
   return {name, "CREATE INDEX IF NOT EXISTS " + name + " ON " + on};
 }
 
-std::vector<Part> all_parts(const ColumnTypes& types) {
-  const std::string of_key = "key " + types.key + " NOT NULL, slice bigint NOT NULL, ";
-  return {
+std::vector<Part> all_parts(Dialect dialect) {
+  const bool is_file = dialect == Dialect::sqlite;
+  // Keys sort bytewise. CockroachDB does so by default, and rejects COLLATE "C".
+  const std::string bytewise = dialect == Dialect::postgres ? "text COLLATE \"C\"" : "text";
+  const std::string bytes = is_file ? "BLOB" : "bytea";
+  // PostgreSQL updates no index if the new version of a row fits into the page of the old one.
+  const std::string with_room = dialect == Dialect::postgres ? " WITH (fillfactor = 70)" : "";
+  const std::string of_key = "key " + bytewise + " NOT NULL, slice bigint NOT NULL, ";
+  std::vector<Part> parts{
       table("ringside_state",
-            of_key + "version bigint NOT NULL, was bigint NOT NULL, value " + types.bytes +
+            of_key + "version bigint NOT NULL, was bigint NOT NULL, value " + bytes +
                 ", type text NOT NULL, expires bigint NOT NULL, changed bigint NOT NULL, "
                 "alarm bigint NOT NULL DEFAULT 0, alarm_trace " +
-                types.bytes +
+                bytes +
                 ", next_message bigint NOT NULL DEFAULT 0, streams_until bigint NOT NULL DEFAULT 0, "
                 "value_version bigint NOT NULL DEFAULT 0, calls " +
-                types.bytes + ", PRIMARY KEY (key)"),
+                bytes + ", PRIMARY KEY (key)",
+            with_room),
       index("ringside_state_expires", "ringside_state (expires) WHERE expires > 0"),
       index("ringside_state_alarm", "ringside_state (alarm, key) WHERE alarm > 0"),
       index("ringside_state_due", "ringside_state (slice, alarm, key) WHERE alarm > 0"),
-      index("ringside_state_next", "ringside_state (" + types.scan_order + ") WHERE next_message > 0"),
-      table("ringside_answers", "id " + types.key + " PRIMARY KEY, key text NOT NULL, answer " + types.bytes +
-                                    " NOT NULL, expires bigint NOT NULL, slice bigint NOT NULL"),
+      index("ringside_state_next", "ringside_state (next_message, key, slice) WHERE next_message > 0"),
+      table("ringside_answers", "id " + bytewise + " NOT NULL, key " + bytewise + " NOT NULL, answer " +
+                                    bytes + " NOT NULL, expires bigint NOT NULL, slice bigint NOT NULL" +
+                                    (is_file ? "" : ", PRIMARY KEY (key, id, expires)")),
       index("ringside_answers_expires", "ringside_answers (expires)"),
-      index("ringside_answers_key", "ringside_answers (key)"),
       table("ringside_messages",
-            of_key + "number bigint NOT NULL, id text NOT NULL, name text, receiver " + types.key +
-                " NOT NULL, request " + types.bytes +
+            of_key + "number bigint NOT NULL, id " + bytewise + " NOT NULL, name text, receiver " + bytewise +
+                " NOT NULL, request " + bytes +
                 " NOT NULL, due bigint NOT NULL, every bigint NOT NULL, failures bigint NOT NULL, "
                 "failing_since bigint NOT NULL, cause text, PRIMARY KEY (key, slice, number)"),
       index("ringside_messages_id", "ringside_messages (id)"),
       index("ringside_messages_failing", "ringside_messages (key, slice, number) WHERE failures > 0"),
       table("ringside_streams",
-            of_key + "name " + types.key +
+            of_key + "name " + bytewise +
                 " NOT NULL, version bigint NOT NULL, type text NOT NULL, length bigint NOT NULL, "
                 "closed bigint NOT NULL, lifetime bigint NOT NULL, expires bigint NOT NULL, producers " +
-                types.bytes + ", tail " + types.bytes +
-                ", forks text NOT NULL DEFAULT '', PRIMARY KEY (key, slice, name)"),
-      table("ringside_chunks", of_key + "name " + types.key + " NOT NULL, start bigint NOT NULL, bytes " +
-                                   types.bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
+                bytes + ", tail " + bytes +
+                ", forks text NOT NULL DEFAULT '', PRIMARY KEY (key, slice, name)",
+            with_room),
+      table("ringside_chunks", of_key + "name " + bytewise + " NOT NULL, start bigint NOT NULL, bytes " +
+                                   bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
       index("ringside_streams_expires", "ringside_streams (expires) WHERE expires > 0"),
       table("ringside_members",
             "id text PRIMARY KEY, cluster text NOT NULL, name text NOT NULL, address text NOT NULL, "
             "role bigint NOT NULL, ring bigint NOT NULL, settled bigint NOT NULL, doubts bigint NOT NULL, "
             "beat bigint NOT NULL"),
       index("ringside_members_doubts", "ringside_members (doubts) WHERE doubts > 0"),
-      // The primary key lets only one of several starting members insert the row.
-      table("ringside_store",
-            "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL, generation bigint NOT NULL "
-            "DEFAULT 0"),
   };
+  if (is_file) {
+    // A commit writes whole pages, so short entries pay. A key seldom has two ids that end alike.
+    parts.push_back(index("ringside_answers_key", "ringside_answers (key, substr(id, 30))"));
+    parts.push_back(
+        table("ringside_values", "key text PRIMARY KEY, version bigint NOT NULL, value BLOB NOT NULL"));
+  } else {
+    // Few members share a file, so there each may read the rows of all.
+    parts.push_back(
+        index("ringside_state_sends", "ringside_state (slice, next_message, key) WHERE next_message > 0"));
+  }
+  // The primary key lets only one of several starting members insert the row.
+  parts.push_back(table("ringside_store",
+                        "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL, "
+                        "generation bigint NOT NULL DEFAULT 0"));
+  return parts;
 }
 
 // Returns why the store must not be used; empty: it may be. An empty table must never replace a dropped one.
-std::string objection(const Contents& has, const Expected& expected) {
+std::string objection(const Contents& has, Dialect dialect, const Expected& expected) {
   const auto& [app, known_id, is_replaced] = expected;
   const std::string restore =
       "; restore a backup, or drop all tables of ringside and restart all members to begin empty";
@@ -87,6 +106,8 @@ std::string objection(const Contents& has, const Expected& expected) {
            "'; give each app a store of its own (state.store)";
   if (!has.parts.contains("ringside_state"))
     return "has lost its values: ringside_state was dropped" + restore;
+  if (dialect == Dialect::sqlite && !has.parts.contains("ringside_values"))
+    return "has lost its large values: ringside_values was dropped" + restore;
   if (!has.parts.contains("ringside_answers"))
     return "has lost its stored answers: ringside_answers was dropped" + restore;
   if (!has.parts.contains("ringside_messages"))
@@ -98,13 +119,14 @@ std::string objection(const Contents& has, const Expected& expected) {
 
 }  // namespace
 
-Answer<std::vector<std::string>> missing_parts(const Contents& has, const ColumnTypes& types,
-                                               const std::string& where, const Expected& expected) {
+Answer<std::vector<std::string>> missing_parts(const Contents& has, Dialect dialect, const std::string& where,
+                                               const Expected& expected) {
   if (has.identity && has.identity->generation == unfinished && !expected.is_replaced)
     return unfinished_copy(where);
-  if (const std::string why = objection(has, expected); !why.empty()) return Failure{where + " " + why, true};
+  if (const std::string why = objection(has, dialect, expected); !why.empty())
+    return Failure{where + " " + why, true};
   std::vector<std::string> statements;
-  for (Part& part : all_parts(types))
+  for (Part& part : all_parts(dialect))
     if (!has.parts.contains(part.name)) statements.push_back(std::move(part.sql));
   return statements;
 }

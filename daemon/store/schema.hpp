@@ -1,9 +1,9 @@
-// The tables of a store, for both engines. Private to store/. decisions/0089 has the reasons.
+// The tables of a store, for both engines. Private to store/. decisions/0089 and 0113 have the reasons.
 //
 //   ringside_state     one keys::Row for each key
 //     key      text    percent-encoded where it is not plain ASCII (%XX), as in all tables
 //     version  bigint  change count and random bits (keys::Version)
-//     was      bigint  the version that a write has expected; see insert_text() in postgres.cpp
+//     was      bigint  the version that a write has expected; see insert_state() in postgres_write.cpp
 //     value    bytes   null: deleted
 //     type     text    media type of the value; empty: not specified
 //     expires  bigint  milliseconds since 1970 by the store's clock, as all times; 0: never
@@ -15,8 +15,9 @@
 //     streams_until bigint  keys::Streams::expires; 0: the key has none
 //     value_version bigint  the `version` that has last set or deleted the value; 0: none has
 //     calls    bytes   the records of recent calls (keys/calls.cpp); null: none
+//   ringside_values    only in a file: the large values, with their `value_version` (sqlite_values.hpp)
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
-//   ringside_messages  one keys::Message for each row; `request` is described at MessageRows in engines.hpp
+//   ringside_messages  one keys::Message for each row; `request` is described at PartRows::add_message()
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
 //                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks.
 //                      `forks` is written only with a new generation
@@ -34,8 +35,8 @@
 namespace ringside::store {
 
 // Any change of the tables needs two new numbers. A store of another format is refused (decisions/0100).
-inline constexpr int plain_format = 5;
-inline constexpr int distributed_format = 6;  // each primary key includes the slice
+inline constexpr int plain_format = 7;
+inline constexpr int distributed_format = 8;  // each primary key includes the slice
 
 // The generation of a store while copy() fills it for the first time, and after that has failed.
 inline constexpr keys::Generation unfinished = -1;
@@ -54,11 +55,7 @@ struct Contents {
   std::set<std::string> parts{};       // names of tables and indexes
 };
 
-struct ColumnTypes {
-  std::string key, bytes;  // `key` must sort bytewise
-  // The index for AlarmScan::of_messages. Few members share a file, so there each may read the rows of all.
-  std::string scan_order = "slice, next_message, key";
-};
+enum class Dialect : std::uint8_t { sqlite, postgres, cockroach };
 
 // What a store must be like.
 struct Expected {
@@ -70,7 +67,7 @@ struct Expected {
 // Returns the statements that create what the store lacks, except the row of ringside_store. Fails if this
 // ringside must not use the store. `where` describes it for messages. A store that has the row may lack only
 // indexes and ringside_members, unless it is replaced.
-[[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, const ColumnTypes&,
+[[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, Dialect,
                                                              const std::string& where, const Expected&);
 
 [[nodiscard]] Failure unfinished_copy(const std::string& where);

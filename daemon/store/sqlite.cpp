@@ -19,7 +19,9 @@
 #include "daemon/store/file_system.hpp"
 #include "daemon/store/lock_file.hpp"
 #include "daemon/store/sqlite_connection.hpp"
+#include "daemon/store/sqlite_values.hpp"
 #include "daemon/store/sweep.hpp"
+#include "daemon/store/writes.hpp"
 
 namespace ringside::store {
 namespace {
@@ -31,6 +33,10 @@ constexpr Millis file_check_pause{100};
 constexpr std::size_t file_sweep_rows = 200;  // of one transaction, for which all writers wait
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
+
+// Finds a response by the index ringside_answers_key. Without the plus SQLite 3.40 reads all responses of the key
+// (findings/sqlite-equality-hides-an-expression-index.sh).
+const std::string of_answer = "key = $key AND substr(id, 30) = substr($id, 30) AND +id = $id";
 
 class File final : public SqlStore, SqliteConnection {
  public:
@@ -106,14 +112,15 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
-    static const std::string sql = "SELECT " + whole_row_column_names + " FROM ringside_state WHERE key = ?1";
+    static const std::string sql =
+        "SELECT " + row_column_names(of_value("value")) + " FROM ringside_state WHERE key = ?1";
     const Statement& query = cached(sql);
     const auto generation = read_generation();  // first, so that no row is older than its generation says
     if (!generation) return generation.error();
     std::vector<Row> rows;
     for (const auto key : keys) {
       Row& found = rows.emplace_back();
-      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = whole_row_of(row); }))
+      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = row_of(row); }))
         return failure();
       found.generation = *generation;
     }
@@ -203,6 +210,10 @@ class File final : public SqlStore, SqliteConnection {
   [[nodiscard]] const std::string& id() const override { return identity_.id; }
 
  private:
+  [[nodiscard]] std::string of_value(const std::string& expression) const override {
+    return of_value_in_file(expression);
+  }
+
   Answer<void> select(const std::string& sql, std::initializer_list<Parameter> parameters,
                       const OnRow& on_row) override {
     if (!execute(cached(sql), parameters, on_row)) return failure();
@@ -234,9 +245,9 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
-    const Statement& query = cached("SELECT id, answer, expires FROM ringside_answers WHERE id = ?1");
+    const Statement& query = cached("SELECT id, answer, expires FROM ringside_answers WHERE " + of_answer);
     for (const auto& each : wanted)
-      if (!execute(query, {to_string(each.id)}, on_row)) return failure();
+      if (!execute(query, {key_text(each.key), to_string(each.id)}, on_row)) return failure();
     return {};
   }
 
@@ -331,68 +342,92 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<std::vector<Written>> write_together(std::span<const keys::Write> writes, WallTime now) override {
-    std::vector<Written> results;
+    std::vector<Written> results(writes.size());
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
     if (!begin_writing()) return failure();
     const auto generation = read_generation();
     if (!generation) return roll_back(generation.error());
-    for (const auto& each : writes) {
-      auto result = each.row.generation == *generation ? write_one(each, now) : Written();
-      if (!result) return roll_back(std::move(result).error());
-      results.push_back(std::move(*result));
+    PartRows parts;
+    for (std::size_t i = 0; i < writes.size() && writes[i].row.generation == *generation; ++i) {
+      const std::string key = key_text(writes[i].key);
+      if (!write_row(writes[i], key, now, results[i])) return roll_back(failure_with_rows());
+      if (!results[i].stored) continue;
+      if (auto erased = writes[i].erases ? erase_answers(key) : Answer<void>(); !erased)
+        return roll_back(std::move(erased).error());
+      parts.add(writes[i]);
     }
+    if (!write_parts(parts)) return roll_back(failure_with_rows());
     if (!commit()) return roll_back(failure());
     return results;
   }
 
-  Answer<Written> write_one(const keys::Write& write, WallTime now) {
-    constexpr const char* sql =
-        R"(INSERT INTO ringside_state (key, version, was, value, type, expires, changed, alarm, slice, alarm_trace,
-                                       next_message, streams_until, value_version, calls)
-           VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)
-           ON CONFLICT (key) DO UPDATE
-           SET version = excluded.version, value = excluded.value, alarm_trace = excluded.alarm_trace,
-               type = excluded.type, expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
-               next_message = excluded.next_message, streams_until = excluded.streams_until,
-               value_version = excluded.value_version, calls = excluded.calls
-           WHERE ringside_state.version = excluded.was)";
-    const Statement& change = cached(sql);
-    if (!change) return failure();
-    const std::string encoded = key_text(write.key);
-    sqlite()->sqlite3_set_last_insert_rowid(db(), 0);  // an update leaves it at 0
-    if (!execute(change, columns_of(write, encoded, now))) return failure_with_rows();
-    // Counts changed rows instead of using RETURNING, for which SQLite creates a temporary table each time.
-    if (sqlite()->sqlite3_changes(db()) == 0) return Written{};
-    const bool is_inserted = sqlite()->sqlite3_last_insert_rowid(db()) != 0;
-    if (auto erased = write.erases ? erase_answers(encoded) : Answer<void>(); !erased)
-      return std::move(erased).error();
-    for (const auto& answer : write.answers)
-      if (!add_answer(write.key, *answer)) return failure_with_rows();
-    if (write.had != write.row.outbox && !write_messages(write)) return failure_with_rows();
-    if (write.erases || write.had_streams != write.row.streams)
-      for (const StreamWrites all(write); const auto& each : all.statements)
-        if (!execute(cached(each.sql), each.parameters)) return failure_with_rows();
-    return Written{.stored = true, .was_missing = is_inserted && write.was != keys::Version{}};
+  // Each indexed column that a statement sets costs time, even if it stays the same. So the first attempt sets only
+  // those that are likely to change, and requires the others. OR FAIL spares SQLite a journal for the statement.
+  static std::string update_sql(bool sets_next_message) {
+    return std::string("UPDATE OR FAIL ringside_state SET ") +
+           (sets_next_message ? "next_message = ?11," : "") +
+           R"( version = ?3, value = ?5, type = ?6, changed = ?8, alarm_trace = ?10, streams_until = ?12,
+               value_version = ?13, calls = ?14
+             WHERE key = ?1 AND version = ?4 AND expires = ?7 AND alarm = ?9 AND typeof(value) = typeof(?5))" +
+           (sets_next_message ? "" : " AND next_message = ?11");
   }
 
-  bool write_messages(const keys::Write& write) {
-    static const std::string insert = "INSERT INTO ringside_messages (" + message_column_names +
-                                      ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
-    MessageRows rows;
-    rows.add(write);
-    for (const keys::RepeatId id : rows.removed)
+  // Returns false on error. Changed rows are counted, because SQLite creates a temporary table for each RETURNING.
+  bool write_row(const keys::Write& write, const std::string& key, WallTime now, Written& result) {
+    static const std::array updates{update_sql(false), update_sql(true)};
+    static const std::string insert =
+        insert_one({"ringside_state", state_column_names, R"( ON CONFLICT (key) DO UPDATE
+        SET version = ?3, value = ?5, type = ?6, expires = ?7, changed = ?8, alarm = ?9, alarm_trace = ?10,
+            next_message = ?11, streams_until = ?12, value_version = ?13, calls = ?14
+        WHERE version = ?4)"});
+    const bool is_new = write.was == keys::Version{};
+    const bool is_large = write.row.value && write.row.value->bytes().size() > limits::large_value_bytes;
+    StateCells cells = state_cells(write, key, now);
+    if (is_large) cells[value_column] = value_apart;
+
+    if (!is_new && !execute(cached(updates[write.had != write.row.outbox]), cells)) return false;
+    if (is_new || sqlite()->sqlite3_changes(db()) == 0) {
+      sqlite()->sqlite3_set_last_insert_rowid(db(), 0);  // an update leaves it at 0
+      if (!execute(cached(insert), cells)) return false;
+      if (sqlite()->sqlite3_changes(db()) == 0) return true;
+      result.was_missing = !is_new && sqlite()->sqlite3_last_insert_rowid(db()) != 0;
+      if (!is_large && !execute(cached("DELETE FROM ringside_values WHERE key = ?1"), {key})) return false;
+    }
+    result.stored = true;
+    return !is_large || write_large_value(write, key);
+  }
+
+  bool write_large_value(const keys::Write& write, const std::string& key) {
+    const std::int64_t version = write.row.value_version.number;
+    bool is_there = false;
+    if (keeps_value(write) &&
+        !execute(cached("SELECT 1 FROM ringside_values WHERE key = ?1 AND version = ?2"), {key, version},
+                 [&](const ResultRow&) { is_there = true; }))
+      return false;
+    return is_there || execute(cached(R"(INSERT INTO ringside_values VALUES (?1, ?2, ?3)
+                                         ON CONFLICT (key) DO UPDATE SET version = ?2, value = ?3)"),
+                               {key, version, Bytes{write.row.value->bytes()}});
+  }
+
+  static std::string insert_one(const InsertSql& insert) {
+    std::string sql = "INSERT OR FAIL " + insert.head + "VALUES (?";
+    for (std::size_t column = 1; column < insert.width; ++column) sql += ", ?";
+    return sql + ")" + insert.tail;
+  }
+
+  bool write_parts(const PartRows& parts) {
+    for (const SqlCall& each : parts.stream_removals)
+      if (!execute(cached(each.sql), each.parameters)) return false;
+    for (const keys::RepeatId id : parts.removed_messages)
       if (!execute(cached("DELETE FROM ringside_messages WHERE id = ?1"), {to_string(id)})) return false;
-    for (std::size_t at = 0; at < rows.cells.size(); at += message_columns)
-      if (!execute(cached(insert), std::span(rows.cells).subspan(at, message_columns))) return false;
+    for (const NewRows* rows : parts.inserts()) {
+      if (rows->cells.empty()) continue;
+      const Statement& insert = cached(insert_one(rows->sql));
+      for (std::size_t row = 0; row < rows->size(); ++row)
+        if (!execute(insert, rows->row(row))) return false;
+    }
     return true;
-  }
-
-  bool add_answer(std::string_view key, const keys::StoredResponse& answer) {
-    return execute(cached("INSERT OR REPLACE INTO ringside_answers (id, key, answer, expires, slice) VALUES "
-                          "(?1, ?2, ?3, ?4, ?5)"),
-                   {to_string(answer.id), key_text(key), Bytes{answer.response}, millis(answer.expires),
-                    keys::slice_of(key)});
   }
 
   // Also deletes the messages, with any that the key's row does not know of.
@@ -418,10 +453,18 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<void> modify_each(const Shard&, const ShardSql& sql, WallTime before,
-                           const std::vector<std::string>& ids) override {
-    const std::string text = sql.head + " WHERE " + sql.rest + " = $3";
+                           const RowNames& rows) override {
+    static const std::string delete_value = delete_unused_values + " AND key = ?1";
+    const std::string text = sql.head + " WHERE " + sql.rest + (rows.ids.empty() ? "key = $key" : of_answer);
     std::vector<SqlCall> calls;
-    for (const std::string& id : ids) calls.push_back({text, {millis(before), id}});
+    for (std::size_t i = 0; i < rows.keys.size(); ++i) {
+      if (rows.ids.empty()) {
+        calls.push_back({text, {millis(before), rows.keys[i]}});
+        calls.push_back({delete_value, {rows.keys[i]}});
+      } else {
+        calls.push_back({text, {millis(before), rows.keys[i], rows.ids[i]}});
+      }
+    }
     return modify(calls);
   }
 

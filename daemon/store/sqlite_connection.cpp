@@ -139,7 +139,7 @@ Answer<SqliteConnection::ContentsAndMissing> SqliteConnection::read_contents(con
   };
   const char* const sql = "SELECT *, 0 FROM ringside_store LIMIT 1";  // another format may have no generation
   if (has.parts.contains("ringside_store") && !execute(compile(sql), {}, identify)) return failure();
-  auto missing = missing_parts(has, {"text", "BLOB", "next_message, key, slice"}, path_, expected);
+  auto missing = missing_parts(has, Dialect::sqlite, path_, expected);
   // A store that is refused stays as it is. The last connection would otherwise merge the log that a crash has left.
   std::error_code error;
   const int keeps_log =

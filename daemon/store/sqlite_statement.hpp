@@ -34,25 +34,26 @@ class SqliteRow final : public ResultRow {
   sqlite3_stmt* statement_;
 };
 
-inline void bind_parameter(sqlite3_stmt* to, int place, const Parameter& value) {
+inline void bind_parameter(const Sqlite& library, sqlite3_stmt* to, int place, const Parameter& value) {
   if (const auto* text = std::get_if<std::string_view>(&value))
-    sqlite()->sqlite3_bind_text(to, place, text->data(), static_cast<int>(text->size()), SQLITE_STATIC);
+    library.sqlite3_bind_text(to, place, text->data(), static_cast<int>(text->size()), SQLITE_STATIC);
   else if (const auto* bytes = std::get_if<Bytes>(&value))
-    sqlite()->sqlite3_bind_blob(to, place, bytes->view.data(), static_cast<int>(bytes->view.size()),
-                                SQLITE_STATIC);
+    library.sqlite3_bind_blob(to, place, bytes->view.data(), static_cast<int>(bytes->view.size()),
+                              SQLITE_STATIC);
   else
-    sqlite()->sqlite3_bind_int64(to, place, std::get<std::int64_t>(value));
+    library.sqlite3_bind_int64(to, place, std::get<std::int64_t>(value));
 }
 
 // Runs a statement to its end. Returns false on error, or if the statement is null.
 template <class Parameters = std::initializer_list<Parameter>>
 bool execute(const Statement& statement, const Parameters& parameters = {}, const OnRow& on_row = {}) {
   if (!statement) return false;
+  const Sqlite& library = *sqlite();
   int place = 0;
-  for (const Parameter& value : parameters) bind_parameter(statement.get(), ++place, value);
+  for (const Parameter& value : parameters) bind_parameter(library, statement.get(), ++place, value);
   int step = 0;
-  while ((step = sqlite()->sqlite3_step(statement.get())) == SQLITE_ROW) on_row(SqliteRow(statement.get()));
-  sqlite()->sqlite3_reset(statement.get());
+  while ((step = library.sqlite3_step(statement.get())) == SQLITE_ROW) on_row(SqliteRow(statement.get()));
+  library.sqlite3_reset(statement.get());
   return step == SQLITE_DONE;
 }
 

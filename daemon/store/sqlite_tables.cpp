@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "daemon/store/sqlite_connection.hpp"
+#include "daemon/store/sqlite_values.hpp"
 #include "daemon/store/tables.hpp"
 
 namespace ringside::store {
@@ -29,6 +30,7 @@ class FileTables final : public Tables, SqliteConnection {
     auto contents = read_contents({.is_replaced = use_ == Use::replace});
     if (!contents) return std::move(contents).error();
     where = path_;
+    value = of_value_in_file(value);
     std::tie(has, missing) = std::move(*contents);
     now = std::chrono::floor<Millis>(std::chrono::system_clock::now());
     return {};
@@ -66,6 +68,7 @@ class FileTables final : public Tables, SqliteConnection {
   // Without WAL mode the result is one file, which can be moved and read anywhere. A member turns the mode on again.
   Answer<void> commit() override {
     if (use_ == Use::read) return check_snapshot();
+    if (auto done = run_all(delete_unused_values.c_str()); !done) return done;
     if (auto done = run_all("COMMIT"); !done || use_ == Use::change) return done;
     if (SqliteConnection::run("PRAGMA journal_mode=DELETE")) return {};
     return Failure{"the copy is whole, but only together with " + path_ + "-wal: " + failure().text};

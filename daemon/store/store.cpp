@@ -16,16 +16,16 @@ namespace ringside::store {
 using keys::Obstacle;
 using keys::Written;
 
+std::string row_column_names(const std::string& value) {
+  return "key, version, " + value +
+         ", type, expires, alarm, value_version, alarm_trace, next_message, streams_until, calls";
+}
+
 keys::Row row_of(const ResultRow& row) {
   keys::Row found{.version = {row.number(1)}, .value = nullptr, .expires = row.time(4), .alarm = row.time(5)};
   if (!row.is_null(2)) found.value = keys::Value::make(row.text(2), row.text(3));
   // Another program may have inserted a value without its version.
   found.value_version = found.value && row.number(6) == 0 ? found.version : keys::Version{row.number(6)};
-  return found;
-}
-
-keys::Row whole_row_of(const ResultRow& row) {
-  keys::Row found = row_of(row);
   if (!row.is_null(7)) found.alarm_trace = keys::Value::make(row.text(7));
   if (row.number(8) > 0) found.outbox = new keys::Outbox();
   if (row.number(9) > 0) found.streams = new keys::Streams();
@@ -54,24 +54,6 @@ KeyedMessage message_of(const ResultRow& row) {
   return {key_of(row.text(0)), std::make_shared<const keys::Message>(std::move(message))};
 }
 
-void MessageRows::add(const keys::Write& write) {
-  const auto keep = [this](std::string text) {
-    return std::string_view(texts_.emplace_back(std::move(text)));
-  };
-  for (const auto& message : keys::only_in(write.had, write.row.outbox)) removed.push_back(message->id);
-  for (const auto& each : keys::only_in(write.row.outbox, write.had)) {
-    std::string request = std::string(each->has_sender ? "s" : "") + (each->keeps_order ? "o" : "");
-    for (const auto line : {std::string_view(each->target), each->body->type(), std::string_view(each->trace),
-                            each->body->bytes()})
-      request.append("\n").append(line);
-    cells.insert(cells.end(),
-                 {keep(key_text(write.key)), slices.emplace_back(keys::slice_of(write.key)), each->number,
-                  keep(to_string(each->id)), keep(key_text(each->name)), keep(key_text(each->receiver)),
-                  millis(each->due), each->every.count(), each->failures, millis(each->failing_since),
-                  keep(key_text(each->cause)), Bytes{keep(std::move(request))}});
-  }
-}
-
 void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
   if (list && list->size() == most) list.reset();
   if (list)
@@ -83,32 +65,6 @@ void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {
   page.alarms.push_back({key_of(row.text(1)), row.time(2)});
   if (std::ssize(page.alarms) == most)
     page.last = {static_cast<keys::Slice>(row.number(0)), page.alarms.back()};
-}
-
-std::array<Parameter, columns> columns_of(const keys::Write& write, std::string_view encoded_key,
-                                          WallTime now) {
-  const keys::Row& row = write.row;
-  const Bytes value = row.value ? Bytes{row.value->bytes()} : Bytes{};
-  const std::string_view type = row.value ? std::string_view(row.value->type()) : "";
-  // A row without a value lasts as long as its other parts, or each sweep would read it in vain.
-  const WallTime streams_until = row.streams ? row.streams->expires : WallTime{};
-  const WallTime expires = row.value    ? row.expires
-                           : row.outbox ? WallTime{}
-                                        : std::max(row.expires, streams_until);
-  return {encoded_key,
-          row.version.number,
-          write.was.number,
-          value,
-          type,
-          expiry_of(expires),
-          millis(now),
-          millis(row.alarm),
-          keys::slice_of(write.key),
-          row.alarm_trace ? Bytes{row.alarm_trace->bytes()} : Bytes{},
-          millis(keys::next_due(row.outbox)),
-          millis(streams_until),
-          row.value_version.number,
-          row.calls ? Bytes{row.calls->bytes()} : Bytes{}};
 }
 
 Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,
@@ -145,6 +101,8 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
   std::map<keys::RepeatId, keys::StoredResponsePtr> there;
   auto done = select_answers(wanted, [&there](const ResultRow& row) {
     const auto id = keys::parse_repeat_id(row.text(0)).value_or(keys::RepeatId{});
+    if (there[id] && there[id]->expires > row.time(2))
+      return;  // the id was used again after this had expired
     there[id] = std::make_shared<const keys::StoredResponse>(
         keys::StoredResponse{id, std::string(row.text(1)), row.time(2)});
   });
@@ -162,65 +120,6 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
     const auto& answer = there[each.id];
     found.push_back(answer && (each.is_receipt || answer->expires > now) ? answer : nullptr);
   }
-  return found;
-}
-
-Answer<std::vector<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
-                                           WallTime now) {
-  const std::string sql = "SELECT " + row_column_names + R"(, changed FROM ringside_state
-         WHERE key >= $1 AND key <> $2 AND key < $3 AND type <> $4
-           AND (alarm > 0 OR (value IS NOT NULL AND (expires = 0 OR expires > $5)) OR next_message > 0 OR streams_until > 0)
-         ORDER BY key LIMIT $6)";
-  const std::string begin = key_text(prefix), last = key_text(after);
-  const std::string from = std::max(begin, last);  // SQLite uses only one lower bound to search an index
-  std::vector<Listed> found;
-  auto done =
-      select(sql, {from, last, begin + "\x7f", keys::own_type, millis(now), most}, [&](const ResultRow& row) {
-        found.push_back({key_of(row.text(0)), row_of(row), row.time(row_columns)});
-      });
-  if (!done) return std::move(done).error();
-  return found;
-}
-
-// In PostgreSQL this column has the collation of the database. There a prefix sorts before the keys that begin with
-// it, but other keys may be between them. A filter for a rare prefix would read the whole index in one statement.
-Answer<std::vector<std::string>> SqlStore::list_answered(std::string_view first, std::string_view after,
-                                                         int most) {
-  constexpr const char* sql =
-      "SELECT DISTINCT key FROM ringside_answers WHERE key >= $1 AND key <> $2 AND answer <> $3 ORDER BY key "
-      "LIMIT $4";
-  std::vector<std::string> found;
-  auto done = select(
-      sql, {key_text(after.empty() ? first : after), key_text(after), Bytes{keys::erased_response}, most},
-      [&](const ResultRow& row) { found.push_back(key_of(row.text(0))); });
-  if (!done) return std::move(done).error();
-  return found;
-}
-
-// The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds and only filters by
-// the other. With `alarm > 0` first, each page would read the index from its start.
-Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, WallTime until, int most) {
-  constexpr const char* sql =
-      R"(SELECT key, alarm FROM ringside_state
-         WHERE (alarm, key) > ($1, $2) AND alarm > 0 AND alarm < $3 ORDER BY alarm, key LIMIT $4)";
-  std::vector<keys::Alarm> found;
-  auto done = select(sql, {millis(after.due), key_text(after.key), millis(until), most},
-                     [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row.time(1)}); });
-  if (!done) return std::move(done).error();
-  return found;
-}
-
-// The beginning of `request` has its four lines.
-Answer<std::vector<KeyedMessage>> SqlStore::list_messages(std::string_view key, std::int64_t number,
-                                                          bool only_failing, int most) {
-  const std::string sql =
-      "SELECT key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, "
-      "substr(request, 1, 4096) FROM ringside_messages WHERE key >= $1 AND (key > $1 OR number > $2) " +
-      std::string(only_failing ? "AND failures > 0 " : "") + "ORDER BY key, slice, number LIMIT $3";
-  std::vector<KeyedMessage> found;
-  auto done = select(sql, {key_text(key), number, most},
-                     [&](const ResultRow& row) { found.push_back(message_of(row)); });
-  if (!done) return std::move(done).error();
   return found;
 }
 

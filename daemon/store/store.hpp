@@ -35,10 +35,22 @@ struct Failure {
 template <class T>
 using Answer = Result<T, Failure>;
 
+// A part of a list. At most limits::state_list_rows rows are read for it, so it may be short or empty before the end.
+template <class Item>
+struct Page {
+  std::vector<Item> items{};
+  std::optional<Item> last{};  // the next page begins after this; nullopt: the list is complete
+};
+
 struct Listed {
-  std::string key;     // the original key, without the table's percent-encoding
-  keys::Row row;       // without its outbox and its streams
-  WallTime changed{};  // when the row was last written
+  std::string key;  // the original key, without the table's percent-encoding
+  // --- of the value; zero or empty if there is none
+  keys::Version version{};
+  std::int64_t bytes = 0;
+  std::string type{};
+  WallTime expires{};
+  // --- of the row
+  WallTime alarm{}, changed{};
 };
 
 struct KeyedMessage {
@@ -96,20 +108,19 @@ class Store {
   virtual Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) = 0;
   // Returns up to `most` keys after `after` that have a value, an alarm, messages or streams, by their encoded text.
   // Expired streams count until they are deleted, so that an erasure by prefix finds them.
-  virtual Answer<std::vector<Listed>> list(std::string_view prefix, std::string_view after, int most,
-                                           WallTime now) = 0;
-  // Returns up to `most` keys that have responses which are not erased, in the order of the database. They
-  // follow `after`, or begin at `first` if that is empty.
-  virtual Answer<std::vector<std::string>> list_answered(std::string_view first, std::string_view after,
-                                                         int most) = 0;
+  virtual Answer<Page<Listed>> list(std::string_view prefix, std::string_view after, int most,
+                                    WallTime now) = 0;
+  // Likewise for the keys that have responses which are not erased. A key with more rows than a page reads counts too.
+  virtual Answer<Page<std::string>> list_answered(std::string_view prefix, std::string_view after,
+                                                  int most) = 0;
   // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
   // Returns up to `most` messages after the key's message `number`, by encoded key and number. Bodies may be cut.
   virtual Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
                                                           bool only_failing, int most) = 0;
   // Returns up to `most` streams after the key's stream `name`, by encoded key and name, without tail and producers.
-  virtual Answer<std::vector<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
-                                                        WallTime now) = 0;
+  virtual Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
+                                                 WallTime now) = 0;
   // Returns consecutive chunks of a stored stream: the one with the byte `from`, and those that begin within
   // limits::stream_page_bytes of it. Empty: the store does not have that byte.
   virtual Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,

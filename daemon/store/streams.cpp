@@ -1,4 +1,4 @@
-// The statements for streams, which are the same in both engines. Each names one slice, except the listing.
+// Reads and sweeps of streams, which are the same in both engines. Each statement names one slice.
 #include <algorithm>
 
 #include "daemon/base/hex.hpp"
@@ -6,30 +6,6 @@
 #include "daemon/store/engines.hpp"
 
 namespace ringside::store {
-namespace {
-
-constexpr std::size_t chunk_row_bytes = 64 * 1024;  // smaller chunks of one write are joined up to this size
-constexpr std::int64_t deleted_at_once = 8
-                                         << 20;  // bytes of chunks; more would delay the writes of other keys
-
-const std::string of_stream = " WHERE key = $1 AND slice = $2 AND name = $3";
-const std::string delete_stream = "DELETE FROM ringside_streams" + of_stream + " AND version = $4";
-const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stream + " AND start < $4";
-const std::string insert_chunk =
-    "INSERT INTO ringside_chunks (key, slice, name, start, bytes) VALUES ($1, $2, $3, $4, $5) "
-    "ON CONFLICT (key, slice, name, start) DO UPDATE SET bytes = excluded.bytes";
-const std::string insert_stream =
-    "INSERT INTO ringside_streams (" + stream_column_names +
-    R"() VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) ON CONFLICT (key, slice, name) DO UPDATE
-       SET version = excluded.version, type = excluded.type, length = excluded.length, closed = excluded.closed,
-           lifetime = excluded.lifetime, expires = excluded.expires, producers = excluded.producers,
-           tail = excluded.tail)";
-// No encoded name begins with %%. The row is no longer read, and the next sweep finds it expired.
-const std::string abandon_streams =
-    R"(UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, producers = NULL, tail = NULL
-       WHERE key = $1 AND slice = $2 AND name BETWEEN $3 AND $4 AND expires <> 1)";
-
-}  // namespace
 
 // Chunks are stored under their stream's id, so that neither a read nor a sweep can meet those of a successor.
 std::string chunks_name(std::int64_t stream_id) {
@@ -52,51 +28,6 @@ KeyedStream stream_of(const ResultRow& row) {
   return {key_of(row.text(0)), std::make_shared<const keys::Stream>(std::move(stream))};
 }
 
-StreamWrites::StreamWrites(const keys::Write& write)
-    : key_(key_text(write.key)), slice_(keys::slice_of(write.key)) {
-  std::int64_t room = deleted_at_once;
-  for (const keys::StreamPtr& had : keys::streams_of(write.had_streams)) {
-    const keys::StreamPtr has = keys::find_stream(write.row.streams, had->name);
-    if (has && has->id == had->id) continue;
-    const std::string& name = texts_.emplace_back(key_text(had->name));
-    room -= had->tail_start();
-    room < 0 ? add(abandon_streams, name, {name}) : add(delete_stream, name, {had->id});
-    if (room >= 0) add(delete_chunks, chunks_name(had->id), {had->length});
-  }
-  // There may be streams that the key's row does not know of, because a sweep has deleted an earlier row first.
-  if (write.erases) add(abandon_streams, "", {"\x7f"});
-  for (const keys::StreamPtr& has : keys::streams_of(write.row.streams)) {
-    const keys::StreamPtr had = keys::find_stream(write.had_streams, has->name);
-    if (!had) add(abandon_streams, key_text(has->name), {texts_.emplace_back(key_text(has->name))});
-    if (!keys::have_same_content(had, has) || had->expires != has->expires)
-      add_stream(*has, had && had->id == has->id ? had->tail_start() : 0);
-  }
-}
-
-void StreamWrites::add(const std::string& sql, std::string name, std::initializer_list<Parameter> more) {
-  statements.push_back({sql, {key_, slice_, texts_.emplace_back(std::move(name))}});
-  for (const Parameter& each : more) statements.back().parameters.push_back(each);
-}
-
-void StreamWrites::add_stream(const keys::Stream& stream, std::int64_t stored) {
-  add(insert_stream, key_text(stream.name),
-      {stream.id, stream.type, stream.length, stream.is_closed ? 1 : 0,
-       stream.lifetime.value_or(Millis(-1)).count(), expiry_of(stream.expires),
-       Bytes{texts_.emplace_back(stream.seq + stream.producers)}, Bytes{stream.tail}});
-  auto next = std::ranges::lower_bound(stream.chunks, stored, {}, &keys::Chunk::start);
-  while (next != stream.chunks.end()) {
-    const std::int64_t start = next->start;
-    std::string_view bytes = next++->bytes->bytes();
-    if (bytes.size() < chunk_row_bytes) {
-      std::string& joined = texts_.emplace_back(bytes);
-      while (next != stream.chunks.end() && joined.size() + next->bytes->bytes().size() <= chunk_row_bytes)
-        joined += next++->bytes->bytes();
-      bytes = joined;
-    }
-    add(insert_chunk, chunks_name(stream.id), {start, Bytes{bytes}});
-  }
-}
-
 Answer<std::vector<keys::Chunk>> SqlStore::read_chunks(std::string_view key, const keys::Stream& stream,
                                                        std::int64_t from) {
   static const std::string sql = "SELECT start, bytes FROM ringside_chunks" + of_stream +
@@ -112,19 +43,6 @@ Answer<std::vector<keys::Chunk>> SqlStore::read_chunks(std::string_view key, con
       found.push_back(std::move(chunk));
   };
   auto done = select(sql, {key_text(key), keys::slice_of(key), chunks_name(stream.id), from, until}, add);
-  if (!done) return std::move(done).error();
-  return found;
-}
-
-Answer<std::vector<KeyedStream>> SqlStore::list_streams(std::string_view key, std::string_view name, int most,
-                                                        WallTime now) {
-  static const std::string sql =
-      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '', forks
-         FROM ringside_streams WHERE key >= $1 AND (key > $1 OR name > $2) AND (expires = 0 OR expires > $3)
-         ORDER BY key, slice, name LIMIT $4)";
-  std::vector<KeyedStream> found;
-  auto done = select(sql, {key_text(key), key_text(name), millis(now), most},
-                     [&](const ResultRow& row) { found.push_back(stream_of(row)); });
   if (!done) return std::move(done).error();
   return found;
 }

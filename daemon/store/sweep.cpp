@@ -72,9 +72,9 @@ Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime bef
 }
 
 Answer<void> Sweep::modify(const Cursor& cursor, const SqlStore::ShardSql& sql, WallTime before,
-                           const std::vector<std::string>& ids) {
-  if (ids.empty()) return {};
-  return store_.modify_each(cursor.shard, {sql.head, still_expired + sql.rest}, before, ids);
+                           const RowNames& rows) {
+  if (rows.keys.empty()) return {};
+  return store_.modify_each(cursor.shard, {sql.head, still_expired + sql.rest}, before, rows);
 }
 
 // A row with an alarm, messages or streams loses only its value, and is read again after a day.
@@ -87,35 +87,34 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
                      (has_parts ? kept : removed).emplace_back(row.text(1));
                    });
   if (!done) return done;
-  const std::string without_parts = "alarm = 0 AND next_message = 0 AND streams_until < $2 AND key";
-  done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
+  const std::string without_parts = "alarm = 0 AND next_message = 0 AND streams_until < $2 AND ";
+  done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, {removed});
   if (!done && done.error().obstacle == keys::Obstacle::none) return done;
   if (!done) kept.insert(kept.end(), removed.begin(), removed.end());  // as with a foreign key on one of them
   const std::string clear =
       "UPDATE ringside_state SET value = NULL, type = '', " + expires_after(keys::tombstone_time);
-  const auto cleared = modify(cursor, {clear, "key"}, before, kept);
+  const auto cleared = modify(cursor, {clear, ""}, before, {kept});
   return cleared ? done : cleared;
 }
 
 // A receipt stays as long as its message. Citus cannot join the two tables, because a receipt is in its receiver's slice.
 Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
-  std::vector<std::string> kept, removed;
+  RowNames expired, kept, removed;
   std::vector<keys::RepeatId> receipts;
-  auto done = read(cursor, "SELECT expires, id, CAST(length(answer) AS bigint) FROM ringside_answers", now,
-                   [&](const ResultRow& row) {
-                     const auto id = keys::parse_repeat_id(row.text(1));
-                     if (id && row.number(2) == std::ssize(keys::erased_response))
-                       receipts.push_back(*id);
-                     else
-                       removed.emplace_back(row.text(1));
+  auto done = read(cursor, "SELECT expires, id, key, CAST(length(answer) AS bigint) FROM ringside_answers",
+                   now, [&](const ResultRow& row) {
+                     const bool is_empty = row.number(3) == std::ssize(keys::erased_response);
+                     const auto id = is_empty ? keys::parse_repeat_id(row.text(1)) : std::nullopt;
+                     if (id) receipts.push_back(*id);
+                     (id ? expired : removed).add(row.text(2), row.text(1));
                    });
   if (!done) return done;
   const auto stored = receipts.empty() ? std::set<keys::RepeatId>() : store_.stored_messages(receipts);
-  if (stored)
-    for (const keys::RepeatId id : receipts) (stored->contains(id) ? kept : removed).push_back(to_string(id));
-  done = modify(cursor, {"DELETE FROM ringside_answers", "id"}, now, removed);
+  for (std::size_t i = 0; stored && i < receipts.size(); ++i)
+    (stored->contains(receipts[i]) ? kept : removed).add(expired.keys[i], expired.ids[i]);
+  done = modify(cursor, {"DELETE FROM ringside_answers", ""}, now, removed);
   if (done)
-    done = modify(cursor, {"UPDATE ringside_answers SET " + expires_after(sweep_every), "id"}, now, kept);
+    done = modify(cursor, {"UPDATE ringside_answers SET " + expires_after(sweep_every), ""}, now, kept);
   return done && !stored ? as_obstacle(stored.error()) : done;
 }
 

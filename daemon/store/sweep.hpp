@@ -35,8 +35,7 @@ class Sweep {
   };
 
   Answer<void> read(Cursor&, const std::string& select, WallTime before, const OnRow&);
-  Answer<void> modify(const Cursor&, const SqlStore::ShardSql&, WallTime before,
-                      const std::vector<std::string>& ids);
+  Answer<void> modify(const Cursor&, const SqlStore::ShardSql&, WallTime before, const RowNames&);
   Answer<void> sweep_state(Cursor&, WallTime now);
   Answer<void> sweep_answers(Cursor&, WallTime now);
   Answer<void> sweep_streams(Cursor&, WallTime now);

@@ -28,7 +28,8 @@ class Tables {
   virtual Answer<void> commit() = 0;               // for Use::read: fails unless all reads saw one snapshot
 
   // --- as they were when the transaction began
-  std::string where;  // describes the store for messages
+  std::string where;            // describes the store for messages
+  std::string value = "value";  // the SQL that reads this column of ringside_state
   Contents has;
   std::vector<std::string> missing;  // see missing_parts()
   WallTime now{};                    // by the store's clock

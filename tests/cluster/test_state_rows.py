@@ -123,7 +123,7 @@ class File(Rows):
         self.start(f"file:{self.folder}/state.db")
         with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as store:
             self.check_rejection(lambda: store.execute(
-                "CREATE TRIGGER a BEFORE INSERT ON ringside_state WHEN new.value = CAST('bad' AS BLOB) "
+                "CREATE TRIGGER a BEFORE UPDATE ON ringside_state WHEN new.value = CAST('bad' AS BLOB) "
                 "BEGIN SELECT RAISE(ABORT, 'no_bad'); END"))
 
     def test_a_rejected_erasure_fails_alone_and_erases_nothing(self):

@@ -39,8 +39,8 @@ class Checks:
 
     def test_a_missing_index_is_a_warning_that_names_its_statement(self):
         self.create_tables()
-        self.execute("DROP INDEX ringside_answers_key")
-        self.assertRegex(self.check(self.store)["warning"], "lacks an index.*CREATE INDEX.*ringside_answers_key")
+        self.execute("DROP INDEX ringside_answers_expires")
+        self.assertRegex(self.check(self.store)["warning"], "lacks an index.*CREATE INDEX.*ringside_answers_expires")
 
     def test_a_newer_format_is_an_error(self):
         self.create_tables()

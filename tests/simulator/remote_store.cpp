@@ -92,13 +92,13 @@ class RemoteStore final : public store::Store {
   Answer<std::vector<keys::Written>> write(std::span<const keys::Write> writes, WallTime time) override {
     return sometimes_late(ask([&](Store&) { return write_free_rows(writes, time); }));
   }
-  Answer<std::vector<store::Listed>> list(std::string_view prefix, std::string_view after, int most,
+  Answer<store::Page<store::Listed>> list(std::string_view prefix, std::string_view after, int most,
                                           WallTime time) override {
     return ask(&Store::list, prefix, after, most, time);
   }
-  Answer<std::vector<std::string>> list_answered(std::string_view first, std::string_view after,
+  Answer<store::Page<std::string>> list_answered(std::string_view prefix, std::string_view after,
                                                  int most) override {
-    return ask(&Store::list_answered, first, after, most);
+    return ask(&Store::list_answered, prefix, after, most);
   }
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) override {
     return ask(&Store::alarms, after, until, most);
@@ -107,7 +107,7 @@ class RemoteStore final : public store::Store {
                                                          bool only_failing, int most) override {
     return ask(&Store::list_messages, key, number, only_failing, most);
   }
-  Answer<std::vector<store::KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
+  Answer<store::Page<store::KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
                                                        WallTime time) override {
     return ask(&Store::list_streams, key, name, most, time);
   }

@@ -142,7 +142,8 @@ std::optional<keys::Change> MessageCall::add(const keys::Seen& seen, keys::Repea
                   "a message with this Idempotency-Key and another body, name or period was sent"};
     return std::nullopt;
   }
-  keys::Change change{.messages = {{.message = message_}}};
+  keys::Change change;
+  change.messages.push_back({.message = message_});
   const std::size_t factor = message_.has_sender && scope_.is_delivery ? limits::outbox_reserve_factor : 1;
   if (!keys::has_room(seen.outbox, change.messages, factor)) {
     refusal_ = {api::Code::outbox_full,
@@ -196,6 +197,16 @@ void MessageCall::change(std::string_view rest) {
 
 // --- the response
 
+// The JSON library would take a tenth of a message's time, so it is used only for keys that need escapes.
+static std::string sent_body(std::string_view key, keys::RepeatId id) {
+  if (std::ranges::all_of(key, [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }))
+    return R"({"key":")" + std::string(key) + R"(","id":")" + to_string(id) + "\"}\n";
+  api::Json body;
+  api::put_key(body, key);
+  body["id"] = to_string(id);
+  return api::dump(body) + "\n";
+}
+
 void MessageCall::on_end(const RowEdit::End& end) {
   message_.body.reset();
   if (!end) return refuse(end.error());
@@ -211,11 +222,8 @@ void MessageCall::on_end(const RowEdit::End& end) {
     head.fields.push_back({"Content-Type", "application/grpc", http::Name::content_type});
     return reply(std::move(head), std::string(empty_grpc_message), {{"grpc-status", "0"}});
   }
-  api::Json body;
-  api::put_key(body, outbox_key());
-  body["id"] = to_string(message_.id);
   head.fields.push_back({"Content-Type", "application/json", http::Name::content_type});
-  reply(std::move(head), api::dump(body) + "\n");
+  reply(std::move(head), sent_body(outbox_key(), message_.id));
 }
 
 }  // namespace ringside::worker

@@ -275,7 +275,7 @@ void StateCall::list_streams(const api::Query& query, int most) {
                std::vector<store::KeyedStream> all;
                for (const auto& stream : keys::streams_of(rows.front().streams))
                  if (stream->expires > now) all.push_back({key, stream});
-               return api::state_streams(all, -1);
+               return api::state_streams({all}, most);
              });
 }
 

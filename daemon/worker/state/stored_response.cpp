@@ -14,6 +14,8 @@
 namespace ringside::worker {
 namespace {
 
+constexpr std::size_t usual_head_bytes = 512;
+
 void append_part(std::string& text, std::string_view part) {
   text.append(std::to_string(part.size())).append(" ").append(part);
 }
@@ -69,14 +71,11 @@ constexpr Names<28> names_of_a_try = {"amz-sdk-invocation-id",
                                       "x-vercel-id"};
 
 bool is_among(std::string_view name, std::span<const std::string_view> names) noexcept {
-  return std::ranges::any_of(names,
-                             [name](std::string_view each) { return http::equals_ignore_case(name, each); });
+  return std::ranges::find(names, name) != names.end();
 }
 
 bool has_part(std::string_view name, std::span<const std::string_view> parts) noexcept {
-  return std::ranges::any_of(parts, [name](std::string_view part) {
-    return !std::ranges::search(name, part, {}, http::lower).empty();
-  });
+  return std::ranges::any_of(parts, [name](std::string_view part) { return name.find(part) != name.npos; });
 }
 
 // Returns the multipart boundary, as a view into the Content-Type `type`; empty: the body has no parts.
@@ -97,11 +96,14 @@ keys::RepeatId repeat_id(const http::RequestHead& head, std::string_view key) {
   const auto name = http::find(head.fields, http::Name::idempotency_key);
   if (!name || name->empty()) return {};
   std::string text;
+  text.reserve(usual_head_bytes);
   for (const auto part : {key, *name, head.method, head.target}) append_part(text, part);
   return digest_of(text);
 }
 
-bool changes_with_each_try(std::string_view name) noexcept {
+bool changes_with_each_try(std::string_view field_name) noexcept {
+  std::string name(field_name);
+  std::ranges::transform(name, name.begin(), http::lower);
   return (is_among(name, names_of_a_try) || has_part(name, parts_of_a_try)) &&
          !has_part(name, parts_of_credentials);
 }
@@ -109,10 +111,14 @@ bool changes_with_each_try(std::string_view name) noexcept {
 Fingerprint::Fingerprint(const http::RequestHead& head, keys::RepeatId id) {
   std::string text = to_string(id);
   body_.add(text);
+  text.reserve(usual_head_bytes);
   std::vector<std::string> lines;
+  lines.reserve(head.fields.size());
   for (const auto& field : head.fields) {
     if (changes_with_each_try(field.name)) continue;
-    std::string& line = lines.emplace_back(field.name);
+    std::string& line = lines.emplace_back();
+    line.reserve(field.name.size() + 1 + field.value.size());
+    line = field.name;
     std::ranges::transform(line, line.begin(), http::lower);
     line.append(":").append(field.value);
     const auto boundary =
@@ -165,8 +171,9 @@ std::string to_bytes(http::ResponseHead head, std::string_view body, const http:
                                     : http::Framing{http::BodyKind::chunked, 0};
   head.keep_alive = true;
   std::string bytes;
+  bytes.reserve(usual_head_bytes + body.size());
   http1::write(bytes, head);
-  if (head.framing.kind != http::BodyKind::chunked) return bytes.append(body);
+  if (head.framing.kind != http::BodyKind::chunked) return std::move(bytes.append(body));
   http1::write_chunk(bytes, body);
   http1::write_last_chunk(bytes, trailers);
   return bytes;

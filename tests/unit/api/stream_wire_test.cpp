@@ -230,7 +230,7 @@ TEST_CASE("a request to read a stream gives a mode and an offset, or is refused"
 TEST_CASE("the pages of a JSON stream begin between appends, and add up to one array") {
   const std::string large(static_cast<std::size_t>(limits::stream_page_bytes), '9');
   keys::Stream stream = page_of("application/json", "1\n2\n" + large + "\n3,4\n").stream;
-  stream.chunks = {{0, keys::Value::make("1\n2\n")}, {4, keys::Value::make(large + "\n")}};
+  stream.chunks = keys::Chunks({{0, keys::Value::make("1\n2\n")}, {4, keys::Value::make(large + "\n")}});
   stream.tail = "3,4\n";
   stream.is_closed = true;
   std::string body;

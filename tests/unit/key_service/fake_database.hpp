@@ -116,10 +116,10 @@ class FakeDatabase {
 
     Answer<std::vector<keys::Row>> read(std::span<const std::string_view>) override { return unsupported_; }
     Answer<keys::ResponseList> response_ids(std::string_view, std::size_t) override { return unsupported_; }
-    Answer<std::vector<store::Listed>> list(std::string_view, std::string_view, int, WallTime) override {
+    Answer<store::Page<store::Listed>> list(std::string_view, std::string_view, int, WallTime) override {
       return unsupported_;
     }
-    Answer<std::vector<std::string>> list_answered(std::string_view, std::string_view, int) override {
+    Answer<store::Page<std::string>> list_answered(std::string_view, std::string_view, int) override {
       return unsupported_;
     }
     Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm&, WallTime, int) override {
@@ -129,7 +129,7 @@ class FakeDatabase {
                                                            int) override {
       return unsupported_;
     }
-    Answer<std::vector<store::KeyedStream>> list_streams(std::string_view, std::string_view, int,
+    Answer<store::Page<store::KeyedStream>> list_streams(std::string_view, std::string_view, int,
                                                          WallTime) override {
       return unsupported_;
     }

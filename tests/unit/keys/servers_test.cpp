@@ -31,7 +31,7 @@ TEST_CASE_METHOD(TwoServers, "each server gets the reads, lookups and writes of 
   CHECK(table.servers_with_reads() == first);
   std::vector<WantedResponse> wanted;
   REQUIRE(table.take_lookups(wanted, now.steady, 1) == 1);
-  CHECK(wanted[0].slice == slice_of("a"));
+  CHECK(wanted[0].key == "a");
   table.looked_up(std::vector<StoredResponsePtr>(1), now, 1);
   REQUIRE(events() == "1 runs");
 

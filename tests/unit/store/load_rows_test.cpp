@@ -106,7 +106,7 @@ TEST_CASE("PostgreSQL reads only a few responses of each key that has too many")
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
   std::int64_t read = 0;
   while (read < needed && std::chrono::steady_clock::now() < deadline)
-    read = schema.ask("SELECT pg_stat_get_tuples_returned('ringside_answers_key'::regclass)").number(0, 0);
+    read = schema.ask("SELECT pg_stat_get_tuples_returned('ringside_answers_pkey'::regclass)").number(0, 0);
   CHECK(read >= needed);
   CHECK(read <= 2 * needed);
 }
@@ -135,32 +135,6 @@ TEST_CASE("the ids of a key's responses are listed completely or not at all") {
   CHECK(ids_of(list("a b", 40)) == ids);
   CHECK_FALSE(list("a b", 39).has_value());
   CHECK(ids_of(list("missing", 40)).empty());
-}
-
-TEST_CASE("PostgreSQL lists no ids while the index of answers by key is invalid") {
-  if (test::is_without_postgres()) return;
-  test::PostgresSchema schema;
-  const Ids ids = write_key(*test::open_store(schema.url()), "k", 1, 2);
-  // CREATE INDEX CONCURRENTLY leaves an index in this state until it is complete.
-  const auto set_valid = [&](const std::string& to) {
-    schema.ask("UPDATE pg_index SET indisvalid = " + to +
-               " WHERE indexrelid = 'ringside_answers_key'::regclass");
-  };
-  set_valid("false");
-  const auto store = test::open_store(schema.url());
-  auto loaded = store->load(Keys{"k", "missing"});
-  REQUIRE(loaded.has_value());
-  CHECK(loaded->at(0).row.value->bytes() == "k");
-  CHECK_FALSE(loaded->at(0).responses.has_value());
-  CHECK_FALSE(loaded->at(1).responses.has_value());
-  const auto listed = store->response_ids("k", 40);
-  CHECK((listed.has_value() && !listed->has_value()));
-
-  set_valid("true");
-  REQUIRE(store->status().has_value());
-  loaded = store->load(Keys{"k"});
-  REQUIRE(loaded.has_value());
-  CHECK(ids_of(loaded->at(0).responses) == ids);
 }
 
 }  // namespace ringside::load_rows_test

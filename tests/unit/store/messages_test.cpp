@@ -64,8 +64,7 @@ struct Outboxes {
     return text;
   }
   keys::StoredResponsePtr response(keys::RepeatId id, WallTime time, bool is_receipt = true) {
-    return store->answers(std::array{keys::WantedResponse{id, keys::slice_of("r"), is_receipt}}, time)
-        ->front();
+    return store->answers(std::array{keys::WantedResponse{id, "r", is_receipt}}, time)->front();
   }
   void sweep(WallTime time) { REQUIRE(store->maintain(time, keys::all_slices).has_value()); }
 
@@ -195,9 +194,9 @@ TEST_CASE("a row without a value is listed and is not swept while it has a messa
   const Message a = at.send("k", "a", GENERATE(true, false) ? now : WallTime{});
   at.sweep(now + 25h);
   CHECK(targets(at.read("k").outbox) == "a");
-  CHECK(at.store->list("", "", 10, now)->size() == 1);
+  CHECK(at.store->list("", "", 10, now)->items.size() == 1);
   at.change("k", {{a.id}});
-  CHECK(at.store->list("", "", 10, now)->empty());
+  CHECK(at.store->list("", "", 10, now)->items.empty());
   at.sweep(now + 50h);
   CHECK(at.read("k").version == keys::Version{});
 }

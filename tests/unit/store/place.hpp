@@ -92,6 +92,10 @@ class StorePlace {
   }
   // Returns a column of all stored responses, by their ids, with a space after each.
   [[nodiscard]] std::string of_answers(const std::string& column) const {
+    return select("SELECT " + column + " FROM ringside_answers ORDER BY id");
+  }
+  // Likewise for the first column of any query, which must be a text or bytes.
+  [[nodiscard]] std::string select(const std::string& sql) const {
     const store::Options options{.where = where()};
     const auto use = store::Tables::Use::read;
     const auto tables =
@@ -102,7 +106,7 @@ class StorePlace {
       all.append(row.text(0)).append(" ");
       return store::Answer<void>();
     };
-    REQUIRE((*tables)->run("SELECT " + column + " FROM ringside_answers ORDER BY id", add).has_value());
+    REQUIRE((*tables)->run(sql, add).has_value());
     return all;
   }
 

@@ -99,10 +99,10 @@ TEST_CASE("the source of a copy is read without creating what it lacks") {
   const store::Options copy{.where = "file:" + folder.path("copy.db")};
   REQUIRE(test::outcomes(open(schema.url(), "")->write(std::vector<Write>{{"k", row(1, "a"), {}}}, now)) ==
           "s");
-  schema.ask("DROP INDEX ringside_answers_key");
+  schema.ask("DROP INDEX ringside_answers_expires");
   REQUIRE(store::copy({.where = schema.url()}, copy, false, {}).has_value());
-  CHECK(open(copy.where, "")->list("", "", 10, now)->size() == 1);
-  CHECK(schema.ask("SELECT WHERE to_regclass('ringside_answers_key') IS NOT NULL").size() == 0);
+  CHECK(open(copy.where, "")->list("", "", 10, now)->items.size() == 1);
+  CHECK(schema.ask("SELECT WHERE to_regclass('ringside_answers_expires') IS NOT NULL").size() == 0);
 }
 
 TEST_CASE("a table of a later format is refused") {
@@ -191,7 +191,7 @@ TEST_CASE("the build of an index does not queue behind a long transaction, and w
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   open(schema.url(), "");
-  schema.ask("DROP INDEX ringside_answers_key");
+  schema.ask("DROP INDEX ringside_answers_expires");
   schema.ask("BEGIN");
   schema.ask("DELETE FROM ringside_answers");
   const auto failure = refused(schema.url());
@@ -209,19 +209,16 @@ TEST_CASE("a running member that connects again builds no index, but a starting 
   const store::Connector connect = store::connector({.where = schema.url()});
   REQUIRE(connect(0).has_value());
   const auto has_index = [&] {
-    return schema.ask("SELECT WHERE to_regclass('ringside_answers_key') IS NOT NULL").size() == 1;
+    return schema.ask("SELECT WHERE to_regclass('ringside_answers_expires') IS NOT NULL").size() == 1;
   };
-  schema.ask("DROP INDEX ringside_answers_key");
+  schema.ask("DROP INDEX ringside_answers_expires");
   const auto again = connect(0);
   REQUIRE(again.has_value());
   CHECK_FALSE(has_index());
   CHECK(test::outcomes((*again)->write(std::vector<Write>{{"k", row(1, "a"), {}}}, now)) == "s");
-  CHECK_FALSE((*again)->load(k)->front().responses.has_value());
-  CHECK_THAT((*again)->status()->warning, Catch::Contains("ringside_answers_key"));
 
   open(schema.url(), "");
   CHECK(has_index());
-  CHECK((*again)->status()->warning.empty());
 }
 
 TEST_CASE("a store that lacks an index can be read") {
@@ -229,7 +226,7 @@ TEST_CASE("a store that lacks an index can be read") {
   PostgresSchema schema;
   open(schema.url(), "");
   const store::Options reading{.where = schema.url(), .prepares = store::Options::Prepares::nothing};
-  schema.ask("DROP INDEX ringside_answers_key");
+  schema.ask("DROP INDEX ringside_answers_expires");
   CHECK(store::open(reading).has_value());
 }
 
@@ -245,13 +242,10 @@ TEST_CASE("locked rows are named, and the others of their batch are stored") {
   schema.ask("SELECT FROM ringside_state WHERE key = 'a' FOR SHARE");
   schema.ask("DELETE FROM ringside_state WHERE key = 'c'");
   schema.ask("INSERT INTO ringside_state VALUES ('d', 0, 1, 0, NULL, '', 0, 0)");
-  schema.ask("SELECT FROM ringside_answers FOR UPDATE");
-  const std::vector<Write> writes{{"a", second, first.version},
-                                  {"b", second, first.version},
-                                  {"c", second, first.version},
-                                  {"d", first, {}},
-                                  {"e", second, first.version, {test::store_answer(1, "b")}},
-                                  {"f", first, {}}};
+  schema.ask("DELETE FROM ringside_answers");
+  const std::vector<Write> writes{{"a", second, first.version},           {"b", second, first.version},
+                                  {"c", second, first.version},           {"d", first, {}},
+                                  {"e", second, first.version, {}, true}, {"f", first, {}}};
   const auto written = store->write(writes, now);
   REQUIRE(test::outcomes(written) == "lsllls");
   CHECK(written->front().now.version == first.version);
@@ -263,7 +257,7 @@ TEST_CASE("locked rows are named, and the others of their batch are stored") {
   CHECK(test::outcomes(store->write(writes, now)) == "svsssv");
 }
 
-TEST_CASE("rows that the server cannot index or decode are rejected, also in a batch of several statements") {
+TEST_CASE("rows that the server cannot index or decode are rejected, also in a large batch") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   const auto store = open(schema.url(), "");

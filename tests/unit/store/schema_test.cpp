@@ -14,7 +14,7 @@ const store::Identity shop{"id", store::plain_format, "shop"};
 Names all_but(const std::string& name = {}) {
   Names names{"ringside_state",           "ringside_state_expires",    "ringside_state_alarm",
               "ringside_state_due",       "ringside_state_next",       "ringside_answers",
-              "ringside_answers_expires", "ringside_answers_key",      "ringside_messages",
+              "ringside_answers_expires", "ringside_state_sends",      "ringside_messages",
               "ringside_messages_id",     "ringside_messages_failing", "ringside_streams",
               "ringside_streams_expires", "ringside_chunks",           "ringside_store",
               "ringside_members",         "ringside_members_doubts"};
@@ -24,7 +24,7 @@ Names all_but(const std::string& name = {}) {
 
 store::Answer<Statements> missing(const store::Contents& has, const std::string& app = "shop",
                                   const std::string& known_id = {}) {
-  return store::missing_parts(has, {"text", "bytea"}, "the place", {app, known_id});
+  return store::missing_parts(has, store::Dialect::postgres, "the place", {app, known_id});
 }
 
 }  // namespace

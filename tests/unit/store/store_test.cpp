@@ -2,13 +2,12 @@
 // of a database in which schemas can be created (scripts/lib/postgres.py starts one).
 #include "daemon/store/store.hpp"
 
-#include <dlfcn.h>
-
 #include <array>
 #include <fstream>
 #include <thread>
 
 #include "tests/unit/store/place.hpp"
+#include "tests/unit/store/sqlite_steps.hpp"
 
 namespace ringside::store_test {
 namespace {
@@ -18,48 +17,12 @@ using keys::Row;
 using keys::Version;
 using keys::Write;
 using test::engines;
+using test::SqliteSteps;
 using test::StorePlace;
 
 constexpr WallTime now = test::store_now;
 constexpr auto open = test::open_store;
 constexpr auto row = test::store_row;
-
-// Counts the steps of SQLite's virtual machine in all connections that are opened during its life.
-class SqliteSteps {
- public:
-  SqliteSteps() {
-    REQUIRE(function<decltype(sqlite3_auto_extension)>("sqlite3_auto_extension")(entry()) == SQLITE_OK);
-  }
-  ~SqliteSteps() {
-    function<decltype(sqlite3_cancel_auto_extension)>("sqlite3_cancel_auto_extension")(entry());
-  }
-
-  template <class Action>
-  int of(Action action) const {
-    steps_ = 0;
-    action();
-    return steps_;
-  }
-
- private:
-  // The store loads the library at run time, and only the functions that it needs.
-  template <class Function>
-  static Function* function(const char* name) {
-    static void* const library = ::dlopen("libsqlite3.so.0", RTLD_NOW);
-    return reinterpret_cast<Function*>(::dlsym(library, name));
-  }
-  static int on_step(void*) {
-    ++steps_;
-    return 0;
-  }
-  static int on_open(sqlite3* db, char**, const sqlite3_api_routines*) {
-    function<decltype(sqlite3_progress_handler)>("sqlite3_progress_handler")(db, 1, on_step, nullptr);
-    return SQLITE_OK;
-  }
-  static auto entry() -> void (*)() { return reinterpret_cast<void (*)()>(on_open); }
-
-  static inline thread_local int steps_ = 0;
-};
 
 }  // namespace
 
@@ -92,17 +55,17 @@ TEST_CASE("rows are written if they replace the version that they name, and read
 
   auto listed = one->list("user:", "", 10, now);
   REQUIRE(listed.has_value());
-  REQUIRE(listed->size() == 1);
-  CHECK(listed->front().key == "user:42");
-  CHECK(one->list("", "", 10, now)->size() == 2);
-  CHECK(one->list("", "", 1, now)->front().key == odd_key);
-  CHECK(one->list("", odd_key, 10, now)->front().key == "user:42");
+  REQUIRE(listed->items.size() == 1);
+  CHECK(listed->items.front().key == "user:42");
+  CHECK(one->list("", "", 10, now)->items.size() == 2);
+  CHECK(one->list("", "", 1, now)->items.front().key == odd_key);
+  CHECK(one->list("", odd_key, 10, now)->items.front().key == "user:42");
 
   // A deleted row stays for a day, so that a former owner cannot bring it back.
   written =
       one->write(std::vector<Write>{{"user:42", {row(2, "").version, nullptr, now}, first.version}}, now);
   REQUIRE((written && written->front().stored));
-  CHECK(one->list("user:", "", 10, now)->empty());
+  CHECK(one->list("user:", "", 10, now)->items.empty());
   REQUIRE(one->maintain(now, keys::all_slices).has_value());
   CHECK(one->read(std::vector<std::string_view>{"user:42"})->front().version.count() == 2);
   REQUIRE(one->maintain(now + 25h, keys::all_slices).has_value());
@@ -177,7 +140,7 @@ TEST_CASE("alarms are listed by time, and their rows stay until they are over") 
   CHECK(*store->alarms({}, now + 2s, 10) == Alarms{{"b", now + 1s}});
   CHECK(*store->alarms({"a", now + 2s}, now + 1h, 10) == Alarms{{"c", now + 2s}});
   CHECK(store->alarms({}, now + 1h, 2)->size() == 2);
-  CHECK(store->list("", "", 10, now)->size() == 3);
+  CHECK(store->list("", "", 10, now)->items.size() == 3);
 
   REQUIRE(store->maintain(now + 25h, keys::all_slices).has_value());
   const auto rows = *store->read(std::vector<std::string_view>{"a", "d"});
@@ -203,10 +166,10 @@ TEST_CASE("a late page of alarms or keys costs SQLite no more than an early one"
     return steps.of([&] { REQUIRE(store->alarms(alarms[i], now + 1h, 10)->size() == 10); });
   };
   const auto keys_after = [&](std::size_t i) {
-    return steps.of([&] { REQUIRE(store->list("user:", alarms[i].key, 10, now)->size() == 10); });
+    return steps.of([&] { REQUIRE(store->list("user:", alarms[i].key, 10, now)->items.size() == 10); });
   };
   const auto keys_with = [&](std::string_view prefix) {
-    return steps.of([&] { REQUIRE(store->list(prefix, "", 10, now)->size() == 10); });
+    return steps.of([&] { REQUIRE(store->list(prefix, "", 10, now)->items.size() == 10); });
   };
   CHECK(alarms_after(900) < 2 * alarms_after(0));
   CHECK(keys_after(900) < 2 * keys_after(0));
@@ -229,7 +192,7 @@ TEST_CASE("a response is stored together with its row, or not at all") {
       std::vector<Write>{{"a", two, {}, {late}}, {"b", two, one.version, {answer(4, "b")}}}, now);
   REQUIRE((written && !written->at(0).stored && written->at(1).stored));
 
-  const keys::Slice a = keys::slice_of("a");
+  const std::string_view a = "a";
   const std::vector<keys::WantedResponse> ids{
       {{2, 7}, a}, {{9, 9}, a}, {{1, 7}, a}, {{3, 7}, a}, {{1, 7}, a}};
   const auto found = store->answers(ids, now);
@@ -267,7 +230,7 @@ TEST_CASE("erasure removes the stored responses of its key, except those written
   written = store->write(std::vector<Write>{{"b", gone, one.version, {}, true}}, now);
   REQUIRE((written && written->at(0).stored));
   CHECK(responses() == "erased erased Alice Alice ");
-  CHECK(*store->answers(std::vector<keys::WantedResponse>{{{1, 7}, keys::slice_of("a b")}}, now)->front() ==
+  CHECK(*store->answers(std::vector<keys::WantedResponse>{{{1, 7}, "a b"}}, now)->front() ==
         *keys::erased(*answer(1)));
 }
 
@@ -284,7 +247,7 @@ TEST_CASE("after a new generation no row is written that was read before, even i
   const auto refused = store->write(writes, now);
   REQUIRE(test::outcomes(refused) == "vvv");
   CHECK(refused->front().now.version == one.version);
-  CHECK(store->list("", "", 9, now)->size() == 1);
+  CHECK(store->list("", "", 9, now)->items.size() == 1);
   CHECK(place.of_answers("key").empty());
   CHECK(store->status()->incarnation != before);
 
@@ -428,7 +391,7 @@ TEST_CASE("rows that the database rejects are named, and the others of their bat
         "FUNCTION skip()");
   } else {
     place.run(R"(
-      CREATE TRIGGER a BEFORE INSERT ON ringside_state WHEN new.value = CAST('bad' AS BLOB)
+      CREATE TRIGGER a BEFORE UPDATE ON ringside_state WHEN new.value = CAST('bad' AS BLOB)
         BEGIN SELECT RAISE(ROLLBACK, 'no_bad'); END;
       CREATE TRIGGER b AFTER INSERT ON ringside_state WHEN new.alarm > 0 BEGIN SELECT RAISE(FAIL, 'no_alarm'); END;
       CREATE TRIGGER c BEFORE INSERT ON ringside_answers WHEN new.answer = CAST('bad' AS BLOB)
@@ -454,7 +417,7 @@ TEST_CASE("rows that the database rejects are named, and the others of their bat
   CHECK_THAT(written->at(5).cause, Catch::Contains("triggers"));
   std::string keys;
   const auto listed = store->list("", "", 10, now);
-  for (const auto& each : *listed) keys += each.key;
+  for (const auto& each : listed->items) keys += each.key;
   CHECK(keys == "abdg");
   CHECK(place.of_answers("key") == "a ");
 }

@@ -66,7 +66,7 @@ struct Logs {
     const auto page = store->list_streams(key, name, most, time);
     REQUIRE(page.has_value());
     std::string text;
-    for (const auto& each : *page) text += each.key + "/" + each.stream->name + ";";
+    for (const auto& each : page->items) text += each.key + "/" + each.stream->name + ";";
     return text;
   }
   void sweep(WallTime time) { REQUIRE(store->maintain(time, keys::all_slices).has_value()); }
@@ -151,7 +151,7 @@ TEST_CASE("a short stream is deleted at once, and a long one by sweeps that spar
   CHECK(logs.chunks("k", old, old.length - 1).empty() == !is_long);
   logs.sweep(now);
   CHECK(logs.chunks("k", old, old.length - 1).empty());
-  CHECK(logs.list("", "", 99, WallTime{}) == "k/;");  // a listing at the epoch has deleted streams too
+  CHECK(logs.place.select("SELECT key FROM ringside_streams") == "k ");
   CHECK(logs.chunks("k", logs.stream("k"), 0).at(0).bytes->bytes() == std::string(2000, 'y'));
 }
 
@@ -176,10 +176,10 @@ TEST_CASE("streams are listed in pages until they expire, and their keys until t
   CHECK(logs.list("", "", 2) == "a/;a/x;");
   CHECK(logs.list("a", "x") == "a/y;b/;");
   CHECK(logs.list("a", "", 99, now + 1h) == "a/x;a/y;");
-  CHECK(logs.store->list("", "", 99, now)->size() == 2);
-  CHECK(logs.store->list("", "", 99, now + 1h)->size() == 2);  // an erasure by prefix must find "b"
+  CHECK(logs.store->list("", "", 99, now)->items.size() == 2);
+  CHECK(logs.store->list("", "", 99, now + 1h)->items.size() == 2);  // an erasure by prefix must find "b"
   logs.sweep(now + 74h);
-  CHECK(logs.store->list("", "", 99, now + 74h)->size() == 1);
+  CHECK(logs.store->list("", "", 99, now + 74h)->items.size() == 1);
 }
 
 }  // namespace ringside::store_streams_test

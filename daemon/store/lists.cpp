@@ -1,0 +1,135 @@
+// The lists of keys, alarms, messages and streams, for both engines. No statement filters its rows, because millions
+// may have expired, and a page must not read them all.
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/store/engines.hpp"
+
+namespace ringside::store {
+namespace {
+
+// `select` reads a number of rows from the page's beginning. Usually `most` of them are enough.
+template <class Item>
+Answer<Page<Item>> read_page(int most, const std::function<Answer<void>(int rows, const OnRow&)>& select,
+                             Item (*item_of)(const ResultRow&),
+                             const std::function<bool(const ResultRow&)>& is_shown) {
+  for (int rows = most;; rows = limits::state_list_rows) {
+    Page<Item> page;
+    int count = 0;
+    auto done = select(rows, [&](const ResultRow& row) {
+      if (page.last) return;
+      if (is_shown(row)) page.items.push_back(item_of(row));
+      if (++count == rows || std::ssize(page.items) == most) page.last = item_of(row);
+    });
+    if (!done) return std::move(done).error();
+    if (!page.last || std::ssize(page.items) == most || rows >= limits::state_list_rows) return page;
+  }
+}
+
+// Selects the keys after `after` that begin with `prefix`. SQLite uses only one lower bound to search an index.
+struct KeyRange {
+  KeyRange(std::string_view prefix, std::string_view after) : from(key_text(prefix)), until(from + "\x7f") {
+    if (!after.empty()) from = std::max(from, key_text(after) + " ");  // no encoded key has a lower character
+  }
+  static constexpr const char* sql = " WHERE key >= $1 AND key < $2 ORDER BY key LIMIT $3";
+  std::string from, until;
+};
+
+Listed listed_of(const ResultRow& row) {
+  const bool has_value = !row.is_null(1);
+  return {.key = key_of(row.text(0)),
+          .version = {row.number(has_value && row.number(2) == 0 ? 3 : 2)},  // as in row_of()
+          .bytes = has_value ? row.number(1) : 0,
+          .type = std::string(has_value ? row.text(4) : ""),
+          .expires = has_value ? row.time(5) : WallTime(),
+          .alarm = row.time(6),
+          .changed = row.time(7)};
+}
+
+}  // namespace
+
+Answer<Page<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most, WallTime now) {
+  const std::string sql =
+      "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
+      ", value_version, version, type, expires, alarm, changed, next_message, streams_until "
+      "FROM ringside_state" +
+      KeyRange::sql;
+  const KeyRange range(prefix, after);
+  const auto read = [&](int rows, const OnRow& on_row) {
+    return select(sql, {range.from, range.until, rows}, on_row);
+  };
+  return read_page(most, read, listed_of, [now](const ResultRow& row) {
+    const bool has_value = !row.is_null(1) && (row.number(5) == 0 || row.time(5) > now);
+    return row.text(4) != keys::own_type &&
+           (has_value || row.number(6) > 0 || row.number(8) > 0 || row.number(9) > 0);
+  });
+}
+
+Answer<Page<std::string>> SqlStore::list_answered(std::string_view prefix, std::string_view after, int most) {
+  static const std::string sql =
+      std::string("SELECT key, CAST(length(answer) AS bigint) FROM ringside_answers") + KeyRange::sql;
+  const KeyRange range(prefix, after);
+  std::vector<std::pair<std::string, bool>> found;  // each key, and whether it has a response with content
+  int count = 0;
+  auto done = select(sql, {range.from, range.until, limits::state_list_rows}, [&](const ResultRow& row) {
+    if (count++ == 0 || found.back().first != row.text(0)) found.emplace_back(row.text(0), false);
+    if (row.number(1) != std::ssize(keys::erased_response)) found.back().second = true;
+  });
+  if (!done) return std::move(done).error();
+  // The last key may have further rows. The next page begins with it, unless it has filled this one.
+  const bool is_cut = count == limits::state_list_rows;
+  if (is_cut && found.size() == 1) found.back().second = true;
+  if (is_cut && !found.back().second) found.pop_back();
+
+  Page<std::string> page;
+  for (const auto& [key, is_answered] : found)
+    if (is_answered && std::ssize(page.items) < most) page.items.push_back(key_of(key));
+  if (std::ssize(page.items) == most)
+    page.last = page.items.back();
+  else if (is_cut)
+    page.last = key_of(found.back().first);
+  return page;
+}
+
+// Only a deleted stream that was too long for one transaction has the time 1, and only until the next sweep.
+Answer<Page<KeyedStream>> SqlStore::list_streams(std::string_view key, std::string_view name, int most,
+                                                 WallTime now) {
+  static const std::string sql =
+      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '', forks
+         FROM ringside_streams WHERE key >= $1 AND (key > $1 OR name > $2) AND expires <> 1
+         ORDER BY key, slice, name LIMIT $3)";
+  const auto read = [&](int rows, const OnRow& on_row) {
+    return select(sql, {key_text(key), key_text(name), rows}, on_row);
+  };
+  return read_page(most, read, stream_of,
+                   [now](const ResultRow& row) { return row.number(8) == 0 || row.time(8) > now; });
+}
+
+// The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds and only filters by
+// the other. With `alarm > 0` first, each page would read the index from its start.
+Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, WallTime until, int most) {
+  constexpr const char* sql =
+      R"(SELECT key, alarm FROM ringside_state
+         WHERE (alarm, key) > ($1, $2) AND alarm > 0 AND alarm < $3 ORDER BY alarm, key LIMIT $4)";
+  std::vector<keys::Alarm> found;
+  auto done = select(sql, {millis(after.due), key_text(after.key), millis(until), most},
+                     [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row.time(1)}); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+// The beginning of `request` has its four lines.
+Answer<std::vector<KeyedMessage>> SqlStore::list_messages(std::string_view key, std::int64_t number,
+                                                          bool only_failing, int most) {
+  const std::string sql =
+      "SELECT key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, "
+      "substr(request, 1, 4096) FROM ringside_messages WHERE key >= $1 AND (key > $1 OR number > $2) " +
+      std::string(only_failing ? "AND failures > 0 " : "") + "ORDER BY key, slice, number LIMIT $3";
+  std::vector<KeyedMessage> found;
+  auto done = select(sql, {key_text(key), number, most},
+                     [&](const ResultRow& row) { found.push_back(message_of(row)); });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+}  // namespace ringside::store

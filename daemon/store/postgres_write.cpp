@@ -1,0 +1,274 @@
+// The responses, messages and streams of a key are stored only if its row is. A plain server decides that in one
+// statement. Citus, and the rare changes that are no INSERT, need a second round trip.
+#include "daemon/store/postgres_write.hpp"
+
+#include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text_hash.hpp"
+#include "daemon/store/writes.hpp"
+
+namespace ringside::store {
+namespace {
+
+constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
+constexpr std::size_t most_arrays = 50;     // the parameters of a statement for all tables
+
+// Whether a write leaves out the value, because the store has it.
+bool omits_value(const keys::Write& write) {
+  return keeps_value(write) && write.row.value->bytes().size() > limits::large_value_bytes;
+}
+
+// Adds each column as an array, and returns the SQL that yields the rows. So the statement is the same for any number
+// of rows. In a FROM clause, unnest() would first copy each array into a table.
+std::string select_arrays(const NewRows& rows, PgParameters& parameters) {
+  std::string sql = "SELECT ";
+  for (std::size_t column = 0; column < rows.sql.width; ++column) {
+    parameters.add_column(std::span(rows.cells).subspan(column), rows.sql.width);
+    sql.append(column == 0 ? "unnest($" : "), unnest($").append(std::to_string(parameters.size()));
+  }
+  return sql + ")";
+}
+
+class BatchWrite {
+ public:
+  BatchWrite(PgSession& session, std::span<const keys::Write> writes, const KeyArrays& keys,
+             std::vector<keys::Written>& results)
+      : session_(session), writes_(writes), keys_(keys), results_(results) {}
+
+  bool run(WallTime now) {
+    const InsertSql sql = insert_state();
+    NewRows state{sql};
+    state.cells.reserve(writes_.size() * sql.width);
+    bool fits_one = !session_.is_distributed() && !connection().is_cockroach();
+    for (std::size_t i = 0; i < writes_.size(); ++i) {
+      StateCells row = state_cells(writes_[i], keys_.texts[i], now);
+      if (omits_value(writes_[i])) {
+        row[was_column] = -writes_[i].was.number;
+        row[value_column] = Bytes{};
+        omitted_.push_back(keys_.texts[i]);
+      }
+      state.cells.insert(state.cells.end(), row.begin(), row.end());
+      if (writes_[i].erases) fits_one = false;
+    }
+    if (!fits_one) return write_in_block(state);
+    PartRows parts;
+    for (const keys::Write& write : writes_) parts.add(write);
+    if (!parts.stream_removals.empty()) return write_in_block(state);
+    if (write_in_one_statement(state, parts)) return true;
+    return connection().sqlstate() == division_by_zero && connection().is_open() && write_in_block(state);
+  }
+
+ private:
+  [[nodiscard]] PgConnection& connection() const { return session_.connection(); }
+  [[nodiscard]] keys::Generation generation() const { return writes_.front().row.generation; }
+
+  // An update clears `was`, so it is returned only for a row that was expected to exist but had to be inserted.
+  // A negative `was` stands for omits_value(). PostgreSQL then reuses the value's TOAST rows without reading them.
+  [[nodiscard]] InsertSql insert_state() const {
+    return {
+        "ringside_state", state_column_names,
+        session_.on_conflict("key") +
+            R"(version = excluded.version, was = 0, type = excluded.type, streams_until = excluded.streams_until,
+              value = CASE WHEN excluded.was < 0 AND excluded.value_version = ringside_state.value_version
+                           THEN ringside_state.value ELSE excluded.value END,
+              expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
+              alarm_trace = excluded.alarm_trace, next_message = excluded.next_message,
+              value_version = excluded.value_version, calls = excluded.calls
+              WHERE ringside_state.version = abs(excluded.was) RETURNING key, was, octet_length(value))"};
+  }
+
+  [[nodiscard]] std::string insert_in_generation(const NewRows& state, PgParameters& parameters) const {
+    parameters.add(generation());
+    return "INSERT " + state.sql.head + select_arrays(state, parameters) +
+           " WHERE (SELECT generation FROM ringside_store) = $1" + state.sql.tail;
+  }
+
+  // Sets the results, and queues the omitted values that the store has lost.
+  void take_results(std::span<const PgRows> returned) {
+    boost::unordered_flat_map<std::string_view, std::size_t, TextHash> places(writes_.size());
+    for (std::size_t i = 0; i < writes_.size(); ++i) places.emplace(keys_.texts[i], i);
+    results_.assign(writes_.size(), {});
+    for (const PgRows& rows : returned)
+      for (int row = 0; row < rows.size(); ++row) {
+        const auto place = places.find(rows.text(row, 0));
+        if (place == places.end()) continue;  // a trigger has changed the key
+        const std::size_t i = place->second;
+        results_[i].stored = true;
+        results_[i].was_missing = rows.number(row, 1) != 0;
+        if (omits_value(writes_[i]) && rows.is_null(row, 2))
+          connection().send_prepared(
+              "UPDATE ringside_state SET value = $3 WHERE key = $1 AND slice = $2",
+              PgParameters::of(keys_.texts[i], keys_.slices[i], Bytes{writes_[i].row.value->bytes()}));
+      }
+  }
+
+  // --- one round trip
+
+  bool write_in_one_statement(const NewRows& state, const PartRows& parts) {
+    // IS TRUE makes it a hashed subplan. A join would be planned for ten rows, as a nested loop.
+    const std::string of_stored = " WHERE (key IN (SELECT key FROM stored)) IS TRUE";
+    const bool removes = !parts.removed_messages.empty();
+    PgParameters parameters(most_arrays);
+    std::string rows = insert_in_generation(state, parameters);
+    // The statement fails if the store has lost an omitted value. A block can add the value before its commit.
+    if (!omitted_.empty()) {
+      parameters.add(omitted_);
+      rows += ", 1 / CAST(value IS NOT NULL OR key <> ALL($" + std::to_string(parameters.size()) +
+              ") AS integer)";
+    }
+    std::string more;
+    if (removes) {
+      std::vector<std::string> ids;
+      for (const keys::RepeatId id : parts.removed_messages) ids.push_back(to_string(id));
+      parameters.add(ids);
+      more += ", removed AS (DELETE FROM ringside_messages" + of_stored + " AND id = ANY($" +
+              std::to_string(parameters.size()) + ") RETURNING 1)";
+    }
+    for (const NewRows* each : parts.inserts()) {
+      if (each->cells.empty()) continue;
+      more += ", added_" + std::to_string(parameters.size()) + " AS (INSERT " + each->sql.head;
+      more += "SELECT * FROM (" + select_arrays(*each, parameters) + ") AS new (key)" + of_stored;
+      // A message may replace one with its number. The parts of a WITH have no order, unless one reads the other.
+      if (removes && each == &parts.messages) more += " AND (SELECT count(*) FROM removed) >= 0";
+      more += each->sql.tail + ")";
+    }
+    session_.begin_statement(removes);
+    connection().send_prepared(
+        more.empty() ? rows : "WITH stored AS (" + rows + ")" + more + " SELECT * FROM stored", parameters);
+    const auto returned = connection().results();
+    if (returned) take_results(std::span(*returned).last(1));
+    return returned.has_value();
+  }
+
+  // --- a transaction block
+
+  bool write_in_block(const NewRows& state) {
+    const bool continues = std::ranges::any_of(writes_, has_parts) || !omitted_.empty();
+    const bool checks_mark = session_.shards() != nullptr;  // a worker of Citus has no ringside_store
+    session_.begin_block(continues);
+    std::size_t statements = 1;
+    if (checks_mark) {
+      statements = send_values(state);
+      send_mark_check(connection(), session_.identity().id, generation());
+    } else {
+      PgParameters parameters(most_arrays);
+      connection().send_prepared(insert_in_generation(state, parameters), parameters);
+    }
+    if (!continues) connection().send_prepared("COMMIT");
+    const auto returned = connection().results();
+    if (!returned) return false;
+    take_results(std::span(*returned).last(statements + checks_mark + !continues).first(statements));
+    return !continues || finish_block();
+  }
+
+  // Writes the responses, the messages and the streams of the stored rows, and commits.
+  bool finish_block() {
+    PartRows parts;
+    for (std::size_t i = 0; i < writes_.size(); ++i) {
+      if (!results_[i].stored) continue;
+      if (writes_[i].erases && !erase_answers(keys_.texts[i], keys_.slices[i])) return false;
+      parts.add(writes_[i]);
+    }
+    for (const SqlCall& each : parts.stream_removals)
+      connection().send_prepared(each.sql, parameters_of(each.parameters));
+    send_removals(parts.removed_messages);
+    for (const NewRows* each : parts.inserts()) {
+      if (session_.shards() != nullptr) {
+        send_values(*each);
+      } else if (!each->cells.empty()) {
+        PgParameters parameters(most_arrays);
+        connection().send_prepared(
+            "INSERT " + each->sql.head + select_arrays(*each, parameters) + each->sql.tail, parameters);
+      }
+    }
+    connection().send_prepared("COMMIT");
+    return connection().results().has_value();
+  }
+
+  // Divides rows among statements. Returns the indexes of each statement's rows.
+  std::vector<std::vector<std::size_t>> statements_for(const Numbers& slices) const {
+    std::vector<std::vector<std::size_t>> statements;
+    std::map<int, std::size_t> last;  // the latest statement of each shard
+    for (std::size_t i = 0; i < slices.size(); ++i) {
+      const auto [at, is_new] =
+          last.try_emplace(session_.is_indirect() ? session_.shard_of(slices[i]) : 0, 0);
+      if (is_new || statements[at->second].size() == rows_at_once) {
+        at->second = statements.size();
+        statements.emplace_back();
+      }
+      statements[at->second].push_back(i);
+    }
+    return statements;
+  }
+
+  // Citus routes VALUES several times faster than arrays. Returns the number of statements.
+  std::size_t send_values(const NewRows& all) {
+    Numbers slices;
+    for (std::size_t row = 0; row < all.size(); ++row)
+      slices.push_back(std::get<std::int64_t>(all.row(row)[1]));
+    const auto statements = statements_for(slices);
+    for (const auto& rows : statements) {
+      PgParameters parameters(rows.size() * all.sql.width);
+      std::string sql = "INSERT " + all.sql.head + "VALUES (";
+      for (const std::size_t row : rows)
+        for (const Parameter& cell : all.row(row)) {
+          const std::size_t at = parameters.size();
+          sql.append(at == 0                   ? "$"
+                     : at % all.sql.width == 0 ? "), ($"
+                                               : ", $")
+              .append(std::to_string(at + 1));
+          parameters.add(cell);
+        }
+      sql += ")" + all.sql.tail;
+      // Several rows are never prepared. Citus 13.0 to 13.2.0 keeps the plan of an execution whose rows were in one
+      // shard, and then puts the rows of other shards there too (citusdata/citus#8371).
+      rows.size() == 1 ? connection().send_prepared(sql, parameters) : connection().send(sql, parameters);
+    }
+    return statements.size();
+  }
+
+  // The table is often nearly empty, and a plan that reads all of it would still be used when it has grown.
+  void send_removals(std::span<const keys::RepeatId> messages) {
+    Numbers slices;
+    for (const keys::RepeatId id : messages) slices.push_back(keys::slice_of(id));
+    if (!slices.empty() && !connection().is_cockroach())
+      connection().send_prepared("SET LOCAL enable_seqscan = off");
+    for (const auto& rows : statements_for(slices)) {
+      std::vector<keys::RepeatId> ids;
+      for (const std::size_t row : rows) ids.push_back(messages[row]);
+      connection().send_prepared(
+          "DELETE FROM ringside_messages WHERE " + session_.in_slices() + "id = ANY($2)", by_ids(ids));
+    }
+  }
+
+  // Also deletes the messages, with any that the key's row does not know of.
+  bool erase_answers(const std::string& encoded, std::int64_t slice) {
+    connection().send("DELETE FROM ringside_messages WHERE " + session_.in_slices() + "key = $2",
+                      PgParameters::of(Numbers{slice}, encoded));
+    const auto parameters = PgParameters::of(Numbers{slice}, encoded, Bytes{keys::erased_response});
+    const std::string unerased = " WHERE " + session_.in_slices() + "key = $2 AND answer <> $3";
+    connection().send("UPDATE ringside_answers SET answer = $3" + unerased, parameters);
+    // Checks that no response was missed, because a trigger or a policy can skip rows without an error.
+    const PgRows left =
+        connection().ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
+    if (left && left.size() > 0) connection().reject(not_erased);
+    return left && left.size() == 0;
+  }
+
+  PgSession& session_;
+  const std::span<const keys::Write> writes_;
+  const KeyArrays& keys_;
+  std::vector<keys::Written>& results_;
+  std::vector<std::string> omitted_;  // the keys with omits_value()
+};
+
+}  // namespace
+
+bool write_in_postgres(PgSession& session, std::span<const keys::Write> writes, const KeyArrays& keys,
+                       WallTime now, std::vector<keys::Written>& results) {
+  return BatchWrite(session, writes, keys, results).run(now);
+}
+
+}  // namespace ringside::store

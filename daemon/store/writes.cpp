@@ -1,0 +1,149 @@
+#include "daemon/store/writes.hpp"
+
+#include <algorithm>
+
+namespace ringside::store {
+namespace {
+
+constexpr std::size_t chunk_row_bytes = 64 * 1024;  // smaller chunks of one write are joined up to this size
+
+const InsertSql insert_messages("ringside_messages", message_column_names);
+// An expired response with the same id stays until its sweep. A search for it would cost a third more.
+const InsertSql insert_answers("ringside_answers", "key, slice, id, answer, expires");
+const InsertSql insert_streams("ringside_streams", stream_column_names,
+                               R"( ON CONFLICT (key, slice, name) DO UPDATE
+    SET version = excluded.version, type = excluded.type, length = excluded.length, closed = excluded.closed,
+        lifetime = excluded.lifetime, expires = excluded.expires, producers = excluded.producers,
+        tail = excluded.tail)");
+const InsertSql insert_chunks("ringside_chunks", "key, slice, name, start, bytes",
+                              " ON CONFLICT (key, slice, name, start) DO UPDATE SET bytes = excluded.bytes");
+// No encoded name begins with %%. The row is no longer read, and the next sweep finds it expired.
+const std::string abandon_streams =
+    R"(UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, producers = NULL, tail = NULL
+       WHERE key = $1 AND slice = $2 AND name BETWEEN $3 AND $4 AND expires <> 1)";
+
+Bytes bytes_or_null(const keys::ValuePtr& value) {
+  return value ? Bytes{value->bytes()} : Bytes{};
+}
+
+}  // namespace
+
+InsertSql::InsertSql(const std::string& table, const std::string& columns, std::string on_conflict)
+    : width(static_cast<std::size_t>(std::ranges::count(columns, ',')) + 1),
+      head("INTO " + table + " (" + columns + ") "),
+      tail(std::move(on_conflict)) {}
+
+StateCells state_cells(const keys::Write& write, std::string_view encoded_key, WallTime now) {
+  const keys::Row& row = write.row;
+  // A row without a value lasts as long as its other parts, or each sweep would read it in vain.
+  const WallTime streams_until = row.streams ? row.streams->expires : WallTime{};
+  const WallTime expires = row.value    ? row.expires
+                           : row.outbox ? WallTime{}
+                                        : std::max(row.expires, streams_until);
+  return {encoded_key,
+          keys::slice_of(write.key),
+          row.version.number,
+          write.was.number,
+          bytes_or_null(row.value),
+          row.value ? row.value->type() : "",
+          expiry_of(expires),
+          millis(now),
+          millis(row.alarm),
+          bytes_or_null(row.alarm_trace),
+          millis(keys::next_due(row.outbox)),
+          millis(streams_until),
+          row.value_version.number,
+          bytes_or_null(row.calls)};
+}
+
+bool keeps_value(const keys::Write& write) {
+  return write.row.value && write.row.value_version != keys::Version{} &&
+         write.row.value_version <= write.was;
+}
+
+bool has_parts(const keys::Write& write) {
+  return write.erases || !write.answers.empty() || write.had != write.row.outbox ||
+         write.had_streams != write.row.streams;
+}
+
+PartRows::PartRows()
+    : messages{insert_messages}, answers{insert_answers}, streams{insert_streams}, chunks{insert_chunks} {}
+
+void PartRows::add(const keys::Write& write) {
+  if (!has_parts(write)) return;
+  key_ = keep(key_text(write.key));
+  slice_ = keys::slice_of(write.key);
+  for (const auto& each : write.answers)
+    add_row(answers, {keep(to_string(each->id)), Bytes{each->response}, millis(each->expires)});
+  for (const auto& each : keys::only_in(write.had, write.row.outbox)) removed_messages.push_back(each->id);
+  for (const auto& each : keys::only_in(write.row.outbox, write.had)) add_message(*each);
+  if (write.erases || write.had_streams != write.row.streams) add_streams(write);
+}
+
+void PartRows::add_row(NewRows& to, std::initializer_list<Parameter> after_slice) {
+  to.cells.insert(to.cells.end(), {key_, slice_});
+  to.cells.insert(to.cells.end(), after_slice);
+}
+
+// The column `request` has four lines, and then the body: the flags `s` (has_sender) and `o` (keeps_order), the
+// target, the Content-Type, and the trace.
+void PartRows::add_message(const keys::Message& message) {
+  std::string request = std::string(message.has_sender ? "s" : "") + (message.keeps_order ? "o" : "");
+  for (const auto line : {std::string_view(message.target), message.body->type(),
+                          std::string_view(message.trace), message.body->bytes()})
+    request.append("\n").append(line);
+  add_row(messages,
+          {message.number, keep(to_string(message.id)), keep(key_text(message.name)),
+           keep(key_text(message.receiver)), millis(message.due), message.every.count(), message.failures,
+           millis(message.failing_since), keep(key_text(message.cause)), Bytes{keep(std::move(request))}});
+}
+
+void PartRows::add_streams(const keys::Write& write) {
+  const auto remove = [this](const std::string& sql, std::string name, Parameter last) {
+    stream_removals.push_back({sql, {key_, slice_, keep(std::move(name)), last}});
+  };
+  const auto abandon = [&](const keys::Stream& stream) {
+    remove(abandon_streams, key_text(stream.name), keep(key_text(stream.name)));
+  };
+  std::int64_t room = deleted_at_once;
+  for (const keys::StreamPtr& had : keys::streams_of(write.had_streams)) {
+    const keys::StreamPtr has = keys::find_stream(write.row.streams, had->name);
+    if (has && has->id == had->id) continue;
+    room -= had->tail_start();
+    if (room < 0) {
+      abandon(*had);
+    } else {
+      remove(delete_stream, key_text(had->name), had->id);
+      remove(delete_chunks, chunks_name(had->id), had->length);
+    }
+  }
+  // There may be streams that the key's row does not know of, because a sweep has deleted an earlier row first.
+  if (write.erases) remove(abandon_streams, "", "\x7f");
+  for (const keys::StreamPtr& has : keys::streams_of(write.row.streams)) {
+    const keys::StreamPtr had = keys::find_stream(write.had_streams, has->name);
+    if (!had) abandon(*has);
+    if (!keys::have_same_content(had, has) || had->expires != has->expires)
+      add_stream(*has, had && had->id == has->id ? had->tail_start() : 0);
+  }
+}
+
+void PartRows::add_stream(const keys::Stream& stream, std::int64_t stored) {
+  add_row(streams,
+          {keep(key_text(stream.name)), stream.id, stream.type, stream.length, stream.is_closed ? 1 : 0,
+           stream.lifetime.value_or(Millis(-1)).count(), expiry_of(stream.expires),
+           Bytes{keep(stream.seq + stream.producers)}, Bytes{stream.tail}});
+  auto next = std::ranges::lower_bound(stream.chunks, stored, {}, &keys::Chunk::start);
+  while (next != stream.chunks.end()) {
+    const std::int64_t start = next->start;
+    std::string_view bytes = next++->bytes->bytes();
+    if (bytes.size() < chunk_row_bytes && next != stream.chunks.end()) {
+      std::string joined(bytes);
+      while (next != stream.chunks.end() && joined.size() + next->bytes->bytes().size() <= chunk_row_bytes)
+        joined += next++->bytes->bytes();
+      bytes = keep(std::move(joined));
+    }
+    add_row(chunks, {keep(chunks_name(stream.id)), start, Bytes{bytes}});
+  }
+}
+
+}  // namespace ringside::store
