@@ -153,7 +153,8 @@ struct View : Process {
   // Since when this node has owned each of its ranges; never null.
   ring::TenurePtr tenure = std::make_shared<const ring::Tenure>();
   // A row that was cached with a lower tenure is stale, because another node may have changed it. This rises above
-  // all earlier tenures when a server joins, when this node refutes its death, and when a tenure would repeat.
+  // all earlier tenures when this node refutes its death, when the ring's actor types change, and when a tenure
+  // would repeat (decisions/0112).
   std::int64_t alone_since = 0;
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // round trips and flapping, by member address

@@ -19,6 +19,7 @@
 
 #include "daemon/app/cpu_limit.hpp"
 #include "daemon/app/data_folder.hpp"
+#include "daemon/app/heap_trimmer.hpp"
 #include "daemon/app/running_config.hpp"
 #include "daemon/app/service_manager.hpp"
 #include "daemon/base/joined.hpp"
@@ -464,6 +465,7 @@ int run_agent(std::span<const char* const> args) {
   }
   ::signal(SIGPIPE, SIG_IGN);  // a write to a closed connection must fail, not kill the process
   ::mallopt(M_ARENA_MAX, 2);   // saves memory; the few threads do not need a malloc arena each
+  const auto trimmer = loaded->config.state.store.empty() ? std::jthread() : start_heap_trimmer();
   raise_descriptor_limit();
   const auto& log = loaded->config.observability.log;
   obs::start_log(log_level(log.level), log.format == config::LogFormat::json);

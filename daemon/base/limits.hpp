@@ -74,6 +74,8 @@ inline constexpr auto detour_time = 2s;
 inline constexpr auto greeting_time = 2s;     // longest wait for a member's first bytes on a new link
 inline constexpr auto owned_lately = 10s;     // a key's former owner may serve it this long after a move
 inline constexpr std::size_t past_rings = 8;  // earlier rings that are kept for owned_lately and handovers
+inline constexpr auto heap_trim_pause = 5s;   // free memory goes back to the kernel this often
+inline constexpr auto idle_buffer_time = 1s;  // an idle HTTP/1 connection keeps large buffers this long
 // A ring::Tenure records when each piece of a hash range was gained. About this many splits force a merge.
 inline constexpr std::size_t tenures = 16 * 1024;
 inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one stream, each way
@@ -404,6 +406,7 @@ inline constexpr auto member_watch = 250ms;        // between reads of the membe
 inline constexpr auto member_news_time = 750ms;    // in this time a new ring reaches all members and workers
 // Gossip has had time to tell of a member that has renewed its lease more often.
 inline constexpr std::int64_t member_young_beats = 8;
+inline constexpr auto member_young_time = 12s;  // those renewals, and the time that gossip needs after them
 // When a doubt has had no news for doubt_news_time, the reads of the members' rows pause for each row.
 inline constexpr auto doubt_news_time = 10s;
 inline constexpr auto doubt_row_pause = 200ms;

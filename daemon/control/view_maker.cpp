@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 
 #include "daemon/api/events.hpp"
 #include "daemon/api/ring_history.hpp"
@@ -47,6 +48,15 @@ api::MemberView shown(const swim::MemberRow& row, const std::string& self, const
   for (const auto& label : row.labels)
     if (!label.first.starts_with(internal_prefix)) view.labels.push_back(label);
   return view;
+}
+
+// The different lists of actor types that the ring's servers have.
+std::set<std::string_view> actor_type_lists(const api::View& view) {
+  std::set<std::string_view> lists;
+  for (const api::MemberView& member : view.members)
+    if (!member.actor_types.empty() && view.ring->find_address(member.address))
+      lists.insert(member.actor_types);
+  return lists;
 }
 
 void set_gauges(const std::vector<swim::MemberRow>& rows, const ring::Snapshot& ring,
@@ -183,6 +193,8 @@ std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const Circums
   view->tenure = tenure_;
   // A higher incarnation means that this node has refuted a report that it is suspect or dead.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation()) alone_since_ = ++latest_since_;
+  // An actor's row is at its key's owner while no app has its type. So it can move although the tenure goes on.
+  if (last_ && actor_type_lists(*last_) != actor_type_lists(*view)) alone_since_ = ++latest_since_;
   view->alone_since = alone_since_;
   set_phase(node, circumstances, known, *view);
   warn_of_ringpop_node(*view);
@@ -228,7 +240,6 @@ std::vector<api::SessionMark> ViewMaker::session_marks(const std::vector<api::Me
 }
 
 void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::MemberRow>& rows) {
-  const ring::SnapshotPtr before = ring_;
   auto servers = swim::ring_servers(rows);
   const std::uint64_t version = ring_ ? ring_->version() + 1 : 1;
   // A node with another ring.points uses the ring's number too, so that it forwards to the right owners.
@@ -243,10 +254,8 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
   for (const auto& row : rows) seen = std::max(seen, row.incarnation);
   const std::int64_t time = net::wall_now().time_since_epoch().count();
   tenure_ = std::make_shared<const ring::Tenure>(tenure_->after(*ring_, node.self(), time, seen));
-  const bool has_joiner = !before || !std::ranges::includes(before->servers(), ring_->servers(), {},
-                                                            &ring::Server::address, &ring::Server::address);
   // While this node's clock is behind, a key that returns gets its former tenure, and its old row would be valid.
-  if (has_joiner || std::max(time, seen) <= latest_since_) alone_since_ = ++latest_since_;
+  if (std::max(time, seen) <= latest_since_) alone_since_ = ++latest_since_;
   latest_since_ = std::max({latest_since_, time, seen});
   metrics_.ring_changes.add();
   obs::log(obs::Level::info, "ring_changed",

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::size_t record_overhead = 272;  // bytes in addition to key and value: Key, Value and Slot
 constexpr std::size_t calls_overhead = 32;    // the same for Row::calls
+constexpr std::size_t message_overhead = 96;  // the same for a message: its pointers and allocations
 constexpr std::size_t spare_traffic = 64;
 constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
@@ -51,12 +52,13 @@ const Traffic& Table::traffic_of(std::string_view name) const {
 void Table::rest(Key& key) {
   if (!leaving_.empty()) release_if_unused(key);
   const ValuePtr& value = key.row.value;
-  const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
-                           (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
-                           (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
-                           (key.row.calls ? calls_overhead + key.row.calls->bytes().size() : 0) +
-                           (key.row.outbox ? key.row.outbox->bytes : 0) +
-                           (key.row.streams ? key.row.streams->bytes : 0);
+  const std::size_t size =
+      record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
+      (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
+      (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
+      (key.row.calls ? calls_overhead + key.row.calls->bytes().size() : 0) +
+      (key.row.outbox ? key.row.outbox->bytes + message_overhead * key.row.outbox->messages.size() : 0) +
+      (key.row.streams ? key.row.streams->bytes : 0);
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.traffic->idle()) return;

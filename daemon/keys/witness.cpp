@@ -24,6 +24,13 @@ struct SplitSide {
   }
 };
 
+bool has_new_owner(const Hearsay& before, const Hearsay& after) {
+  return std::ranges::any_of(after.peers, [&before](const auto& each) {
+    const auto known = before.peers.find(each.first);
+    return each.second.owes_row && (known == before.peers.end() || !known->second.owes_row);
+  });
+}
+
 }  // namespace
 
 // --- gossip
@@ -47,6 +54,8 @@ void Witness::hear(Instant now, Hearsay hearsay) {
     is_urgent_ = true;
   if (hearsay.self != hearsay_.self) news_at_ = now;
   if (now < awake_until_) awake_until_ = now + limits::member_lease;
+  // A member that finds a young one's row begins no doubt (watch()). It may have served any key until the two met.
+  if (now - limits::member_young_time < held_since_ && has_new_owner(hearsay_, hearsay)) ++epoch_;
   hearsay_ = std::move(hearsay);
   if (hearsay_.lacks_report) begin_doubt(true);
 }

@@ -393,6 +393,10 @@ void Stream::shrink(std::size_t above) {
   state_->begin = state_->end = 0;
 }
 
+bool Stream::has_buffer_above(std::size_t bytes) const {
+  return state_->buffer.size() > bytes || state_->output.capacity() > bytes;
+}
+
 // TCP_QUICKACK is set each time, because the kernel resets it (tcp(7)). The option is not needed after a read
 // that filled the buffer: while more bytes are waiting, the kernel sends acknowledgements anyway.
 void Stream::expect_more() {

@@ -71,6 +71,7 @@ class Stream {
   // Frees the buffers that are empty and larger than `above` bytes. For connections that are idle most of the
   // time.
   void shrink(std::size_t above);
+  [[nodiscard]] bool has_buffer_above(std::size_t bytes) const;
   // Puts bytes that were already read from the socket in front of the unread input.
   void feed(std::string_view bytes);
   // Switches a plain connection to TLS. The buffered bytes are treated as part of the handshake.

@@ -247,7 +247,7 @@ def cold(stands, options):
         owners = {key: b.owner(key) for key in keys}
         at["b"].connect()
         for key, owner in owners.items():
-            if owner == "a":  # a reads all keys again after a member has joined
+            if owner == "a":  # in its first seconds, a reads all keys again after a member has joined
                 ask(at["a"], key)
             times["cold" if owner == "b" else "warm"].append(ask(at[owner], key))
         for connection in at.values():

@@ -558,6 +558,22 @@ class StaleInstances(Sidecar):
                 call.result()
         self.assertEqual(len(self.app.got("/inner")), 30)
 
+    def test_the_owner_of_a_key_sees_what_the_only_host_of_its_type_has_stored(self):
+        self.start()
+        app = App(self)
+        app.config = "no JSON object, so ringside asks again"
+        self.start_second(app)
+        name = next(name for name in map(str, range(30)) if self.host.owner(f"dapr/U/{name}") == "a")
+        row, actor = f"/v1/state/dapr%2FU%2F{name}", f"/v1.0/actors/U/{name}"
+        self.assertEqual(self.host.get(row).status, 404)
+        app.config = {"entities": ["U"]}
+        self.wait(lambda: self.ask("PUT", f"{actor}/method/m").status == 200, "b hosts the actor")
+        b = self.cluster.hosts[1]
+        self.assertEqual(fetch(b.dapr_port, f"{actor}/state", "POST", body=json.dumps([upsert("k", 1)])).status, 204)
+        b.daemon.stop()
+        self.host.version_of_ring(1)
+        self.assertEqual(self.host.get(row).status, 200)
+
     def test_an_actor_moves_when_the_owner_of_its_key_gets_its_type(self):
         self.start()
         app = App(self)

@@ -18,7 +18,8 @@ namespace ringside::worker {
 namespace {
 
 constexpr std::size_t buffer_max = limits::head_bytes + limits::read_ahead_bytes;
-constexpr std::size_t idle_reader_bytes = 512;  // a reader that has caught up keeps no larger buffer
+constexpr std::size_t idle_reader_bytes = 512;       // a reader that has caught up keeps no larger buffer
+constexpr std::size_t idle_client_bytes = 8 * 1024;  // the same for a connection without a request
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
 std::string make_answer() {
@@ -381,10 +382,19 @@ void ClientSession::next_request() {
   if (stream_.backlog() > limits::stream_window_bytes) return;
   state_ = State::head;
   answered_at_ = Clock::now();
+  // The buffers are not freed at once, because the next request may be as large.
+  if (stream_.has_buffer_above(idle_client_bytes))
+    timer_.at(std::min<Instant>(timer_.due(), answered_at_ + limits::idle_buffer_time));
   if (context_.draining) drain();
   process();
   if (state_ == State::head && stream_.half_closed()) return end();
   if (state_ != State::closed) stream_.read();
+}
+
+// Whether the connection is between two requests, and may stay open.
+bool ClientSession::awaits_next_request() const {
+  return answered_at_ != never && !head_timed_ && !context_.draining &&
+         Clock::now() < answered_at_ + context_.client_limits.idle_time;
 }
 
 void ClientSession::on_drained() {
@@ -482,6 +492,10 @@ void ClientSession::out_of_time() {
   switch (state_) {
     case State::greeting: return close();
     case State::head:
+      if (awaits_next_request()) {
+        stream_.shrink(idle_client_bytes);
+        return timer_.at(answered_at_ + context_.client_limits.idle_time);
+      }
       if (parser_.mid_head())
         return refuse_unread(
             {.code = api::Code::bad_request, .detail = "the request's head took too long", .status = 408});

@@ -81,6 +81,7 @@ class ClientSession final : public Downstream,
   void reply_body_sent(std::size_t bytes);
   void response_finished();
   void next_request();
+  [[nodiscard]] bool awaits_next_request() const;
   void linger();
   void end();
   void await_response();

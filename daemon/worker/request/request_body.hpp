@@ -25,6 +25,10 @@ class RequestBody {
     ended_ = ended;
     replayable_ = true;
   }
+  // Prevents the copies of a buffer that grows. For a body that is kept as a whole.
+  void reserve(const http::Framing& framing) {
+    if (framing.kind == http::BodyKind::length) kept_.reserve(bytes(framing));
+  }
   void add(std::string_view data) {
     received_ += data.size();
     if (!replayable_) return;

@@ -93,6 +93,7 @@ class StateApiStage final : public Stage {
         std::max(static_cast<std::size_t>(context_.config.state.value_max),
                  request_.is_stream_call() ? limits::stream_append_bytes : limits::message_bytes);
     exchange_.request_body().begin(exchange_.body_finished(), most + 1);
+    exchange_.request_body().reserve(request_.http().framing);
   }
 
   template <class Call>

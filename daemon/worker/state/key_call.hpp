@@ -45,6 +45,8 @@ class KeyCall : public Upstream {
   void refuse(api::Problem);
   void respond(Result<api::Response, api::Problem>);  // by one of the two
   [[nodiscard]] const IncomingRequest& request() const { return owner_.request(); }
+  // StateApiStage lets it keep all of a body that a change accepts.
+  [[nodiscard]] const RequestBody& request_body() const { return owner_.request_body(); }
   [[nodiscard]] keys::OwnCallId call_id() const { return call_id_of(owner_); }
 
   Context& context_;

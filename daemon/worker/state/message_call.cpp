@@ -1,6 +1,7 @@
 #include "daemon/worker/state/message_call.hpp"
 
 #include "daemon/api/json_body.hpp"
+#include "daemon/base/assert.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/state/adapter.hpp"
@@ -25,24 +26,27 @@ std::string_view MessageCall::outbox_key() const {
 }
 
 void MessageCall::start(const IncomingRequest& call, bool end) {
-  body_.clear();
   const std::string_view target = call.http().target;
   if (!call.is_send()) return change(after_key(target, messages_prefix));
   if (auto problem = read_message(after_key(target, send_prefix))) return refuse(std::move(*problem));
   if (end) send();
 }
 
-void MessageCall::send_body(std::string_view data) {
+void MessageCall::send_body(std::string_view) {
   if (!is_active() || !request().is_send()) return;
-  if (body_.size() + data.size() > limits::message_bytes)
+  if (request_body().received() > limits::message_bytes)
     return refuse({.code = api::Code::body_too_large,
                    .detail = "a message has at most " + print_size(limits::message_bytes),
                    .remedy = "Store the data as the value of a key, and send the name of that key."});
-  body_.append(data);
 }
 
 void MessageCall::send_end(const http::Trailers&) {
   if (is_active() && !is_replying() && request().is_send()) send();
+}
+
+void MessageCall::cancel() {
+  row_.cancel();
+  message_.body.reset();
 }
 
 // --- POST /v1/send
@@ -110,7 +114,8 @@ std::optional<api::Problem> MessageCall::read_times() {
 
 void MessageCall::send() {
   const http::RequestHead& head = request().http();
-  message_.body = keys::Value::make(std::exchange(body_, {}),
+  RINGSIDE_ASSERT(request_body().replayable());
+  message_.body = keys::Value::make(request_body().kept(),
                                     http::find(head.fields, http::Name::content_type).value_or(""));
   const keys::RepeatId repeat =
       context_.config.state.answer_ttl > Millis::zero() ? repeat_id(head, outbox_key()) : keys::RepeatId();

@@ -17,7 +17,7 @@ class MessageCall final : public KeyCall {
   void start(const IncomingRequest&, bool end) override;
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
-  void cancel() override { row_.cancel(); }
+  void cancel() override;
 
  private:
   [[nodiscard]] std::string_view outbox_key() const;
@@ -29,7 +29,6 @@ class MessageCall final : public KeyCall {
   void on_end(const RowEdit::End&);
 
   keys::Message message_;
-  std::string body_;
   std::optional<api::Problem> refusal_;  // of the last edit
   RowEdit row_;
 };

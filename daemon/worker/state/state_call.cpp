@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "daemon/api/state_keys.hpp"
+#include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/key_service/store_threads.hpp"
@@ -55,10 +56,7 @@ Result<StateCall::Method, api::Problem> StateCall::method_of(const http::Request
 }
 
 void StateCall::start(const IncomingRequest& request, bool end) {
-  body_.clear();
-  value_.reset();
-  seen_ = {};
-  differs_ = false;
+  differs_ = is_unchecked_ = false;
   key_ = request.key;
   callers_ = request.metadata.callers;
   span_ = scope_.span;
@@ -114,13 +112,12 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   if (end) run();
 }
 
-void StateCall::send_body(std::string_view data) {
+void StateCall::send_body(std::string_view) {
   if (!is_active()) return;
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
-  if (method_ == Method::put && body_.size() + data.size() > most)
+  if (method_ == Method::put && request_body().received() > most)
     return refuse({.code = Code::state_too_large,
                    .detail = "the value has more than " + std::to_string(most) + " bytes (state.value_max)"});
-  if (method_ == Method::put) body_.append(data);
 }
 
 void StateCall::send_end(const http::Trailers&) {
@@ -129,13 +126,12 @@ void StateCall::send_end(const http::Trailers&) {
 
 // Answers a read if an earlier call of its turn has changed the value, and returns whether it has.
 bool StateCall::reply_from_turn() {
-  bool has_changed = false;
+  std::optional<keys::Seen> seen;
   context_.key_service->with_turn(turn_, [&](keys::Transaction& turn) {
-    has_changed = turn.change && turn.change->value;
-    if (has_changed) seen_ = turn.seen;
+    if (turn.change && turn.change->value) seen = turn.seen;
   });
-  if (has_changed) reply_settled(seen_.version);
-  return has_changed;
+  if (seen) reply_settled(*seen, seen->version);
+  return seen.has_value();
 }
 
 void StateCall::run() {
@@ -144,9 +140,10 @@ void StateCall::run() {
       key_, writes() ? RowEdit::Kind::change : RowEdit::Kind::read,
       [this](const keys::Seen& seen) { return edit(seen); },
       [this](const RowEdit::End& end) {
+        const keys::Seen seen = std::exchange(seen_, {});
         if (!end) return refuse(end.error());
         if (const auto earlier = row_.earlier()) return reply_changed({earlier->first}, earlier->second);
-        reply_settled(*end);
+        reply_settled(seen, *end);
       },
       {.turn = writes() ? turn_ : 0, .call = call_id()});
 }
@@ -164,16 +161,15 @@ bool StateCall::allowed(const keys::Seen& seen) const {
 
 std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   seen_ = seen;
-  seen_.streams = nullptr;  // `seen_` outlives the request
-  seen_.calls = nullptr;
   differs_ = writes() && !allowed(seen);
   const bool has_any = seen.value != nullptr || seen.has_expired || seen.alarm != WallTime{};
   if (!writes() || differs_) return std::nullopt;
   // A read that deletes the value must be refused if another read has deleted it first, or both would use it.
   if (method_ == Method::remove && !has_any && turn_ == 0 && !has_outdated_caller()) return std::nullopt;
 
-  if (method_ == Method::put && !value_) value_ = keys::Value::make(std::exchange(body_, {}), type_);
-  keys::Change change{.value = value_, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
+  RINGSIDE_ASSERT(method_ != Method::put || request_body().replayable());
+  const auto value = method_ == Method::put ? keys::Value::make(request_body().kept(), type_) : nullptr;
+  keys::Change change{.value = value, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
   change.is_conditional = !if_match_.empty() || !if_none_match_.empty();
   change.erases = method_ == Method::erase;
   change.span = span_;
@@ -188,20 +184,21 @@ void StateCall::reply_changed(Version version, std::int64_t messages) {
   reply_with(200, "{\"messages\":" + std::to_string(messages) + "}\n", "application/json", version);
 }
 
-void StateCall::reply_settled(Version version) {
+void StateCall::reply_settled(const keys::Seen& seen, Version version) {
+  is_unchecked_ = seen.unchecked;
   if (differs_)
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state has the version " + to_string(version)});
   if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
-  if (writes()) return reply_changed(version, std::ssize(keys::messages_of(seen_.outbox)));
-  if (seen_.value == nullptr)
+  if (writes()) return reply_changed(version, std::ssize(keys::messages_of(seen.outbox)));
+  if (seen.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});
   if (method_ == Method::get && !callers_.empty())
     context_.key_service->with_key(key_, [this](keys::Table& table) { table.note_shown(key_, callers_); });
-  if (!if_none_match_.empty() && names(if_none_match_, seen_)) return reply_with(304, {}, {}, version);
-  const std::string_view type = seen_.value->type();
-  reply_with(200, std::string(seen_.value->bytes()), type.empty() ? "application/octet-stream" : type,
+  if (!if_none_match_.empty() && names(if_none_match_, seen)) return reply_with(304, {}, {}, version);
+  const std::string_view type = seen.value->type();
+  reply_with(200, std::string(seen.value->bytes()), type.empty() ? "application/octet-stream" : type,
              version);
 }
 
@@ -210,12 +207,13 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
   http::ResponseHead head;
   head.status = status;
   if (version.number != 0) head.fields.push_back({"ETag", etag_, http::Name::etag});
-  if (seen_.unchecked) head.fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
+  if (is_unchecked_) head.fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
   if (status == 200) head.fields.push_back({"Content-Type", type, http::Name::content_type});
   KeyCall::reply(std::move(head), std::move(body));
 }
 
 void StateCall::cancel() {
+  seen_ = {};
   page_.reset();
   row_.cancel();
 }

@@ -37,7 +37,7 @@ class StateCall final : public KeyCall {
   [[nodiscard]] bool allowed(const keys::Seen&) const;
   [[nodiscard]] bool has_outdated_caller() const;
   void reply_changed(keys::Version, std::int64_t messages);  // `messages`: how many the key had
-  void reply_settled(keys::Version);
+  void reply_settled(const keys::Seen&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);
   void list_messages(const api::Query&, int most);
@@ -48,12 +48,11 @@ class StateCall final : public KeyCall {
   std::string key_, callers_, span_, type_, if_match_, if_none_match_;
   Millis lifetime_{};
   std::optional<WallTime> alarm_;
-  std::string body_;
-  keys::ValuePtr value_;
   bool differs_ = false;  // the state fails If-Match or If-None-Match
   std::string etag_;
   std::uint64_t turn_ = 0;  // the ticket of the turn that the call is part of; 0: none
-  keys::Seen seen_;
+  keys::Seen seen_;         // is cleared when the edit ends, because the call outlives its request
+  bool is_unchecked_ = false;
   RowEdit row_;
   std::shared_ptr<OnPage> page_;
 };

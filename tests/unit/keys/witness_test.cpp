@@ -114,6 +114,19 @@ TEST_CASE("a calm member renews its lease once a second, and reads no other row"
   CHECK((world.trusts('a') && world.confirms('a') && world.epoch('a') == epoch));
 }
 
+TEST_CASE("a join voids the cache only of a member that has just started") {
+  const bool is_young = GENERATE(true, false);
+  World world("");
+  world.start("a");
+  world.pass(is_young ? 2s : 20s);
+  const auto epoch = world.epoch('a');
+  world.start("b");
+  world.split("a", "b", Status::heard);
+  world.pass(5s);
+  CHECK(world.trusts('a'));
+  CHECK((world.epoch('a') > epoch) == is_young);
+}
+
 TEST_CASE("keys that are taken without a report are in doubt until it comes") {
   World world("ab");
   world.at('a').hearsay.lacks_report = true;
