@@ -5,8 +5,8 @@ import signal
 import pytest
 
 from keyed import WAIT_SECONDS
+from move_case import LONGEST_TURN, MoveTest
 from support import fetch, metric, route
-from test_moves import LONGEST_TURN, MoveTest
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 
