@@ -274,8 +274,7 @@ void ControlPlane::publish() {
   holders_.complete(*next);
   view = next;
   silence_.on_view();
-  app->set_has_all_turns(view->has_turns && view->ring->servers().size() == 1 &&
-                         view->ring->find_address(self));
+  app->set_only_owner(view->has_turns && view->ring->servers().size() == 1 && view->ring->find_address(self));
   if (statsd) statsd->on_ring(view->ring);
   ringpop_tools_.on_view(now().wall, *view);
   webhooks->on_view(view);

@@ -100,8 +100,7 @@ std::string remedy_for_seeds(const PhaseInput& input) {
 
 constexpr const char* cannot_call_text =
     "other members connect to this node, but it can connect to none of them, so it owns no keys and is not "
-    "ready; "
-    "allow its outgoing connections to their peer ports";
+    "ready; allow its outgoing connections to their peer ports";
 
 }  // namespace
 

@@ -205,8 +205,8 @@ class KeyService {
   std::atomic<Duration> clock_lead_ =
       Duration::min();  // the store's clock minus the steady one; min: unknown
   std::atomic<std::size_t> untried_alarms_ = 0, granted_ = 0;
-  PerLane<std::atomic<Instant>> armed_{
-      {never, never, never, never}};  // when the scheduler next checks for due timers
+  // When the scheduler next checks for due timers.
+  PerLane<std::atomic<Instant>> armed_{{never, never, never, never}};
 
   mutable std::mutex mutex_;  // guards call_waits_ and sooner_, which requests seldom need
   CallWaits call_waits_;

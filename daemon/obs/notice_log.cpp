@@ -89,8 +89,9 @@ struct NoticeLogger {
     log(Level::warn, "member_unreachable",
         {{"name", n.name},
          {"address", n.address},
-         {"meaning", "other members cannot connect to the address that it advertises. It owns no keys"},
-         {"remedy", "on that member: " + std::string(unreachable_remedy)}});
+         {"meaning", "other members cannot connect to it, or it cannot connect to them. It owns no keys"},
+         {"remedy", "if that member logs peers_unreachable, allow its outgoing connections; otherwise " +
+                        std::string(unreachable_remedy)}});
   }
 
   void operator()(const swim::HealDue&) const {}

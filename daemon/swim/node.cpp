@@ -76,7 +76,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
   heal_clock_.set_lonely(now.steady, members_.faulty_count() > members_.living_count());
   if (members_.pingable_count() == 0) {
     isolated_since_ = never;
-    forget_failed_calls(now, out);
+    forget_failed_pings(now, out);
   }
   note_refused(applied.refused, out);
   if (how == Learned::by_gossip) take_confirmations(changes);

@@ -25,13 +25,13 @@
 #include "daemon/swim/damping.hpp"
 #include "daemon/swim/death_probe.hpp"
 #include "daemon/swim/dissemination.hpp"
+#include "daemon/swim/failed_pings.hpp"
 #include "daemon/swim/healer.hpp"
 #include "daemon/swim/joiner.hpp"
 #include "daemon/swim/left_members.hpp"
 #include "daemon/swim/local_health.hpp"
 #include "daemon/swim/membership.hpp"
 #include "daemon/swim/newcomers.hpp"
-#include "daemon/swim/own_calls.hpp"
 #include "daemon/swim/own_reach.hpp"
 #include "daemon/swim/prober.hpp"
 #include "daemon/swim/transitions.hpp"
@@ -129,7 +129,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Since when probes have been inconclusive, without a message from any member of the ring; else `never`.
   [[nodiscard]] Instant isolated_since() const { return isolated_since_; }
   // Whether this node can connect to no member, although they connect to it. It is then out of the ring.
-  [[nodiscard]] bool cannot_call() const { return own_.calls.are_blocked(); }
+  [[nodiscard]] bool cannot_call() const { return own_.failed_pings.are_blocked(); }
   // The durations of the last protocol periods.
   [[nodiscard]] std::span<const Duration> period_times() const { return prober_.times(); }
 
@@ -273,8 +273,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void end_damping(Now now, Outbox& out);
   void check_own_reach(Now now, Outbox& out);
   void on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void count_detour(Now now, const Call& call, const std::string& target, Outbox& out);
-  void forget_failed_calls(Now now, Outbox& out);
+  void count_failed_ping(Now now, const Call& call, const std::string& target, Outbox& out);
+  void forget_failed_pings(Now now, Outbox& out);
   [[nodiscard]] bool is_kept_out() const;  // this node is out of the ring: no member can connect to it
   // Whether `member` is another member that is in the ring and has this node's name.
   [[nodiscard]] bool is_namesake(const std::string& address, const Member& member) const;
@@ -331,7 +331,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     bool app_was_ready;   // the app has been ready at least once since this process started
     DampScore score;      // this node's flap score; each return to the ring raises it
     OwnReach reach;
-    OwnCalls calls{};
+    FailedPings failed_pings{};
     Instant next_app_change{};
     Instant damped_until = never;
     bool damped = false;   // flap damping keeps this node out of the ring

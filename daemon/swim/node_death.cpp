@@ -78,7 +78,7 @@ void Node::on_death_help(Now now, const Call& call, const Answer& answer, Outbox
   const bool heard = says == HelperSays::reachable || says == HelperSays::refused;
   if (!heard && pauses_.paused_since(call.sent)) says = HelperSays::nothing;
   advance(now, call.target, *probe, probe->on_helper(says), out);
-  if (says == HelperSays::reachable) count_detour(now, call, call.target, out);
+  if (says == HelperSays::reachable) count_failed_ping(now, call, call.target, out);
 }
 
 void Node::advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next,

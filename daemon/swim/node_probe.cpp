@@ -90,7 +90,7 @@ bool Node::take_pong(Now now, const Call& call, const Answer& answer, Outbox& ou
   out.measures.push_back({time, micros(now.steady - call.sent)});
   if (!pauses_.paused_since(call.sent)) members_.measured(call.to, now.steady - call.sent);
   reached(now, call.to, out);
-  forget_failed_calls(now, out);
+  forget_failed_pings(now, out);
   return true;
 }
 
@@ -176,7 +176,7 @@ void Node::on_probe_help(Now now, const Call& call, const Answer& answer, Outbox
       reached(now, target, out);
   if (!prober_.asking(call.number)) return;  // the probe ended before this helper answered
   if (pauses_.paused_since(call.sent) && says != HelperSays::reachable) says = HelperSays::nothing;
-  if (says == HelperSays::reachable) count_detour(now, call, prober_.target().address, out);
+  if (says == HelperSays::reachable) count_failed_ping(now, call, prober_.target().address, out);
   const auto outcome = prober_.on_helper(now.steady, call.to, says);
   if (outcome) conclude(now, *outcome, out);
 }

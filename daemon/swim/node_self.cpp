@@ -1,6 +1,6 @@
 // This node's row in the member list. Only this node changes it, always with a higher incarnation (SWIM
 // section 4.2, spec C.4). The node is in the ring unless it has left, its app is down, it is damped
-// (damping.hpp), connections to it or from it fail (own_reach.hpp, own_calls.hpp), or another member uses its name.
+// (damping.hpp), connections to it or from it fail (own_reach.hpp, failed_pings.hpp), or another member uses its name.
 #include <algorithm>
 #include <tuple>
 
@@ -145,14 +145,14 @@ void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox
 }
 
 // If the helper's answer is slow too, the ping may only have been late.
-void Node::count_detour(Now now, const Call& call, const std::string& target, Outbox& out) {
+void Node::count_failed_ping(Now now, const Call& call, const std::string& target, Outbox& out) {
   if (!config_.verify_newcomers || now.steady - call.sent >= config_.ping_timeout_min) return;
-  own_.calls.on_detour(target, members_.pingable_count());
+  own_.failed_pings.add(target, members_.pingable_count());
   if (cannot_call()) update_self(now, out);
 }
 
-void Node::forget_failed_calls(Now now, Outbox& out) {
-  if (std::exchange(own_.calls, {}).are_blocked()) update_self(now, out);
+void Node::forget_failed_pings(Now now, Outbox& out) {
+  if (std::exchange(own_.failed_pings, {}).are_blocked()) update_self(now, out);
 }
 
 // The last member stays in the ring even if nobody can connect to it: an empty ring serves no request.

@@ -23,6 +23,7 @@ class Addresses(ClusterTest):
             self.assertTrue(lines, host.name)
             self.assertIn(wrong, lines[0])
             self.assertIn("--advertise", lines[0])
+            self.assertEqual("outgoing" in lines[0], host is a)  # only c knows which direction fails
         for entry in (a, c):  # it still forwards
             for key in map(str, range(20)):
                 answer = entry.get(route(key, "/echo"))

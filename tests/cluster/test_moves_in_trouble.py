@@ -6,6 +6,7 @@ import pytest
 
 from keyed import WAIT_SECONDS
 from move_case import LONGEST_TURN, MoveTest
+from store_case import logged
 from support import fetch, metric, route
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
@@ -178,6 +179,7 @@ class OtherChanges(MoveTest):
         a, b = self.start(learn="{header:X-Made}")
         first = self.begin(a, "first")
         self.assert_answer(self.post(b, "names", {"X-Make": self.key}, self.key_of("b")), b, 1)
+        self.assertIn("in a turn", str(self.wait(lambda: logged(b, "key_not_learned"), "b logs the cause")))
         second = self.queue(b, "second", at=a)
         self.gates["first"].set()
         self.assert_answer(first, a, 1)

@@ -105,7 +105,7 @@ bool AppHealth::on_time(Now now, const AppSigns& signs) {
 bool AppHealth::end_grace(Now now) {
   if (app_.state != AppState::restarting || now.steady < grace_ends_) return false;
   // The other apps may have left the ring during the grace time, for the same reason.
-  if (signs_.has_all_turns && app_.is_silent && !refuses_ && may_be_working())
+  if (signs_.is_only_owner && app_.is_silent && !refuses_ && may_be_working())
     enter(AppState::up, now, "");
   else
     enter(AppState::down, now, app_.reason);
@@ -137,7 +137,7 @@ bool AppHealth::is_well_though_late() const {
   if (!has_health_path() && !asked_ && heard_at_ > probe_.began) return true;
   const int slots = settings_.max_concurrency;
   const bool is_full = !serves_several_ || (slots > 0 && signs_.slots >= slots);
-  return (is_full || signs_.has_all_turns) && may_be_working();
+  return (is_full || signs_.is_only_owner) && may_be_working();
 }
 
 void AppHealth::notice(Now now, const AppSigns& signs) {

@@ -56,7 +56,7 @@ struct AppSigns {
   std::int64_t open = 0;       // requests in flight at the app
   bool untaken = false;        // the app has not yet read any of the `open` requests from its sockets
   std::int64_t slots = 0;      // those of app.max_concurrency that are in use
-  bool has_all_turns = false;  // keys have turns, and this node is alone in the ring
+  bool is_only_owner = false;  // keys have turns, and this node is alone in the ring
 };
 
 class AppHealth {

@@ -196,7 +196,7 @@ void AppWatch::advance() {
 }
 
 AppSigns AppWatch::signs() const {
-  AppSigns all{.has_all_turns = has_all_turns_};
+  AppSigns all{.is_only_owner = is_only_owner_};
   all.heard = metrics_.sum(&obs::WorkerMetrics::app_reads);
   all.timeouts = metrics_.sum(&obs::WorkerMetrics::app_timeouts);
   all.open = metrics_.sum(&obs::WorkerMetrics::app_open);

@@ -29,9 +29,9 @@ class AppWatch {
   ~AppWatch();
 
   void start() { advance(); }
-  void move(const config::AppSettings&);  // switches to another app; an empty address: no app
-  void check();                           // probes the app now, for a request that waits
-  void set_has_all_turns(bool has) { has_all_turns_ = has; }                  // as in AppSigns
+  void move(const config::AppSettings&);                 // switches to another app; an empty address: no app
+  void check();                                          // probes the app now, for a request that waits
+  void set_only_owner(bool is) { is_only_owner_ = is; }  // as in AppSigns
   void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // sent in probes; may be null
   [[nodiscard]] const security::AppTokenPtr& token() const { return token_; }
   [[nodiscard]] const api::AppView& app() const { return health_.app(); }
@@ -62,7 +62,7 @@ class AppWatch {
   net::Timer timer_{timers_, [this] { advance(); }};
   net::HostWatch host_{io_, timers_, changed_};
   AppHealth health_;
-  bool has_all_turns_ = false;
+  bool is_only_owner_ = false;
   std::string life_, process_;
   std::unique_ptr<AppProbe> probe_, finished_;  // finished_ keeps a probe alive during its own callback
   AppHealth::Tally counted_;                    // the probe results already added to the metrics

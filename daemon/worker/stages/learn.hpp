@@ -153,7 +153,7 @@ class LearnStage final : public Stage {
   Next on_result(keys::Announced result, std::string_view member) {
     if (result == keys::Announced::known) return Next::go;
     if (result == keys::Announced::taken) {
-      warn("another member holds the key that the response names");
+      warn("the response names a key that another member holds or has in a turn");
     } else if (result == keys::Announced::full) {
       api::Problem problem = too_many_keys(member);
       warn(problem.detail);

@@ -404,13 +404,13 @@ TEST_CASE("the app of the last owner is busy, not down, until one of its turns t
   Watched w;
   w.probe(beside);
   w.signs.open = 2;
-  w.signs.has_all_turns = true;
+  w.signs.is_only_owner = true;
   CHECK(silence_until_down(w) >= 10min);
   SECTION("a turn times out") {
     ++w.signs.timeouts;
   }
   SECTION("another member enters the ring") {
-    w.signs.has_all_turns = false;
+    w.signs.is_only_owner = false;
   }
   CHECK(silence_until_down(w) <= 10s);
 }

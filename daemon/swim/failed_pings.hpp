@@ -10,23 +10,23 @@
 namespace ringside::swim {
 
 // A default value replaces this one when any ping is answered.
-class OwnCalls {
+class FailedPings {
  public:
   // A ping has failed, and a helper has reached its target. `others`: the number of other members in the ring.
   // One target is not enough, because only that link may be broken.
-  void on_detour(const std::string& target, std::size_t others) {
+  void add(const std::string& target, std::size_t others) {
     if (are_blocked_) return;
     targets_.insert(target);
-    are_blocked_ =
-        ++detours_ >= detours_wanted && targets_.size() >= std::clamp<std::size_t>(others, 2, detours_wanted);
+    are_blocked_ = ++failures_ >= failures_wanted &&
+                   targets_.size() >= std::clamp<std::size_t>(others, 2, failures_wanted);
   }
 
   [[nodiscard]] bool are_blocked() const { return are_blocked_; }
 
  private:
-  static constexpr std::size_t detours_wanted = 8;
+  static constexpr std::size_t failures_wanted = 8;
 
-  std::size_t detours_ = 0;
+  std::size_t failures_ = 0;
   std::set<std::string> targets_;
   bool are_blocked_ = false;
 };
