@@ -32,6 +32,7 @@ struct Knowledge {
   bool has_joined = true;
   std::string_view
       offered{};  // the address of the member to which the request is offered (loads.hpp); empty: none
+  bool may_stay = false;  // any member may hold the key, so its handover needs all reports
 };
 
 struct Place {

@@ -71,18 +71,19 @@ void Takeover::begin_round(Instant now) {
   for (auto& [address, member] : members_)
     if (std::exchange(member.report, Member::Report::not_needed) == Member::Report::wanted) {
       const Instant since = member.silent_since;
-      want_report(now, address);
+      want_report(now, address, member.is_bystander);
       member.silent_since = since;
     }
   const auto ours = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
   std::set<std::string> owners;
   for (const Layout& layout : awaited_.former) owners.merge(owners_in(layout, ours));
-  if (is_first_round_ || cluster_.has_stays || cluster_.layout.ring->servers().empty())
-    owners.merge(owners_in({}, ours));
+  if (is_first_round_ || cluster_.layout.ring->servers().empty()) owners.merge(owners_in({}, ours));
   owners.erase(cluster_.self);
   for (const std::string& address : owners) want_report(now, address);
   if (!std::ranges::all_of(owners, [this](const auto& address) { return cluster_.peers.contains(address); }))
     ask_in_place_of_gone(now);
+  if (cluster_.has_stays)
+    for (const auto& [address, peer] : cluster_.peers) want_report(now, address, true);
 }
 
 // The addresses of the members that may have used keys of these ranges in a layout. In an empty ring any member
@@ -108,10 +109,12 @@ void Takeover::ask_in_place_of_gone(Instant now) {
 }
 
 // Drops the question in flight. A release in its answer could be older than the report.
-void Takeover::want_report(Instant now, const std::string& address) {
+void Takeover::want_report(Instant now, const std::string& address, bool is_bystander) {
   if (!cluster_.peers.contains(address)) return;
   Member& member = members_[address];
-  if (member.report != Member::Report::not_needed) return;
+  const bool is_new = member.report == Member::Report::not_needed;
+  member.is_bystander = is_bystander && (is_new || member.is_bystander);
+  if (!is_new) return;
   if (!member.is_asked()) {
     member.silent_since = now;
     member.failures = 0;
@@ -264,7 +267,7 @@ void Takeover::update_reported() {
   const auto may_have_any_key = [this](const auto& each) {
     return each.second.holds_up() && is_first_round_ && cluster_.peers.at(each.first).has_left;
   };
-  if (cluster_.has_stays || std::ranges::any_of(members_, may_have_any_key)) return;
+  if (std::ranges::any_of(members_, may_have_any_key)) return;
   for (const auto& [address, member] : members_)
     if (std::set<std::string> seen; has_reported(address, seen)) awaited_.reported.insert(address);
 }
@@ -292,7 +295,8 @@ std::vector<std::string> Takeover::others_for(const std::string& owner, std::uin
        past != past_.rend() && !(past->was_complete && past->layout.digest() == since); ++past)
     others.merge(owners_in(past->layout, theirs));
   for (const auto& [address, member] : members_)
-    if (member.report == Member::Report::wanted || !member.keys.empty()) others.insert(address);
+    if ((member.report == Member::Report::wanted && !member.is_bystander) || !member.keys.empty())
+      others.insert(address);
   others.erase(owner);
   others.erase(cluster_.self);
   return {others.begin(), others.end()};

@@ -38,7 +38,7 @@ class Takeover {
     std::string self{};                   // this node's address
     std::map<std::string, Peer> peers{};  // the members that may use keys, by address. Any other is *gone*
     bool has_joined = true;
-    bool has_stays = false;         // any member may hold any key
+    bool has_stays = false;         // any member may hold some keys
     bool has_longer_turns = false;  // than `patience`
     Duration patience{};  // a member that does not answer for this long is *overdue*, and is not awaited
   };
@@ -106,6 +106,7 @@ class Takeover {
     Instant ask_at{};
     Instant silent_since{};
     bool is_overdue = false;
+    bool is_bystander = false;  // its report is wanted only for the keys that stay
 
     [[nodiscard]] bool is_asked() const {
       return report == Report::wanted || !keys.empty() || !received.empty();
@@ -121,7 +122,7 @@ class Takeover {
   void note_change(Instant now, Layout before);
   void begin_round(Instant now);
   void end_round();
-  void want_report(Instant now, const std::string& address);
+  void want_report(Instant now, const std::string& address, bool is_bystander = false);
   void ask_in_place_of_gone(Instant now);
   [[nodiscard]] std::set<std::string> owners_in(const Layout&, std::span<const ring::Range>) const;
   [[nodiscard]] Member* take_answer(Instant now, const Call&, bool has_answer, bool is_valid);

@@ -83,6 +83,7 @@ class AffinityStage final : public Stage {
     const PlaceWish wish{
         .is_exclusive = stay_.matters() && (request_.stays() || request_.has_turns(context_) ||
                                             (stay_.may_name_stay() && context_.routes.back().learns())),
+        .stays = metadata.stays,
         .by_holder = stay_.matters() ? stay_.use() : std::nullopt,
         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the key's holder
         .is_awaited_by_drain =

@@ -166,7 +166,7 @@ class RequestStay {
   // Whether this node is the key's owner, and knows all holders of its keys.
   [[nodiscard]] bool decides() const {
     const keys::Place place =
-        place_of(context_, request_.key, routing_.key_hash(), {.is_exclusive = true}, {});
+        place_of(context_, request_.key, routing_.key_hash(), {.is_exclusive = true, .stays = true}, {});
     return place.member.address == context_.self_address && !place.awaits_handover;
   }
 

@@ -62,7 +62,10 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
       holder.member = wish.holder;
     known.holder = serving(view, holder);
   }
-  if (wish.is_exclusive) known.awaited = &view.awaited;
+  if (wish.is_exclusive && !view.awaited.former.empty()) {
+    known.awaited = &view.awaited;
+    known.may_stay = wish.stays || context.routes.back().may_stay(key);
+  }
   return keys::place(key, hash, known);
 }
 

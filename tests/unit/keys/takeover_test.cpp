@@ -158,6 +158,19 @@ TEST_CASE(
   CHECK(a.core.others_for("d", last) == Names{"b"});
 }
 
+TEST_CASE("a member that is asked only for keys that stay delays no other key") {
+  Owner a("ab");
+  a.now += 2 * a.cluster.patience;
+  a.cluster.has_stays = true;
+  const std::uint32_t since = a.cluster.layout.digest();
+  CHECK(a.change("ac") == "ask b, ask c, ask d");
+  CHECK(a.core.others_for("c", since) == Names{"b"});
+  const Names named = GENERATE(Names(), Names{"d"});
+  a.report("b", {}, named);
+  CHECK(a.reported() == (named.empty() ? Names{"b"} : Names()));
+  CHECK(a.core.others_for("c", since) == named);
+}
+
 TEST_CASE("a member that has lost keys before their report names their former owner") {
   Owner a("abc");
   a.now += 2 * a.cluster.patience;  // after its own join it would name all members
