@@ -363,6 +363,11 @@ void Actors::abandon(keys::Key& key) {
   table_.release_if_unused(key);
 }
 
+bool Actors::is_awaited(std::string_view key, std::uint64_t due) const {
+  const Record* const record = find(key);
+  return record != nullptr && record->is_awaited && record->uses_key() && record->deactivation_at_app == due;
+}
+
 void Actors::Record::hand_over(Instant due, keys::Lane lane) {
   if (!uses_key()) return;
   has_left = outdated = true;

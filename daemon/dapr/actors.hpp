@@ -114,6 +114,8 @@ class Actors {
   void release(keys::Key&, Instant now);
   // Refuses the saves of an idle instance, so that its next host need not wait for the app.
   void abandon(keys::Key&);
+  // Whether the actor has moved, and a call waits for its request with this Due::number, which is a deactivation.
+  [[nodiscard]] bool is_awaited(std::string_view key, std::uint64_t due) const;
 
   using Counts = std::map<std::string, std::size_t, std::less<>>;
   [[nodiscard]] const Counts& count() const { return counts_; }  // active actors by "dapr/TYPE/" prefix

@@ -27,8 +27,8 @@ enum class Lane : std::uint8_t {
   stored,  // the messages of a key, with its alarm; they are in the store, so they outlive this node
   memory,  // the timers of stays and of adapters, except the following
   moved,   // those that end the use of a key that has left; they come by the thousand
-  // Those of `moved` that a request waits for. The waiting requests are their only limit, because they may be calls
-  // of the handlers that fill the other windows.
+  // Those of `moved` that a request waits for. Their window is wide, because those requests may be calls of the
+  // handlers that fill the other windows.
   awaited,
 };
 inline constexpr std::array lanes{Lane::stored, Lane::memory, Lane::moved, Lane::awaited};
@@ -131,6 +131,7 @@ class SendWindow {
   [[nodiscard]] Instant opens_at() const;
   [[nodiscard]] Slot begin(Instant now);  // requires opens_at() <= now
   void end(Slot, Instant now);
+  void resize(std::size_t slots) { slots_ = slots; }  // requires that `slow_max` is 0
 
   [[nodiscard]] std::size_t in_flight() const { return in_flight_; }
   [[nodiscard]] std::size_t slow() const { return in_flight_ - recent_.size(); }

@@ -6,8 +6,8 @@
 namespace ringside::dapr {
 namespace {
 
-// Long enough for a usual call to end. But the calls in all slots may wait for this actor, which then moves without
-// its deactivation.
+// Long enough for a usual call to end. If none does, the handlers in all slots and in the reserve may be waiting for
+// this actor, which then moves without its deactivation.
 constexpr Millis deactivation_slot_wait = std::chrono::seconds(10);
 
 std::string path_of_key(std::string_view key) {

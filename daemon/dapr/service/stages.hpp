@@ -139,8 +139,11 @@ class InstanceStage final : public Stage {
     return Next::stop;
   }
 
-  // Apps written for Dapr expect reused connections, because daprd keeps its connections open.
-  void on_send(UpstreamHead& head) override { head.wants_kept_connection = true; }
+  void on_send(UpstreamHead& head) override {
+    // Apps written for Dapr expect reused connections, because daprd keeps its connections open.
+    head.wants_kept_connection = true;
+    if (timer_ != 0) deadlock_check_.after(context_.config.forward.timeout / 4);
+  }
 
   Next on_action(const forward::Action& action) override {
     // After a timeout the app's handler may still run, so the actor's instance must no longer save state.
@@ -164,8 +167,19 @@ class InstanceStage final : public Stage {
   }
 
  private:
+  // A deactivation may be calling the actor whose call waits for it. SDKs give its calls no chain, so only the time
+  // shows that deadlock. It has to end well before the waiting call times out (decisions/0104).
+  void check_deadlock() {
+    if (!service_.use(request_.key,
+                      [this](Actors& actors) { return actors.is_awaited(request_.key, timer_); }))
+      return deadlock_check_.after(limits::deadlock_check_longest);
+    service_.use(request_.key, [this](Actors& actors) { actors.lose(request_.key, Clock::now()); });
+    answer({api::Code::timeout, "a call waits for the deactivation of a moved actor"});
+  }
+
   void leave(std::optional<int> status) {
     if (!std::exchange(has_entered_, false)) return;
+    deadlock_check_.cancel();
     service_.use(request_.key,
                  [&](Actors& actors) { actors.leave(request_.key, timer_, status, Clock::now()); });
   }
@@ -174,6 +188,7 @@ class InstanceStage final : public Stage {
   TurnStage& turn_stage_;
   std::uint64_t timer_ = 0;  // as OwnRequest::timer
   bool has_entered_ = false;
+  net::Timer deadlock_check_{context_.timers, [this] { check_deadlock(); }};
 };
 
 }  // namespace ringside::dapr

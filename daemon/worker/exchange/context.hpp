@@ -242,6 +242,7 @@ struct Context : Parts, Credentials, StrangersLog, Scratch, Waiting {
   std::string_view self_address;        // this node's address in the ring, as of `view`
   std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
   int lasting_in_flight = 0;  // long requests that count as in flight, for lack of room among the streams
+  int moves_at_app = 0;       // requests with OwnRequest::ends_move that have a slot
   int awaited_pages = 0;      // requests that wait for a page of a stream
   std::size_t key_body_bytes = 0;  // memory of the request bodies that were read for their key
   // The searches that hold such memory and whose body is incomplete, the oldest first.

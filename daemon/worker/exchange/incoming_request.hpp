@@ -26,6 +26,7 @@ struct OwnRequest {
   std::uint64_t timer = 0;          // the adapter's id of the timer; 0: none
   std::optional<Millis> timeout{};  // none: forward.timeout
   Millis slot_wait{};               // replaces a shorter forward.queue_wait
+  bool ends_move = false;           // the key has moved, and its release waits for this request
   bool pinned = false;              // served on this node, regardless of the key's owner
   bool of_state = false;            // a read of /v1/state or /v1/stream, at whichever member serves the key
   bool awaits_news = false;         // as Metadata::awaits_news

@@ -33,6 +33,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
   void on_source(RequestSource source) override {
     own_wait_ = source.own != nullptr ? source.own->slot_wait : Millis();
+    ends_move_ = source.own != nullptr && source.own->ends_move;
   }
 
   // Any client can ask for an event stream, so only a route's long polls need no slot.
@@ -102,8 +103,14 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     return Next::go;
   }
 
-  // A client that sets a short timeout leaves in another way.
   Next on_timeout(const forward::Facts& facts) override {
+    // The end of a move keeps its place in the queue for as long as the app answers others.
+    if (ends_move_ && forwarding_.is<forward::AwaitingSlot>() && facts.now < forwarding_.deadline() &&
+        context_.app_queue->progress() != progress_) {
+      const forward::Action next = forwarding_.slot_free(facts);
+      return std::holds_alternative<forward::Proceed>(next) ? wait() : act(next);
+    }
+    // A client that sets a short timeout leaves in another way.
     if (!exchange_.has_client() || !request_.is_limited() || !is_at_work() ||
         facts.now < forwarding_.deadline() ||
         exchange_.started() + context_.config.forward.timeout <= facts.now + limits::wait_margin)
@@ -161,6 +168,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   // Event streams reconnect all at once after a deploy, and an EventSource never comes back after a 503.
   Next wait() {
     const auto& config = context_.config.forward;
+    progress_ = context_.app_queue->progress();
     forwarding_.slots_taken(Clock::now() +
                             (wants_events() ? config.timeout : std::max(config.queue_wait, own_wait_)));
     exchange_.set_timer();
@@ -175,10 +183,11 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   TimingStage& timing_;
-  net::Timer retry_;              // resumes an upload that has ended while it waited for the share
-  net::Timer grace_;              // pending while a request for an event stream has a slot and no response
-  Millis own_wait_{};             // as OwnRequest::slot_wait
-  bool outlives_client_ = false;  // only to keep its slot; nobody needs the response
+  net::Timer retry_;   // resumes an upload that has ended while it waited for the share
+  net::Timer grace_;   // pending while a request for an event stream has a slot and no response
+  Millis own_wait_{};  // as OwnRequest::slot_wait
+  std::optional<std::uint64_t> progress_;  // AppQueue::progress() when the wait began
+  bool outlives_client_ = false;           // only to keep its slot; nobody needs the response
 };
 
 }  // namespace ringside::worker

@@ -65,10 +65,23 @@ std::size_t deliveries_at_once(const config::Config& config) {
   return most == 0 ? limits::alarms_at_once : std::min(most, limits::alarms_at_once);
 }
 
-// The keys that stay keep half of the app's slots.
+// Whether the app has nothing to serve but the ends of moves. The calls of a running turn would need slots.
+bool serves_only_moves(const Context& context) {
+  const api::View& view = *context.view;
+  return api::awaits_app(view.drain) && !view.ring->find_address(view.address) &&
+         context.all_metrics.sum(&obs::WorkerMetrics::at_app) == context.moves_at_app &&
+         !(view.routes && routes::have_keys_that_stay(*view.routes));
+}
+
+// Other requests keep half of the app's slots.
 std::size_t moves_at_once(const config::Config& config) {
   const auto most = static_cast<std::size_t>(config.app.max_concurrency);
   return most == 0 ? limits::alarms_at_once : std::clamp<std::size_t>(most / 2, 1, limits::alarms_at_once);
+}
+
+// The other half is for their saves. A request beyond forward.in_flight would be refused.
+std::size_t awaited_moves_at_once(const config::Config& config) {
+  return static_cast<std::size_t>(std::max(1, config.forward.in_flight / 2));
 }
 
 }  // namespace
@@ -77,6 +90,7 @@ std::size_t moves_at_once(const config::Config& config) {
 
 void Delivery::send(OwnRequest request, std::function<void(const OwnResult&)> then, std::string_view field) {
   request.key = due.key;
+  request.ends_move = lane_ == Lane::moved || lane_ == Lane::awaited;
   const std::string id = due.message ? to_string(due.message->id) : "";
   if (due.message) {
     request.message = id;
@@ -148,7 +162,8 @@ Scheduler::Scheduler(Context& context)
       destinations_(deliveries_at_once(context.config) / 4),
       windows_{{keys::SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
                 keys::SendWindow(limits::alarms_at_once, 0),
-                keys::SendWindow(moves_at_once(context.config), 0), keys::SendWindow(SIZE_MAX, 0)}},
+                keys::SendWindow(moves_at_once(context.config), 0),
+                keys::SendWindow(awaited_moves_at_once(context.config), 0)}},
       next_poll_(context.timers, [this] { poll(); }),
       next_due_(context.timers, [this] { run(); }) {
   service_.on_sooner([this] { boost::asio::post(context_.io, [this] { run_soon(); }); });
@@ -254,6 +269,9 @@ void Scheduler::run() {
   if (on_idle_ && idle()) on_idle_();
   if (on_idle_) return;
   const Now now = service_.now();
+  if (const auto& config = context_.config; config.app.max_concurrency > 0)
+    windows_.of(Lane::moved)
+        .resize(serves_only_moves(context_) ? deliveries_at_once(config) : moves_at_once(config));
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
     const keys::SendWindow& window = windows_.of(lane);

@@ -1,5 +1,6 @@
 #include "daemon/worker/upstream/app_queue.hpp"
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <cassert>
 
@@ -29,7 +30,12 @@ AppQueue::Verdict AppQueue::enter(Request& request, std::optional<std::uint32_t>
     return Verdict::go;
   }
   slots_->missed(Clock::now());
-  if (std::ssize(queue_) >= context_.config.app.queue) return Verdict::queue_full;
+  if (request.ends_move_) {  // the scheduler limits these
+    ++moves_queued_;
+    context_.batch.flush(*this);
+  } else if (std::ssize(queue_) >= context_.config.app.queue) {
+    return Verdict::queue_full;
+  }
   queue_.push_back(request);
   count_waiting();
   if (slots_->wait(worker_)) slot_came_back();
@@ -94,12 +100,27 @@ void AppQueue::leave(Request& request) {
   }
   if (!std::exchange(request.has_slot_, false)) return;
   context_.metrics.at_app.add(-1);
-  if (slots_->give_back(worker_)) slot_came_back();
+  context_.moves_at_app -= request.ends_move_;
+  if (in_reserve_ == &request) {
+    in_reserve_ = nullptr;
+    context_.batch.flush(*this);
+  } else if (slots_->give_back(worker_)) {
+    slot_came_back();
+  }
 }
 
 void AppQueue::give_slot(Request& request) {
   request.has_slot_ = true;
   context_.metrics.at_app.add(1);
+  context_.moves_at_app += request.ends_move_;
+}
+
+void AppQueue::give_reserve() {
+  Request& request = *std::ranges::find_if(queue_, &Request::ends_move_);
+  unlink(request);
+  in_reserve_ = &request;
+  give_slot(request);
+  request.on_slot();
 }
 
 void AppQueue::count_waiting() {
@@ -109,6 +130,7 @@ void AppQueue::count_waiting() {
 
 void AppQueue::unlink(Request& request) {
   queue_.erase(queue_.iterator_to(request));
+  moves_queued_ -= request.ends_move_;
   count_waiting();
 }
 
@@ -128,6 +150,7 @@ void AppQueue::flush() {
       give_slot(request);
       request.on_slot();
     }
+    while (moves_queued_ > 0 && in_reserve_ == nullptr) give_reserve();
     if (queue_.empty()) break;
     if (!slots_->wait(worker_)) return;
     ++spare_;

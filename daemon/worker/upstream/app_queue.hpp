@@ -7,6 +7,9 @@
 // uploads, whose body is incomplete, and requests for event streams. Unread responses have no slot, but may block
 // a thread of the app. They may use what those requests leave of the share.
 //
+// The request that ends the move of a key may take one *reserve* slot beyond the limit, because the handlers in all
+// other slots may be waiting for that key. Only one worker sends such requests.
+//
 // The queue is an intrusive list and the per-key counters are a fixed array, indexed by key hash, so that a
 // request needs no lock or allocation here. Two keys may therefore share a counter. With the default limits,
 // that matters only if both keys get many requests.
@@ -142,6 +145,8 @@ class AppQueue final : public net::Flushable {
    protected:
     virtual ~Request() = default;
 
+    bool ends_move_ = false;  // as OwnRequest::ends_move; set it before enter()
+
    private:
     friend class AppQueue;
     std::uint16_t key_ = 0;  // 1 + the index of the request's counter in AppQueue::keys_; 0: not counted
@@ -191,6 +196,7 @@ class AppQueue final : public net::Flushable {
   static constexpr std::size_t keys = 8192;  // number of per-key counters; a power of two
 
   void give_slot(Request&);
+  void give_reserve();
   void unlink(Request&);
   void slot_came_back();
   void give_share();
@@ -200,6 +206,8 @@ class AppQueue final : public net::Flushable {
   std::shared_ptr<AppSlots> slots_;
   std::size_t worker_;
   int spare_ = 0;  // slots that this worker holds and has not used yet
+  const Request* in_reserve_ = nullptr;
+  int moves_queued_ = 0;
   boost::intrusive::list<Request> queue_;
   // By Request::for_events_. In queue_ these would block the others.
   std::array<boost::intrusive::list<Request>, 2> share_queues_;

@@ -28,6 +28,36 @@ TEST_CASE("after the app has refused a connection, requests wait until it is bac
   CHECK(rig.at(1).body == "one");
 }
 
+TEST_CASE("the end of a move takes the reserve, or waits for a slot until the app stops answering") {
+  Rig rig([](Config& config) {
+    with_one_slot(config);
+    config.forward.queue_wait = 1ms;
+  });
+  const auto end_move = [&rig](std::string_view path) -> Caller& {
+    return rig.send_own({.key = path,
+                         .method = "DELETE",
+                         .target = path,
+                         .slot_wait = 1s,
+                         .ends_move = true,
+                         .pinned = true});
+  };
+  rig.send({.path = "/call"});
+  end_move("/1");
+  end_move("/2");
+  const Instant began = Clock::now();
+  const Caller& last = end_move("/3");
+  CHECK(rig.sent() == "app/call app/1");
+  rig.at(1).respond();
+  rig.run_until([&] { return last.status != 0; });
+  CHECK(Clock::now() - began >= 2s);
+  CHECK(last["Ringside-Error"] == "overloaded");
+  CHECK(rig.sent() == "app/call app/1 app/2");
+  rig.at(0).respond();
+  rig.at(2).respond();
+  CHECK(rig.held() == "");
+  CHECK(rig.context.moves_at_app == 0);
+}
+
 TEST_CASE("a slot at the app passes to the next request at the end of the response") {
   Rig rig(with_one_slot);
   rig.send({.path = "/1"});

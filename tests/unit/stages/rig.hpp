@@ -207,6 +207,14 @@ class Rig : worker::Dispatcher, worker::Control {
     return caller;
   }
 
+  Caller& send_own(const worker::OwnRequest& request) {
+    Caller& caller = callers_.emplace_back(context);
+    caller.exchange->start_from_node(request);
+    caller.exchange->body_end({});
+    poll();
+    return caller;
+  }
+
   // The attempt of this number, counted from 0. It must be in flight.
   Try& at(std::size_t number) {
     poll();
