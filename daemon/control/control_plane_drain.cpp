@@ -116,7 +116,9 @@ Drain::Seen ControlPlane::drain_seen() const {
   seen.announced = alone || spread;
   for (const auto& worker : all_metrics.workers) {
     seen.at_app += worker->app_open.value();
-    if (has_turns(config)) seen.turns += worker->app_open.value() - worker->app_streams.value();
+    // A handler may use the API until its response ends. Only tunnels are ended by the departure.
+    const std::int64_t tunnels = std::min(worker->app_streams.value(), worker->upgrades_open.value());
+    if (has_turns(config)) seen.turns += worker->app_open.value() - tunnels;
   }
   seen.sessions = all_metrics.sessions_and_keys(Clock::now());
   seen.has_keys_to_release = holders_.has_keys_to_release();

@@ -38,7 +38,7 @@ class Drain {
     bool announced = false;     // the other members know that this node leaves, or there are none
     std::int64_t at_app = 0;    // requests in flight at the app
     std::int64_t sessions = 0;  // active sessions; their next requests come to this node
-    std::int64_t turns = 0;     // requests at the app, other than streams; always 0 if keys have no turns
+    std::int64_t turns = 0;     // requests at the app, other than tunnels; always 0 if keys have no turns
     bool has_keys_to_release = false;  // their new owners wait for them
     bool app_ended = false;            // the app is not up
     bool last = false;                 // no other member owns keys

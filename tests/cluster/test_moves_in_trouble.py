@@ -47,9 +47,9 @@ class AllMembersLeave(MoveTest):
         self.assert_answer(first, other, 1)
         self.assert_answer(called, stand_in, 2)
 
-    def test_a_long_turn_keeps_the_api_after_new_requests_are_refused(self):
+    def check_handler_keeps_the_api(self, headers):
         _, last = hosts = self.start_two()
-        first = self.begin(last, "first", {"X-Look": "1"})
+        first = self.begin(last, "first", {"X-Look": "1"} | headers)
         for host in hosts:
             host.daemon.kill(signal.SIGTERM)
         self.wait(lambda: self.post(last, "new", key="another").result()["Ringside-Error"] == "no_owner", "new requests are refused")
@@ -58,6 +58,12 @@ class AllMembersLeave(MoveTest):
         self.gates["first"].set()
         self.assert_answer(first, last, 0)
         self.assertEqual([host.daemon.wait(WAIT_SECONDS) for host in hosts], [0, 0])
+
+    def test_a_long_turn_keeps_the_api_after_new_requests_are_refused(self):
+        self.check_handler_keeps_the_api({})
+
+    def test_so_does_a_handler_that_streams_its_response(self):
+        self.check_handler_keeps_the_api({"X-Stream": "1"})
 
 
 class OutvotedMember(MoveTest):
@@ -101,6 +107,8 @@ class UnhealthyApp(MoveTest):
 
     def answer(self, host, headers, body):
         if "Ringside-Key" not in headers:
+            if host == self.unhealthy and "health" in self.gates:
+                self.gates["health"].wait()
             return {}, b"", 503 if host == self.unhealthy else 200
         return super().answer(host, headers, body)
 
@@ -128,6 +136,10 @@ class UnhealthyApp(MoveTest):
         self.gates[""].set()
         self.assert_answer(read, a, 1)
         self.assert_answer(second, b, 2)
+
+    def test_the_turn_of_a_read_is_awaited_at_a_silent_app(self):
+        self.close_gate("health")
+        self.test_the_turn_of_a_read_is_awaited()
 
     def test_the_turn_of_a_holder_is_awaited(self):
         owner, holder = self.start(stay=True)

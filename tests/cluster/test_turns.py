@@ -102,14 +102,23 @@ class EmptyRing(TwoHosts):
         self.assertEqual([status_of(client) for client in clients], [200] * 5)
         last.kill()
 
-    def test_a_request_that_waits_for_an_owner_is_served_when_its_member_leaves(self):
+    def status_of_waiting_request_after_leave(self, is_last):
         hosts = self.start(lambda *_: ({}, b""))
         self.drain(hosts)
         wait_until(lambda: hosts[0].get("/v1/drain").json()["state"] == "drained", WAIT_SECONDS, "it has drained", [hosts[0].daemon])
         client = self.send_raw(hosts[0], "k")
         wait_until(lambda: metric(hosts[0], "ringside_owner_waiting") == 1, WAIT_SECONDS, "the request waits", [hosts[0].daemon])
+        if is_last:
+            hosts[1].get("/v1/leave", method="POST")
+            self.assertEqual(hosts[1].daemon.wait(WAIT_SECONDS), 0)
         hosts[0].get("/v1/leave", method="POST")
-        self.assertEqual(status_of(client), 200)
+        return status_of(client)
+
+    def test_a_request_that_waits_for_an_owner_is_served_when_the_last_member_leaves(self):
+        self.assertEqual(self.status_of_waiting_request_after_leave(is_last=True), 200)
+
+    def test_it_is_refused_if_another_member_may_stand_in(self):
+        self.assertEqual(self.status_of_waiting_request_after_leave(is_last=False), 503)
 
     def test_a_handler_can_call_its_key_while_the_only_member_drains(self):
         def answer(method, headers, _):

@@ -393,9 +393,9 @@ void HttpExchange::cut(Cut what) {
   // Cut::hanging spares the oldest request at the app. A single-threaded app may still be working on that
   // request, and the next owner would have to start it again.
   if (!attempt_.active() || context_.dispatcher->is_oldest_at_app(*this)) return;
-  // An app that only calls itself unhealthy, or has closed its port, still runs its turns.
-  const bool may_leave =
-      request_.is_read() && (context_.view->app.is_silent || !request_.has_turns(context_));
+  // Even a silent app may still run its turns. A long poll has none, but gets the news of an app that answers.
+  const bool waits_in_vain = request_.metadata.awaits_news && context_.view->app.is_silent;
+  const bool may_leave = request_.is_read() && (waits_in_vain || !request_.has_turns(context_));
   if (const auto outcome = forwarding_.leaves_hung_app(facts(), may_leave, attempt_.sent()))
     failed(*outcome, "the app does not answer any more");
 }

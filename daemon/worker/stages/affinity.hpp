@@ -89,7 +89,6 @@ class AffinityStage final : public Stage {
         .is_awaited_by_drain =
             metadata.of_state ||
             ((!metadata.callers.empty() || (request_.from_member && context_.view->has_turns)) && app_is_up),
-        .has_only_waited = forwarding_.routing().has_waited() && !was_sent_ && !request_.from_member,
         .started = exchange_.started(),
         .offered = metadata.stays ? std::string_view() : offers_.to,
         .holder = metadata.holder == context_.view->name ? std::string_view() : metadata.holder};

@@ -38,7 +38,7 @@ bool stands_in(const api::View& view, const PlaceWish& wish) {
   const bool awaits_app = api::awaits_app(view.drain);
   if (awaits_app && wish.is_awaited_by_drain) return true;
   // This node has reported to the others, so one of them may stand in now.
-  if (!awaits_app && !wish.has_only_waited && wish.is_exclusive && view.has_turns &&
+  if (!awaits_app && wish.is_exclusive && view.has_turns &&
       std::ranges::any_of(view.members, api::may_use_keys))
     return false;
   return view.drain.leaving && view.app.state == AppState::up && wish.started < view.drain.closes_at;

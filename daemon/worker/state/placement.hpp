@@ -17,10 +17,9 @@ struct PlaceWish {
   bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
   // The request may come from a handler, which a drain awaits, or from a member for which this node stands in.
   bool is_awaited_by_drain = false;
-  bool has_only_waited = false;  // it has entered here, and has waited for an owner since
-  Instant started{};             // when the request came to this node
-  std::string_view offered{};    // as in keys::Knowledge
-  std::string_view holder{};     // the name of the key's holder, if only the request knows it
+  Instant started{};           // when the request came to this node
+  std::string_view offered{};  // as in keys::Knowledge
+  std::string_view holder{};   // the name of the key's holder, if only the request knows it
 };
 
 // Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).
