@@ -410,6 +410,9 @@ inline constexpr auto member_young_time = 12s;  // those renewals, and the time 
 // When a doubt has had no news for doubt_news_time, the reads of the members' rows pause for each row.
 inline constexpr auto doubt_news_time = 10s;
 inline constexpr auto doubt_row_pause = 200ms;
+// Until then they pause more briefly, and only for the rows beyond news_free_rows.
+inline constexpr auto news_row_pause = 20ms;
+inline constexpr std::int64_t news_free_rows = 30;
 inline constexpr auto outvoted_pause = 7s;  // at most; two such pauses show that the other side has died
 inline constexpr auto store_lost_time =
     6s;  // a member that has no store for so long asks whether others have

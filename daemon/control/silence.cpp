@@ -86,15 +86,14 @@ void Silence::on_notice(const swim::Notice& notice) {
 // The workers get a new view a moment later, so the turns of that moment count too.
 bool Silence::has_earlier_turns() const {
   keys::KeyService& service = plane_.workers_.key_service();
-  const Now time = service.now();
-  const Duration age = time.steady - (unsettled_at_ + limits::member_news_time);
-  bool found = age < Duration::zero();
+  const Instant now = Clock::now(), known_at = unsettled_at_ + limits::member_news_time;
+  bool found = now < known_at;
   const auto is_earlier = [&](const keys::TurnQueue::Running& run) {
-    return (run.takes_turn || !run.reads_only) && time.wall - run.began >= age;
+    return (run.takes_turn || !run.reads_only) && run.began.steady <= known_at;
   };
   service.scan(keys::Table::List::in_use, [&](keys::Table&, const keys::Key& key) {
     const bool is_stuck =
-        key.has_unstored() && service.store.cannot_write(time.steady, service.store.server_of(key.hash));
+        key.has_unstored() && service.store.cannot_write(now, service.store.server_of(key.hash));
     found = found || is_stuck || (key.traffic && std::ranges::any_of(key.traffic->queue.running, is_earlier));
   });
   return found;

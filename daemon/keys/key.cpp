@@ -112,7 +112,7 @@ void Key::run(TurnQueue::Waiting& access, Now now, Seen& seen) {
   seen.joins_turn =
       shares(access) && std::ranges::any_of(traffic->queue.running, &TurnQueue::Running::shares);
   traffic->queue.running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
-                                    access.reads_only, access.repeat, now.wall, access.may_share,
+                                    access.reads_only, access.repeat, now, access.may_share,
                                     shares(access) || access.has_sharing_caller, seen.response != nullptr,
                                     access.is_message});
 }
@@ -227,7 +227,7 @@ void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
     if (row.value == nullptr) row.alarm = {};
   }
   // The lifetime applies to the value that the request saw, even if the value expired during the turn.
-  if (change.lifetime && row.value_at(run.began) != nullptr)
+  if (change.lifetime && row.value_at(run.began.wall) != nullptr)
     row.expires = *change.lifetime == Millis::zero() ? WallTime{} : now.wall + *change.lifetime;
   if (row.value == nullptr) row.expires = now.wall;
   if (change.delivered == alarm_id(row.alarm)) row.alarm = {};

@@ -40,7 +40,7 @@ struct TurnQueue {
     std::uint64_t ticket, turn;
     bool takes_turn, reads_only;
     RepeatId repeat;
-    WallTime began;
+    Now began;
     bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
     bool replays;            // the request gets a stored response
     bool is_message;

@@ -169,13 +169,17 @@ Instant Witness::next_round() const {
   return began_ + (holds_changes() ? Duration(limits::member_watch) : limits::store_check);
 }
 
-// In a lasting doubt each member reads a fixed number of rows a second, so the store's load grows only linearly.
+// In a doubt each member reads a fixed number of rows a second, so the store's load grows only linearly.
 // That is safe, because the renewals alone keep the caches unused, and only a read ends a doubt.
 bool Witness::pauses_reads(Instant now) const {
   const auto is_due = [this](const auto& each) { return is_removable(each.second); };
-  if ((!doubt_ && renewal_ != Renewal::in_doubt) || now < news_at_ + limits::doubt_news_time) return false;
-  if (holds_changes() || std::ranges::any_of(watched_, is_due)) return false;
+  // These need reads to begin a doubt of this member's own.
+  const bool is_alert = holds_changes() || now < inconclusive_until_ || has_suspects();
+  if (!doubt_ && (is_alert || renewal_ != Renewal::in_doubt)) return false;
+  if (std::ranges::any_of(watched_, is_due)) return false;
   Duration pause = std::ssize(watched_) * limits::doubt_row_pause;
+  if (is_alert || now < news_at_ + limits::doubt_news_time)
+    pause = (std::ssize(watched_) - limits::news_free_rows) * limits::news_row_pause;
   if (!larger_side().empty()) pause = std::min<Duration>(pause, limits::outvoted_pause);
   return now < read_at_ + pause;
 }
@@ -184,9 +188,10 @@ bool Witness::wants_rows(Instant now) const {
   const auto is_open = [this](const auto& each) {
     return each.second.was_lost || status_of(each.second.row) == Hearsay::Status::absent;
   };
-  if (awaits_lease_ || !lost_.empty() || now < inconclusive_until_ || has_suspects()) return true;
-  return (renewal_ != Renewal::calm || doubt_ || std::ranges::any_of(watched_, is_open)) &&
-         !pauses_reads(now);
+  if (awaits_lease_ || !lost_.empty()) return true;
+  if (pauses_reads(now)) return false;
+  return now < inconclusive_until_ || has_suspects() || renewal_ != Renewal::calm || doubt_ ||
+         std::ranges::any_of(watched_, is_open);
 }
 
 Witness::Round Witness::begin_round(Instant now) {

@@ -1,11 +1,14 @@
 """Members whose clocks are wrong. Lifetimes, alarms and stored responses follow the clock of the database."""
+import contextlib
 import json
+import sqlite3
 import time
 
 import pytest
 
 from faketime import needs_faketime, preload_faketime
 from keyed import WAIT_SECONDS, state
+from move_case import MoveTest
 from store_case import ServerTest, keys_of, logged
 from support import metric, route
 from test_alarms import Recorder
@@ -13,6 +16,36 @@ from test_alarms import Recorder
 pytestmark = pytest.mark.keyed
 OFFSETS = {"ahead": 600, "behind": -600}  # seconds
 LIFETIME = 300  # seconds: less than the offsets, and more than the test takes
+
+
+@needs_faketime
+class StepOfTheClock(MoveTest):
+    """The clock of a store in a file is that of its host."""
+    has_store = False  # the test names its own
+
+    def app_options(self, address):
+        environment = {**preload_faketime(self.folder), "FAKETIME_TIMESTAMP_FILE": str(self.folder / "offset"), "FAKETIME_NO_CACHE": "1"}
+        return {"app_address": address, "environment": environment}, ["--state-store", f"file:{self.folder}/state.db"]
+
+    def set_offset(self, seconds):
+        (self.folder / "next").write_text(f"{seconds:+}", encoding="ascii")
+        (self.folder / "next").replace(self.folder / "offset")
+
+    def lease(self, column):
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db")) as store:
+            return store.execute(f"SELECT {column} FROM ringside_members WHERE name = 'a'").fetchone()[0]
+
+    def test_a_turn_from_before_a_move_still_keeps_a_doubt_from_ending(self):
+        self.set_offset(0)
+        a, b = self.start()
+        self.begin(a, "first")
+        self.set_offset(-600)
+        self.drain(b)
+        beat = self.lease("beat")
+        self.wait(lambda: self.lease("beat") > beat + 4, "a has renewed its lease for some seconds")
+        self.assertFalse(self.lease("settled"))
+        self.gates["first"].set()
+        self.wait(lambda: self.lease("settled"), "a has no earlier turn")
 
 
 @needs_faketime

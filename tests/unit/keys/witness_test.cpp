@@ -273,6 +273,26 @@ TEST_CASE("in a lasting split a member reads five rows a second, and still notic
   CHECK(world.trusts('z'));
 }
 
+TEST_CASE("in a new doubt a member of a large cluster reads fewer than a hundred rows a second") {
+  World world("ab");
+  for (int i = 0; i < 300; ++i) {
+    const std::string name = std::to_string(i);
+    world.rows.push_back({{"shop", name, name, keys::Stance::Role::idle}, name});
+  }
+  const auto pass_renewing = [&world](int seconds) {
+    for (; seconds > 0; --seconds) {
+      for (keys::Presence& row : world.rows) row.beat += row.role == keys::Stance::Role::idle;
+      world.pass_as_rivals(1s, 'a', 'b');
+    }
+  };
+  world.split("a", "b");
+  pass_renewing(2);
+  world.reads = 0;
+  pass_renewing(8);
+  CHECK(world.reads * 300 < 2 * 8 * 100);
+  CHECK((world.serving() == "a" && world.confirms('a')));
+}
+
 TEST_CASE("members without keys have no vote, and their silence delays no change") {
   World world("abc");
   for (const char name : {'a', 'b'}) world.at(name).hearsay.self.role = keys::Stance::Role::idle;
