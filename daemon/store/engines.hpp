@@ -81,7 +81,7 @@ inline const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stre
 // Bytes of chunks in one transaction; more would delay the writes of other keys.
 inline constexpr std::int64_t deleted_at_once = 8 << 20;
 
-// Rows of ringside_state, or with `ids` of ringside_answers. The texts are as they are stored.
+// Rows of ringside_state, or with the answer_id() of each, of ringside_answers. The texts are as they are stored.
 struct RowNames {
   std::vector<std::string> keys{}, ids{};
 
@@ -144,6 +144,8 @@ class SqlStore : public Store {
 
   // Returns the SQL for an expression on the column `value` of ringside_state.
   [[nodiscard]] virtual std::string of_value(const std::string& expression) const { return expression; }
+  // Returns a FROM clause for the responses in the order of `entry.key`. A null `answer` stands for none.
+  [[nodiscard]] virtual std::string answers_in_order() const { return "ringside_answers AS entry"; }
   // What a SELECT needs to leave out the rows that another session has locked.
   [[nodiscard]] virtual std::string skip_locked() const { return {}; }
   virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch
@@ -156,6 +158,8 @@ class SqlStore : public Store {
   virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
 
   friend class Sweep;
+  // The column that identifies a row of ringside_answers, together with `key`.
+  [[nodiscard]] virtual std::string answer_id() const { return "id"; }
   // $2 is `from`, and $3 is `before`. Locked rows are left out.
   virtual Answer<void> select_page(const Shard&, const ShardSql&, WallTime from, WallTime before,
                                    const OnRow&) = 0;

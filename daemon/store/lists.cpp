@@ -31,7 +31,10 @@ struct KeyRange {
   KeyRange(std::string_view prefix, std::string_view after) : from(key_text(prefix)), until(from + "\x7f") {
     if (!after.empty()) from = std::max(from, key_text(after) + " ");  // no encoded key has a lower character
   }
-  static constexpr const char* sql = " WHERE key >= $1 AND key < $2 ORDER BY key LIMIT $3";
+  static std::string sql(const std::string& key) {
+    return " WHERE " + key + " >= $1 AND " + key + " < $2 ORDER BY " + key + " LIMIT $3";
+  }
+
   std::string from, until;
 };
 
@@ -53,7 +56,7 @@ Answer<Page<Listed>> SqlStore::list(std::string_view prefix, std::string_view af
       "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
       ", value_version, version, type, expires, alarm, changed, next_message, streams_until "
       "FROM ringside_state" +
-      KeyRange::sql;
+      KeyRange::sql("key");
   const KeyRange range(prefix, after);
   const auto read = [&](int rows, const OnRow& on_row) {
     return select(sql, {range.from, range.until, rows}, on_row);
@@ -66,14 +69,14 @@ Answer<Page<Listed>> SqlStore::list(std::string_view prefix, std::string_view af
 }
 
 Answer<Page<std::string>> SqlStore::list_answered(std::string_view prefix, std::string_view after, int most) {
-  static const std::string sql =
-      std::string("SELECT key, CAST(length(answer) AS bigint) FROM ringside_answers") + KeyRange::sql;
+  const std::string sql = "SELECT entry.key, CAST(length(answer) AS bigint) FROM " + answers_in_order() +
+                          KeyRange::sql("entry.key");
   const KeyRange range(prefix, after);
   std::vector<std::pair<std::string, bool>> found;  // each key, and whether it has a response with content
   int count = 0;
   auto done = select(sql, {range.from, range.until, limits::state_list_rows}, [&](const ResultRow& row) {
     if (count++ == 0 || found.back().first != row.text(0)) found.emplace_back(row.text(0), false);
-    if (row.number(1) != std::ssize(keys::erased_response)) found.back().second = true;
+    if (!row.is_null(1) && row.number(1) != std::ssize(keys::erased_response)) found.back().second = true;
   });
   if (!done) return std::move(done).error();
   // The last key may have further rows. The next page begins with it, unless it has filled this one.

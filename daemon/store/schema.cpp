@@ -16,6 +16,29 @@ Part index(const std::string& name, const std::string& on) {
   return {name, "CREATE INDEX IF NOT EXISTS " + name + " ON " + on};
 }
 
+// sqlite_layout.hpp describes these tables.
+std::vector<Part> parts_of_file() {
+  const auto trigger = [](const std::string& name, const std::string& event) {
+    return Part{name, "CREATE TRIGGER " + name + " AFTER " + event + R"( ON ringside_answers BEGIN
+        INSERT INTO ringside_answer_keys VALUES (new.key, substr(new.id, 30), new.expires) ON CONFLICT DO NOTHING; END)"};
+  };
+  std::vector<Part> parts;
+  parts.push_back(
+      table("ringside_values", "key text PRIMARY KEY, version bigint NOT NULL, value BLOB NOT NULL"));
+  // Like an index, the entries are built again if any of their parts was dropped.
+  for (const Part& each :
+       {table("ringside_answer_keys", "key text, tag text, expires bigint, PRIMARY KEY (key, tag, expires)",
+              " WITHOUT ROWID"),
+        trigger("ringside_answer_added", "INSERT"),
+        trigger("ringside_answer_renewed", "UPDATE OF expires")}) {
+    parts.push_back(each);
+    parts.push_back({each.name,
+                     "INSERT OR IGNORE INTO ringside_answer_keys SELECT key, substr(id, 30), expires FROM "
+                     "ringside_answers"});
+  }
+  return parts;
+}
+
 std::vector<Part> all_parts(Dialect dialect) {
   const bool is_file = dialect == Dialect::sqlite;
   // Keys sort bytewise. CockroachDB does so by default, and rejects COLLATE "C".
@@ -41,7 +64,8 @@ std::vector<Part> all_parts(Dialect dialect) {
       table("ringside_answers", "id " + bytewise + " NOT NULL, key " + bytewise + " NOT NULL, answer " +
                                     bytes + " NOT NULL, expires bigint NOT NULL, slice bigint NOT NULL" +
                                     (is_file ? "" : ", PRIMARY KEY (key, id, expires)")),
-      index("ringside_answers_expires", "ringside_answers (expires)"),
+      index("ringside_answers_expires",
+            is_file ? "ringside_answers (expires, substr(id, 30))" : "ringside_answers (expires)"),
       table("ringside_messages",
             of_key + "number bigint NOT NULL, id " + bytewise + " NOT NULL, name text, receiver " + bytewise +
                 " NOT NULL, request " + bytes +
@@ -66,10 +90,7 @@ std::vector<Part> all_parts(Dialect dialect) {
       index("ringside_members_doubts", "ringside_members (doubts) WHERE doubts > 0"),
   };
   if (is_file) {
-    // A commit writes whole pages, so short entries pay. A key seldom has two ids that end alike.
-    parts.push_back(index("ringside_answers_key", "ringside_answers (key, substr(id, 30))"));
-    parts.push_back(
-        table("ringside_values", "key text PRIMARY KEY, version bigint NOT NULL, value BLOB NOT NULL"));
+    for (Part& each : parts_of_file()) parts.push_back(std::move(each));
   } else {
     // Few members share a file, so there each may read the rows of all.
     parts.push_back(

@@ -15,7 +15,6 @@
 //     streams_until bigint  keys::Streams::expires; 0: the key has none
 //     value_version bigint  the `version` that has last set or deleted the value; 0: none has
 //     calls    bytes   the records of recent calls (keys/calls.cpp); null: none
-//   ringside_values    only in a file: the large values, with their `value_version` (sqlite_values.hpp)
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
 //   ringside_messages  one keys::Message for each row; `request` is described at PartRows::add_message()
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
@@ -24,6 +23,8 @@
 //   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
 //   ringside_members   one keys::Presence for each running member. It is not copied
 //   ringside_store     one row: the store's random id, its format, the app that owns it, and its generation
+//
+// A file has two more (sqlite_layout.hpp).
 #pragma once
 
 #include <set>

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <optional>
@@ -18,10 +19,9 @@
 #include "daemon/base/text.hpp"
 #include "daemon/store/file_system.hpp"
 #include "daemon/store/lock_file.hpp"
-#include "daemon/store/sqlite_connection.hpp"
-#include "daemon/store/sqlite_values.hpp"
+#include "daemon/store/sqlite_layout.hpp"
+#include "daemon/store/sqlite_writer.hpp"
 #include "daemon/store/sweep.hpp"
-#include "daemon/store/writes.hpp"
 
 namespace ringside::store {
 namespace {
@@ -34,13 +34,13 @@ constexpr std::size_t file_sweep_rows = 200;  // of one transaction, for which a
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
 
-// Finds a response by the index ringside_answers_key. Without the plus SQLite 3.40 reads all responses of the key
-// (findings/sqlite-equality-hides-an-expression-index.sh).
-const std::string of_answer = "key = $key AND substr(id, 30) = substr($id, 30) AND +id = $id";
+// Entries of ringside_answer_keys that are examined for each removed response. About one of them is unused.
+constexpr std::int64_t entries_per_answer = 4;
+constexpr std::int64_t entries_per_sweep = 10'000;  // in addition, so that the last unused ones go too
 
-class File final : public SqlStore, SqliteConnection {
+class File final : public SqlStore, SqliteWriter {
  public:
-  File(std::string path, Options options) : SqliteConnection(std::move(path)), options_(std::move(options)) {}
+  File(std::string path, Options options) : SqliteWriter(std::move(path)), options_(std::move(options)) {}
 
   Answer<void> open() {
     if (is_only_read()) return open_as_it_is();
@@ -144,9 +144,10 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {
+    static const std::string sql =
+        "SELECT id, entry.expires, length(answer) FROM " + answers_of_key + " LIMIT ?2";
     keys::ResponseList list(std::in_place);
-    auto done = select("SELECT id, expires, length(answer) FROM ringside_answers WHERE key = ?1 LIMIT ?2",
-                       {key_text(key), static_cast<std::int64_t>(most + 1)},
+    auto done = select(sql, {key_text(key), static_cast<std::int64_t>(most + 1)},
                        [&](const ResultRow& row) { add_response_id(list, row, 0, most); });
     if (!done) return std::move(done).error();
     return list;
@@ -200,8 +201,12 @@ class File final : public SqlStore, SqliteConnection {
     const Instant began = Clock::now();
     if (auto done = checkpoint(); !done) return std::move(done).error();
     const auto locked = std::chrono::ceil<Millis>(Clock::now() - began);
-    if (sweep_.is_due(now)) sweep_.begin(now, {Shard()});
+    if (sweep_.is_due(now)) {
+      sweep_.begin(now, {Shard()});
+      entries_due_ += entries_per_sweep;
+    }
     if (auto swept = sweep_.step(now); !swept) return std::move(swept).error();
+    if (auto swept = sweep_entries(); !swept) return std::move(swept).error();
     // A sweep fills the log, and all writers wait for its checkpoints.
     if (sweep_.has_more()) return std::clamp(2 * locked, sweep_pause, Millis(1000));
     return often ? options_.fsync : Millis(1000);
@@ -213,6 +218,8 @@ class File final : public SqlStore, SqliteConnection {
   [[nodiscard]] std::string of_value(const std::string& expression) const override {
     return of_value_in_file(expression);
   }
+  [[nodiscard]] std::string answers_in_order() const override { return answers_by_key; }
+  [[nodiscard]] std::string answer_id() const override { return "rowid"; }
 
   Answer<void> select(const std::string& sql, std::initializer_list<Parameter> parameters,
                       const OnRow& on_row) override {
@@ -221,12 +228,14 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<void> modify(std::span<const SqlCall> calls) override {
+    return in_transaction([&] { return execute_all(calls); });
+  }
+  Answer<void> in_transaction(const std::function<bool()>& statements) {
     std::this_thread::sleep_for(Millis(1));  // flock() has no queue, so a sweep would overtake the writers
     const auto hold = lock_->take(lock_timeout);
     if (!hold) return locked_out();
     if (!begin_writing()) return failure();
-    for (const SqlCall& each : calls)
-      if (!execute(cached(each.sql), each.parameters)) return roll_back(failure_with_rows());
+    if (!statements()) return roll_back(failure_with_rows());
     return commit() ? Answer<void>() : roll_back(failure());
   }
   Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter> parameters,
@@ -245,7 +254,9 @@ class File final : public SqlStore, SqliteConnection {
   }
 
   Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
-    const Statement& query = cached("SELECT id, answer, expires FROM ringside_answers WHERE " + of_answer);
+    // The plus is for SQLite 3.40 (findings/sqlite-equality-hides-an-expression-index.sh).
+    const Statement& query = cached("SELECT id, answer, entry.expires FROM " + answers_of_key +
+                                    " AND tag = substr(?2, 30) AND +id = ?2");
     for (const auto& each : wanted)
       if (!execute(query, {key_text(each.key), to_string(each.id)}, on_row)) return failure();
     return {};
@@ -362,85 +373,17 @@ class File final : public SqlStore, SqliteConnection {
     return results;
   }
 
-  // Each indexed column that a statement sets costs time, even if it stays the same. So the first attempt sets only
-  // those that are likely to change, and requires the others. OR FAIL spares SQLite a journal for the statement.
-  static std::string update_sql(bool sets_next_message) {
-    return std::string("UPDATE OR FAIL ringside_state SET ") +
-           (sets_next_message ? "next_message = ?11," : "") +
-           R"( version = ?3, value = ?5, type = ?6, changed = ?8, alarm_trace = ?10, streams_until = ?12,
-               value_version = ?13, calls = ?14
-             WHERE key = ?1 AND version = ?4 AND expires = ?7 AND alarm = ?9 AND typeof(value) = typeof(?5))" +
-           (sets_next_message ? "" : " AND next_message = ?11");
-  }
-
-  // Returns false on error. Changed rows are counted, because SQLite creates a temporary table for each RETURNING.
-  bool write_row(const keys::Write& write, const std::string& key, WallTime now, Written& result) {
-    static const std::array updates{update_sql(false), update_sql(true)};
-    static const std::string insert =
-        insert_one({"ringside_state", state_column_names, R"( ON CONFLICT (key) DO UPDATE
-        SET version = ?3, value = ?5, type = ?6, expires = ?7, changed = ?8, alarm = ?9, alarm_trace = ?10,
-            next_message = ?11, streams_until = ?12, value_version = ?13, calls = ?14
-        WHERE version = ?4)"});
-    const bool is_new = write.was == keys::Version{};
-    const bool is_large = write.row.value && write.row.value->bytes().size() > limits::large_value_bytes;
-    StateCells cells = state_cells(write, key, now);
-    if (is_large) cells[value_column] = value_apart;
-
-    if (!is_new && !execute(cached(updates[write.had != write.row.outbox]), cells)) return false;
-    if (is_new || sqlite()->sqlite3_changes(db()) == 0) {
-      sqlite()->sqlite3_set_last_insert_rowid(db(), 0);  // an update leaves it at 0
-      if (!execute(cached(insert), cells)) return false;
-      if (sqlite()->sqlite3_changes(db()) == 0) return true;
-      result.was_missing = !is_new && sqlite()->sqlite3_last_insert_rowid(db()) != 0;
-      if (!is_large && !execute(cached("DELETE FROM ringside_values WHERE key = ?1"), {key})) return false;
-    }
-    result.stored = true;
-    return !is_large || write_large_value(write, key);
-  }
-
-  bool write_large_value(const keys::Write& write, const std::string& key) {
-    const std::int64_t version = write.row.value_version.number;
-    bool is_there = false;
-    if (keeps_value(write) &&
-        !execute(cached("SELECT 1 FROM ringside_values WHERE key = ?1 AND version = ?2"), {key, version},
-                 [&](const ResultRow&) { is_there = true; }))
-      return false;
-    return is_there || execute(cached(R"(INSERT INTO ringside_values VALUES (?1, ?2, ?3)
-                                         ON CONFLICT (key) DO UPDATE SET version = ?2, value = ?3)"),
-                               {key, version, Bytes{write.row.value->bytes()}});
-  }
-
-  static std::string insert_one(const InsertSql& insert) {
-    std::string sql = "INSERT OR FAIL " + insert.head + "VALUES (?";
-    for (std::size_t column = 1; column < insert.width; ++column) sql += ", ?";
-    return sql + ")" + insert.tail;
-  }
-
-  bool write_parts(const PartRows& parts) {
-    for (const SqlCall& each : parts.stream_removals)
-      if (!execute(cached(each.sql), each.parameters)) return false;
-    for (const keys::RepeatId id : parts.removed_messages)
-      if (!execute(cached("DELETE FROM ringside_messages WHERE id = ?1"), {to_string(id)})) return false;
-    for (const NewRows* rows : parts.inserts()) {
-      if (rows->cells.empty()) continue;
-      const Statement& insert = cached(insert_one(rows->sql));
-      for (std::size_t row = 0; row < rows->size(); ++row)
-        if (!execute(insert, rows->row(row))) return false;
-    }
-    return true;
-  }
-
   // Also deletes the messages, with any that the key's row does not know of.
   Answer<void> erase_answers(const std::string& encoded) {
     if (!execute(cached("DELETE FROM ringside_messages WHERE key = ?1"), {encoded}))
       return failure_with_rows();
     const std::array<Parameter, 2> parameters{encoded, Bytes{keys::erased_response}};
-    if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE key = ?1 AND answer <> ?2"),
+    const std::string unerased = "SELECT response.rowid FROM " + answers_of_key + " AND answer <> ?2";
+    if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE rowid IN (" + unerased + ")"),
                  parameters))
       return failure_with_rows();
     bool has_more = false;  // whether a response is still unerased: a trigger can skip rows without an error
-    if (!execute(cached("SELECT 1 FROM ringside_answers WHERE key = ?1 AND answer <> ?2 LIMIT 1"), parameters,
-                 [&](const ResultRow&) { has_more = true; }))
+    if (!execute(cached(unerased + " LIMIT 1"), parameters, [&](const ResultRow&) { has_more = true; }))
       return failure_with_rows();
     if (!has_more) return {};
     return Failure{std::string(not_erased) + "; " + std::string(rejection_remedy), false,
@@ -454,18 +397,36 @@ class File final : public SqlStore, SqliteConnection {
 
   Answer<void> modify_each(const Shard&, const ShardSql& sql, WallTime before,
                            const RowNames& rows) override {
-    static const std::string delete_value = delete_unused_values + " AND key = ?1";
-    const std::string text = sql.head + " WHERE " + sql.rest + (rows.ids.empty() ? "key = $key" : of_answer);
-    std::vector<SqlCall> calls;
-    for (std::size_t i = 0; i < rows.keys.size(); ++i) {
-      if (rows.ids.empty()) {
-        calls.push_back({text, {millis(before), rows.keys[i]}});
-        calls.push_back({delete_value, {rows.keys[i]}});
-      } else {
-        calls.push_back({text, {millis(before), rows.keys[i], rows.ids[i]}});
-      }
-    }
-    return modify(calls);
+    const std::string text = sql.head + " WHERE " + sql.rest;
+    if (rows.ids.empty())
+      return in_transaction([&] {
+        const Statement &change = cached(text + "key = ?2"),
+                        &remove = cached(delete_unused_values + " AND key = ?1");
+        return std::ranges::all_of(rows.keys, [&](const std::string& key) {
+          return execute(change, {millis(before), key}) && execute(remove, {key});
+        });
+      });
+    entries_due_ += entries_per_answer * std::ssize(rows.ids);
+    return in_transaction([&] {
+      const Statement& change = cached(text + "rowid = ?2");
+      return std::ranges::all_of(
+          rows.ids, [&](const std::string& id) { return execute(change, {millis(before), id}); });
+    });
+  }
+
+  // Goes on through ringside_answer_keys, and removes the entries that are older than all responses.
+  Answer<void> sweep_entries() {
+    if (entries_due_ == 0) return {};
+    const auto [key, tag] = std::exchange(next_entry_, {});
+    const std::string from = " FROM ringside_answer_keys WHERE (key, tag) >= (?1, ?2) ";
+    auto found = select("SELECT key, tag" + from + "ORDER BY key, tag LIMIT 1 OFFSET ?3",
+                        {key, tag, std::exchange(entries_due_, 0)},
+                        [this](const ResultRow& row) { next_entry_ = std::pair(row.text(0), row.text(1)); });
+    if (!found) return found;
+    const std::string sql = "DELETE" + from + R"(AND (key, tag) <= (?3, ?4)
+        AND (expires >= (SELECT min(expires) FROM ringside_answers)) IS NOT TRUE)";
+    const std::string last = next_entry_.first.empty() ? "\x7f" : next_entry_.first;
+    return modify(std::array{SqlCall{sql, {key, tag, last, next_entry_.second}}});
   }
 
   // Requires the lock.
@@ -525,6 +486,8 @@ class File final : public SqlStore, SqliteConnection {
   std::vector<std::pair<std::string, ino_t>> files_;  // path and inode of the database and its log at open()
   Identity identity_;
   Sweep sweep_{*this, file_sweep_rows};
+  std::int64_t entries_due_ = 0;                    // how many sweep_entries() examines next
+  std::pair<std::string, std::string> next_entry_;  // its key and tag
   Instant checked_until_{};
   std::int64_t schema_version_ = 0;
   std::int64_t log_used_ = 0;  // pages of the log at the last checkpoint

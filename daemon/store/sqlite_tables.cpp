@@ -7,7 +7,7 @@
 #include <cstring>
 
 #include "daemon/store/sqlite_connection.hpp"
-#include "daemon/store/sqlite_values.hpp"
+#include "daemon/store/sqlite_layout.hpp"
 #include "daemon/store/tables.hpp"
 
 namespace ringside::store {
@@ -68,7 +68,9 @@ class FileTables final : public Tables, SqliteConnection {
   // Without WAL mode the result is one file, which can be moved and read anywhere. A member turns the mode on again.
   Answer<void> commit() override {
     if (use_ == Use::read) return check_snapshot();
-    if (auto done = run_all(delete_unused_values.c_str()); !done) return done;
+    if (use_ == Use::replace)
+      if (auto done = run_all((delete_unused_values + "; " + delete_unused_entries).c_str()); !done)
+        return done;
     if (auto done = run_all("COMMIT"); !done || use_ == Use::change) return done;
     if (SqliteConnection::run("PRAGMA journal_mode=DELETE")) return {};
     return Failure{"the copy is whole, but only together with " + path_ + "-wal: " + failure().text};

@@ -6,7 +6,8 @@ namespace ringside::store {
 namespace {
 
 constexpr Millis sweep_step_time{50};
-constexpr std::size_t swept_streams = 100;  // in one page; each has statements of its own
+constexpr std::size_t swept_streams = 100;   // in one page; each has statements of its own
+constexpr std::size_t swept_answers = 2000;  // in one page; they lie next to each other
 
 // Another transaction may have renewed a row since its page was read. The sum keeps the planner from the index on
 // `expires`, in which it would read all expired rows.
@@ -55,7 +56,9 @@ Answer<void> Sweep::step(WallTime now) {
 // `select` begins with `expires` and a text that identifies the row. The next page begins at the last row's time,
 // which further rows may share. If a page comes a second time, the database keeps its rows, and that time is skipped.
 Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime before, const OnRow& on_row) {
-  const std::size_t rows = cursor.table == Table::streams ? swept_streams : page_rows_;
+  const std::size_t rows = cursor.table == Table::streams   ? swept_streams
+                           : cursor.table == Table::answers ? swept_answers
+                                                            : page_rows_;
   const std::string page =
       "expires >= $2 AND expires < $3 AND expires > 0 ORDER BY expires LIMIT " + std::to_string(rows);
   std::size_t count = 0;
@@ -101,12 +104,14 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
 Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
   RowNames expired, kept, removed;
   std::vector<keys::RepeatId> receipts;
-  auto done = read(cursor, "SELECT expires, id, key, CAST(length(answer) AS bigint) FROM ringside_answers",
+  auto done = read(cursor,
+                   "SELECT expires, id, key, CAST(length(answer) AS bigint), " + store_.answer_id() +
+                       " FROM ringside_answers",
                    now, [&](const ResultRow& row) {
                      const bool is_empty = row.number(3) == std::ssize(keys::erased_response);
                      const auto id = is_empty ? keys::parse_repeat_id(row.text(1)) : std::nullopt;
                      if (id) receipts.push_back(*id);
-                     (id ? expired : removed).add(row.text(2), row.text(1));
+                     (id ? expired : removed).add(row.text(2), row.text(4));
                    });
   if (!done) return done;
   const auto stored = receipts.empty() ? std::set<keys::RepeatId>() : store_.stored_messages(receipts);

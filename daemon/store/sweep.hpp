@@ -13,7 +13,7 @@ inline constexpr Millis sweep_pause{25};  // between two steps
 
 class Sweep {
  public:
-  // `page_rows` limits the time for which a statement holds its locks.
+  // `page_rows` limits the time for which a statement on ringside_state holds its locks.
   Sweep(SqlStore& store, std::size_t page_rows) : store_(store), page_rows_(page_rows) {}
 
   // Whether sweep_every has passed since begin(). The earlier sweep may be unfinished.

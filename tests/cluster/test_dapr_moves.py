@@ -34,9 +34,10 @@ class Deactivations(Sidecar):
         self.app.requests.clear()
         return names
 
-    def gate(self, part):
+    def gate(self, part, app=None):
         """Requests with this text in their verb and path each wait for one release() of the result."""
-        gate, before = threading.Semaphore(0), self.app.answer
+        app = app or self.app
+        gate, before = threading.Semaphore(0), app.answer
         self.addCleanup(gate.release, 100)
 
         def answer(request):
@@ -44,7 +45,7 @@ class Deactivations(Sidecar):
                 gate.acquire()
             return before(request)
 
-        self.app.answer = answer
+        app.answer = answer
         return gate
 
     def begin_long_call(self, actor):
@@ -63,10 +64,23 @@ class Deactivations(Sidecar):
         self.drain()
         self.wait(lambda: self.app.got("DELETE"), "the deactivation runs")
         self.assertEqual(self.ask("POST", f"{child}/state", [upsert("k", 1)]).status, 204)
+        self.gate("long", self.next_app)
+        self.clients.submit(self.ask, "PUT", "parent/method/long")
         self.call(child)
         self.assertTrue(self.next_app.got(f"/{child}/"))
         self.assertGreaterEqual(self.ask("POST", f"{child}/state", [upsert("k", 2)]).status, 400)
         self.assertEqual(self.ask("GET", f"{child}/state/k").body, b"1")
+
+    def test_one_that_is_only_slow_keeps_its_actor(self):
+        self.start_two(timeout=12)
+        child, = self.activate(1)
+        gate = self.gate("DELETE")
+        self.drain()
+        call = self.clients.submit(self.call, child)
+        self.assertRaises(TimeoutError, call.result, 6)
+        self.assertEqual(self.ask("POST", f"{child}/state", [upsert("k", 1)]).status, 204)
+        gate.release()
+        call.result(WAIT_SECONDS)
 
     def test_they_pass_an_app_whose_slots_are_taken_one_at_a_time(self):
         self.start_two("--app-max-concurrency", "1", "--app-queue", "1")

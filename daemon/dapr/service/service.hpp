@@ -2,7 +2,10 @@
 // Actors object, which that shard's lock guards.
 #pragma once
 
+#include <algorithm>
 #include <deque>
+#include <list>
+#include <mutex>
 
 #include "daemon/dapr/actors.hpp"
 #include "daemon/dapr/document.hpp"
@@ -13,6 +16,35 @@
 namespace ringside::dapr {
 
 using namespace worker;  // the code in this folder runs in the workers and uses their types
+
+// The calls of this node's app that have been waiting for long. Thread-safe.
+class SlowCalls {
+ public:
+  struct Call {
+    Instant began;
+    std::string key;
+  };
+  using Handle = std::list<Call>::iterator;
+
+  [[nodiscard]] Handle add(Call call) {
+    const std::lock_guard lock(mutex_);
+    return calls_.insert(calls_.begin(), std::move(call));
+  }
+  void remove(Handle call) {
+    const std::lock_guard lock(mutex_);
+    calls_.erase(call);
+  }
+  // Whether any of them may come from a handler of this actor that was called at this time.
+  [[nodiscard]] bool may_be_from(std::string_view key, Instant called) const {
+    const std::lock_guard lock(mutex_);
+    return std::ranges::any_of(calls_,
+                               [&](const Call& each) { return each.began >= called && each.key != key; });
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::list<Call> calls_;  // limited by forward.in_flight
+};
 
 class Service {
  public:
@@ -35,6 +67,8 @@ class Service {
   void use_all(const std::function<void(Actors&)>& use) {
     keys_.in_shards(keys::all_shards, [&](keys::Table&, std::size_t shard) { use(shards_[shard]); });
   }
+
+  SlowCalls slow_calls;
 
  private:
   void scan(const std::function<void(Actors&, keys::Key&)>& visit);

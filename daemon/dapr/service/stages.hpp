@@ -24,6 +24,12 @@ class DestinationStage final : public Stage {
 
   void on_source(RequestSource source) override {
     if (request_.for_other_app) other_app_ = source.route->other_app;
+    if (source.own == nullptr && !request_.from_member) slow_.after(context_.config.forward.timeout / 4);
+  }
+
+  void on_end() override {
+    slow_.cancel();
+    if (slow_call_) sidecar_.service.slow_calls.remove(*std::exchange(slow_call_, std::nullopt));
   }
 
   // Refuses the request if no member hosts the actor's type any more. The ring owner must not get it: its app
@@ -62,6 +68,10 @@ class DestinationStage final : public Stage {
     return http::find(request_.http().fields, http::Name::actor_chain).has_value();
   }
 
+  void note_slow() {
+    slow_call_ = sidecar_.service.slow_calls.add({exchange_.started(), std::string(request_.key)});
+  }
+
   Next send_to_other_app() {
     exchange_.compose(UpstreamHead::Towards::app);
     if (!sidecar_.other_apps.start(exchange_, other_app_))
@@ -95,6 +105,8 @@ class DestinationStage final : public Stage {
   TurnStage& turn_stage_;
   ActorStorage call_;
   std::string other_app_;  // the id of the app, if the request is for_other_app
+  net::Timer slow_{context_.timers, [this] { note_slow(); }};
+  std::optional<SlowCalls::Handle> slow_call_;
 };
 
 // Runs in the actor's turn. Reports each call to Actors, and holds it back if the app caches outdated state.
@@ -167,10 +179,11 @@ class InstanceStage final : public Stage {
   }
 
  private:
-  // A deactivation may be calling the actor whose call waits for it. SDKs give its calls no chain, so only the time
-  // shows that deadlock. It has to end well before the waiting call times out (decisions/0104).
+  // A deactivation may be calling the actor whose call waits for it. SDKs give its calls no chain, so only a slow call
+  // of the app shows that deadlock. It has to end well before the waiting call times out (decisions/0104).
   void check_deadlock() {
-    if (!service_.use(request_.key,
+    if (!service_.slow_calls.may_be_from(request_.key, exchange_.started()) ||
+        !service_.use(request_.key,
                       [this](Actors& actors) { return actors.is_awaited(request_.key, timer_); }))
       return deadlock_check_.after(limits::deadlock_check_longest);
     service_.use(request_.key, [this](Actors& actors) { actors.lose(request_.key, Clock::now()); });

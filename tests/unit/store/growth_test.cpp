@@ -163,12 +163,31 @@ TEST_CASE("a response is listed however many receipts its key has, and is found 
   const test::SqliteSteps steps;
   Owner owner(GENERATE(from_range(test::engines())));
   owner.place.run("INSERT INTO ringside_answers" + numbers(backlog) +
-                  "SELECT '' || i, 'k', 'erased', 2, 0 FROM s");
+                  "SELECT '00000000000000000000000000' || i, 'k', 'erased', " +
+                  std::to_string(store::millis(now + 1h)) + ", 0 FROM s");
   const auto answer = test::store_answer(~0ULL, "content");
   owner.write({.key = {}, .row = {}, .was = {}, .answers = {answer}});
   CHECK(owner.store->list_answered("", "", 10)->items == std::vector<std::string>{"k"});
   const std::array wanted{keys::WantedResponse{answer->id, "k"}};
   CHECK(steps.of([&] { CHECK(owner.store->answers(wanted, now)->front()); }) < 1000);
+}
+
+TEST_CASE("the sweep of a file leaves no entry of a removed response") {
+  Owner owner("file");
+  owner.place.run("INSERT INTO ringside_answers" + numbers(backlog) +
+                  "SELECT hex(randomblob(16)), 'k' || (i * 7919 % 10000), 'content', i, 0 FROM s");
+  owner.write({.key = {}, .row = {}, .was = {}, .answers = {test::store_answer(1, "kept")}});
+  for (WallTime time = now; time < now + 1h; time += 1min)
+    REQUIRE(owner.store->maintain(time, keys::all_slices).has_value());
+  CHECK(owner.place.select("SELECT key FROM ringside_answer_keys") == "k ");
+}
+
+TEST_CASE("a file finds its responses again after their entries were dropped") {
+  Owner owner("file");
+  owner.write({.key = {}, .row = {}, .was = {}, .answers = {test::store_answer(1, "kept")}});
+  owner.place.run("DROP TABLE ringside_answer_keys");
+  REQUIRE(owner.store->connect().has_value());
+  CHECK(owner.store->answers(std::array{keys::WantedResponse{{1, 1}, "k"}}, now)->front());
 }
 
 TEST_CASE("PostgreSQL searches no slice while nothing is due") {
