@@ -205,8 +205,8 @@ class File final : public SqlStore, SqliteWriter {
       sweep_.begin(now, {Shard()});
       entries_due_ += entries_per_sweep;
     }
-    if (auto swept = sweep_.step(now); !swept) return std::move(swept).error();
-    if (auto swept = sweep_entries(); !swept) return std::move(swept).error();
+    for (const auto& swept : {sweep_.step(now), sweep_entries()})
+      if (!swept) return swept.error();
     // A sweep fills the log, and all writers wait for its checkpoints.
     if (sweep_.has_more()) return std::clamp(2 * locked, sweep_pause, Millis(1000));
     return often ? options_.fsync : Millis(1000);
@@ -406,6 +406,8 @@ class File final : public SqlStore, SqliteWriter {
           return execute(change, {millis(before), key}) && execute(remove, {key});
         });
       });
+    // A member that restarts often would never get far from the first entry.
+    if (!std::exchange(has_swept_answers_, true)) next_entry_ = {rows.keys.front(), ""};
     entries_due_ += entries_per_answer * std::ssize(rows.ids);
     return in_transaction([&] {
       const Statement& change = cached(text + "rowid = ?2");
@@ -488,6 +490,7 @@ class File final : public SqlStore, SqliteWriter {
   Sweep sweep_{*this, file_sweep_rows};
   std::int64_t entries_due_ = 0;                    // how many sweep_entries() examines next
   std::pair<std::string, std::string> next_entry_;  // its key and tag
+  bool has_swept_answers_ = false;
   Instant checked_until_{};
   std::int64_t schema_version_ = 0;
   std::int64_t log_used_ = 0;  // pages of the log at the last checkpoint

@@ -206,7 +206,7 @@ MESSAGE_MUTATIONS = [
     ("a name replaces nothing", "outbox.cpp", "return each->name == name;", "return each->name == name && false;"),
     ("a cancel misses the next repetition", "outbox.cpp", "each->is_repetition_of(gone)", "each->id == gone"),
     ("a message is late only after its receipt has expired", "outbox.cpp", "limits::receipt_time / 2", "limits::receipt_time * 2"),
-    ("a late message is not looked up", "table.cpp", "slice_of(lookup.key->hash), lookup.is_message}", "slice_of(lookup.key->hash), false}"),
+    ("a late message is not looked up", "table.cpp", "lookup.key->name, lookup.is_message}", "lookup.key->name, false}"),
     ("a key forgets the receipts that it has stored", "key.cpp",
      "responses->add({kept.id, kept.expires, kept.response.size()}, now.wall);", "static_cast<void>(kept);"),
     ("a write is compared with messages that are not stored", "key.cpp",
