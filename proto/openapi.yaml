@@ -255,7 +255,7 @@ paths:
         - {name: prefix, in: query, schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the key behind which the page begins}
-        - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, without erased ones, in the order of the database; each page searches `limit` keys for the prefix, so it may be empty and still have `next`"}
+        - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, without erased ones; a key with 10,000 or more erased answers and receipts is listed too"}
       responses:
         "200":
           description: In ascending order of their encoded text; `next` is the address of the next page, if there may be one
@@ -1912,7 +1912,7 @@ components:
               type: {type: string, description: the media type of the value}
               expires: {type: string, format: date-time, description: when the value is deleted unless it changes}
               alarm: {type: string, format: date-time, description: when the app gets a request for the key}
-        next: {type: string, example: "/v1/state?prefix=user%3A&limit=1000&after=user%3A42"}
+        next: {type: string, description: a page with this may be short or empty, example: "/v1/state?prefix=user%3A&limit=1000&after=user%3A42"}
     StateAlarms:
       type: object
       additionalProperties: false
@@ -1988,7 +1988,7 @@ components:
               offset: {type: string, description: of its end}
               state: {type: string, enum: [open, closed]}
               expires: {type: string, format: date-time}
-        next: {type: string, example: "/v1/streams?limit=1000&after=room%3A7&after_name=chat"}
+        next: {type: string, description: a page with this may be short or empty, example: "/v1/streams?limit=1000&after=room%3A7&after_name=chat"}
     Stats:
       type: object
       additionalProperties: false

@@ -67,7 +67,7 @@ FAULTS = {
     "a late call of an aborted turn is stored": [
         ("keys/transaction.cpp", "return aborted_.contains(ticket) ?", "return !PLANTED && aborted_.contains(ticket) ?")],
     "a message overtakes an earlier one that waits for its next attempt": [
-        ("keys/outbox.cpp", "(!message->keeps_order || receivers", "(PLANTED || !message->keeps_order || receivers")],
+        ("keys/outbox.cpp", "(!message->keeps_order || is_first", "(PLANTED || !message->keeps_order || is_first")],
     "a producer's last append is stored again when it is repeated": [
         ("keys/stream.cpp", "  return sent.seq <= known.seq ?", "  if (PLANTED && sent.seq == known.seq) return applies;\n  return sent.seq <= known.seq ?")],
     "a turn that sends a message loses its appends": [
