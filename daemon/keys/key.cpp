@@ -435,9 +435,10 @@ void Key::want_write(KeyContext& context) {
 }
 
 std::size_t Key::write_bytes() const {
-  // The store leaves out a large value that it has.
+  // The store leaves out a large value that it has. A part still counts, because a refused write reads it again.
   const std::size_t kept = row.value && row.value_version <= stored ? row.value->bytes().size() : 0;
-  return bytes - (kept > limits::large_value_bytes ? kept : 0) + traffic->repeats.unstored_bytes(name.size());
+  return bytes - (kept > limits::large_value_bytes ? kept - kept / 16 : 0) +
+         traffic->repeats.unstored_bytes(name.size());
 }
 
 Write Key::start_write() {

@@ -81,15 +81,12 @@ inline const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stre
 // Bytes of chunks in one transaction; more would delay the writes of other keys.
 inline constexpr std::int64_t deleted_at_once = 8 << 20;
 
-// Rows of ringside_state, or with the answer_id() of each, of ringside_answers. The texts are as they are stored.
-struct RowNames {
-  std::vector<std::string> keys{}, ids{};
-
-  void add(std::string_view key, std::string_view id) {
-    keys.emplace_back(key);
-    ids.emplace_back(id);
-  }
+// Names a row for a sweep. The texts are as they are stored.
+struct RowName {
+  std::string key;
+  std::string id{}, place{};  // only in ringside_answers; `place` is its SqlStore::row_place()
 };
+using RowNames = std::vector<RowName>;
 
 struct ExpiredStream {
   std::string key, name;  // as they are stored
@@ -158,8 +155,8 @@ class SqlStore : public Store {
   virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
 
   friend class Sweep;
-  // The column that identifies a row of ringside_answers, together with `key`.
-  [[nodiscard]] virtual std::string answer_id() const { return "id"; }
+  // The SQL for a text that finds a row without an index. Another row may get the same one later.
+  [[nodiscard]] virtual std::string row_place() = 0;
   // $2 is `from`, and $3 is `before`. Locked rows are left out.
   virtual Answer<void> select_page(const Shard&, const ShardSql&, WallTime from, WallTime before,
                                    const OnRow&) = 0;

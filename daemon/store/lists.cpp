@@ -1,5 +1,5 @@
-// The lists of keys, alarms, messages and streams, for both engines. No statement filters its rows, because millions
-// may have expired, and a page must not read them all.
+// The lists of keys, alarms, messages and streams, for both engines. No statement leaves out expired rows, because there
+// may be millions, and a page must not read them all.
 #include <algorithm>
 
 #include "daemon/base/limits.hpp"
@@ -74,11 +74,16 @@ Answer<Page<std::string>> SqlStore::list_answered(std::string_view prefix, std::
   const KeyRange range(prefix, after);
   std::vector<std::pair<std::string, bool>> found;  // each key, and whether it has a response with content
   int count = 0;
-  auto done = select(sql, {range.from, range.until, limits::state_list_rows}, [&](const ResultRow& row) {
+  const auto add = [&](const ResultRow& row) {
     if (count++ == 0 || found.back().first != row.text(0)) found.emplace_back(row.text(0), false);
     if (!row.is_null(1) && row.number(1) != std::ssize(keys::erased_response)) found.back().second = true;
-  });
-  if (!done) return std::move(done).error();
+  };
+  for (const int rows : {most, limits::state_list_rows}) {
+    found.clear();
+    count = 0;
+    if (auto done = select(sql, {range.from, range.until, rows}, add); !done) return std::move(done).error();
+    if (count < rows || std::ranges::count(found, true, &std::pair<std::string, bool>::second) == most) break;
+  }
   // The last key may have further rows. The next page begins with it, unless it has filled this one.
   const bool is_cut = count == limits::state_list_rows;
   if (is_cut && found.size() == 1) found.back().second = true;

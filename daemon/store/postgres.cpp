@@ -234,11 +234,24 @@ class Postgres final : public SqlStore {
   }
   Answer<void> modify_each(const Shard& shard, const ShardSql& sql, WallTime before,
                            const RowNames& rows) override {
-    const char* const named =
-        rows.ids.empty() ? "key = ANY($3)" : "(key, id) IN (SELECT unnest($3), unnest($4))";
+    std::vector<std::string> keys, ids, places;
+    for (const RowName& row : rows) {
+      keys.push_back(row.key);
+      ids.push_back(row.id);
+      places.push_back(row.place);
+    }
+    // With outdated statistics, PostgreSQL would read the whole table for the pairs.
+    const char* const named = places.front().empty() ? "key = ANY($3)"
+                              : connection().is_postgres()
+                                  ? "ctid = ANY(CAST($5 AS tid[])) AND id || '' = ANY($4)"
+                                  : "(key, id) IN (SELECT unnest($3), unnest($4))";
     return ask_in(shard, {sql.head, sql.rest + named},
-                  PgParameters::of(shard, millis(before), rows.keys, rows.ids), {});
+                  PgParameters::of(shard, millis(before), keys, ids, places), {});
   }
+  [[nodiscard]] std::string row_place() override {
+    return connection().is_postgres() ? "CAST(ctid AS text)" : "id";
+  }
+
   // The rows of a statement that conflicts with another one are left for the next sweep. The statement is not
   // prepared, because a plan for a small table would still be used when it has grown.
   Answer<void> ask_in(const Shard& shard, const ShardSql& sql, const PgParameters& parameters,

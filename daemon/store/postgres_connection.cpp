@@ -461,7 +461,7 @@ void PgConnection::reject(std::string_view message) {
   if (ask("ROLLBACK")) fail("P0001", message);
 }
 
-bool PgConnection::has_advisory_locks() const {
+bool PgConnection::is_postgres() const {
   const char* const version = libpq()->PQparameterStatus(connection_.get(), "server_version");
   return !is_cockroach() &&
          (version == nullptr || std::string_view(version).find("-YB-") == std::string_view::npos);

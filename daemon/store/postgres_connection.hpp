@@ -149,7 +149,8 @@ class PgConnection {
   [[nodiscard]] bool is_cockroach() const {
     return libpq()->PQparameterStatus(connection_.get(), "crdb_version") != nullptr;
   }
-  [[nodiscard]] bool has_advisory_locks() const;  // false for CockroachDB and YugabyteDB
+  [[nodiscard]] bool is_postgres()
+      const;  // not CockroachDB or YugabyteDB, which lack advisory locks and ctid
 
  private:
   enum class Abandoned : std::uint8_t { nothing, on_error, on_silence };

@@ -248,8 +248,7 @@ Answer<Status> PgSession::status() {
   if (!worker_) sql += " FROM ringside_store";
   const bool only_reads = database_->options.prepares == Options::Prepares::nothing;
   // A pool would pass a session's lock on to others. There a copy sees the member only by this wait.
-  const bool shows_use =
-      !worker_ && !direct_.has_use_lock && connection().has_advisory_locks() && !only_reads;
+  const bool shows_use = !worker_ && !direct_.has_use_lock && connection().is_postgres() && !only_reads;
   const std::string lock = std::string(connection().is_pooled() ? "SELECT pg_advisory_xact_lock_shared("
                                                                 : "SELECT pg_advisory_lock_shared(") +
                            use_lock + ")";
@@ -314,8 +313,7 @@ std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgCon
       to.is_cockroach()
           ? "SELECT NULL"
           : R"(SELECT NULLIF(pg_is_in_recovery(), false), set_config('enable_seqscan', 'off', true),
-                                            set_config('enable_sort', 'off', true), set_config('jit', 'off', true),
-                                            set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true))");
+                                            set_config('enable_sort', 'off', true), set_config('jit', 'off', true))");
   send(to);
   if (is_block) to.send("COMMIT");
   auto results = to.results();

@@ -123,7 +123,7 @@ class PgTables final : public Tables {
   // Takes use_lock, and fails if a member has it or asks for it during `watch`. A member behind a pool only asks, but the
   // pool then has a connection to the database, which may be this one.
   Answer<void> take_from_members(Millis watch) {
-    if (!connection_.has_advisory_locks()) return {};
+    if (!connection_.is_postgres()) return {};
     if (!connection_.ask(std::string("SELECT pg_advisory_xact_lock(") + use_lock + ")"))
       return connection_.met_lock() ? in_use() : connection_.failure();
     const PgRows others = connection_.ask(

@@ -219,7 +219,7 @@ class File final : public SqlStore, SqliteWriter {
     return of_value_in_file(expression);
   }
   [[nodiscard]] std::string answers_in_order() const override { return answers_by_key; }
-  [[nodiscard]] std::string answer_id() const override { return "rowid"; }
+  [[nodiscard]] std::string row_place() override { return "rowid"; }
 
   Answer<void> select(const std::string& sql, std::initializer_list<Parameter> parameters,
                       const OnRow& on_row) override {
@@ -377,15 +377,18 @@ class File final : public SqlStore, SqliteWriter {
   Answer<void> erase_answers(const std::string& encoded) {
     if (!execute(cached("DELETE FROM ringside_messages WHERE key = ?1"), {encoded}))
       return failure_with_rows();
-    const std::array<Parameter, 2> parameters{encoded, Bytes{keys::erased_response}};
-    const std::string unerased = "SELECT response.rowid FROM " + answers_of_key + " AND answer <> ?2";
-    if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE rowid IN (" + unerased + ")"),
-                 parameters))
-      return failure_with_rows();
-    bool has_more = false;  // whether a response is still unerased: a trigger can skip rows without an error
-    if (!execute(cached(unerased + " LIMIT 1"), parameters, [&](const ResultRow&) { has_more = true; }))
-      return failure_with_rows();
-    if (!has_more) return {};
+    const Bytes erased{keys::erased_response};
+    std::vector<std::int64_t> rows;
+    const auto find_unerased = [&] {
+      return execute(cached("SELECT response.rowid FROM " + answers_of_key + " AND answer <> ?2"),
+                     {encoded, erased}, [&rows](const ResultRow& row) { rows.push_back(row.number(0)); });
+    };
+    if (!find_unerased()) return failure_with_rows();
+    for (const std::int64_t row : std::exchange(rows, {}))
+      if (!execute(cached("UPDATE ringside_answers SET answer = ?2 WHERE rowid = ?1"), {row, erased}))
+        return failure_with_rows();
+    if (!find_unerased()) return failure_with_rows();  // a trigger can skip rows without an error
+    if (rows.empty()) return {};
     return Failure{std::string(not_erased) + "; " + std::string(rejection_remedy), false,
                    keys::Obstacle::rejected};
   }
@@ -398,21 +401,21 @@ class File final : public SqlStore, SqliteWriter {
   Answer<void> modify_each(const Shard&, const ShardSql& sql, WallTime before,
                            const RowNames& rows) override {
     const std::string text = sql.head + " WHERE " + sql.rest;
-    if (rows.ids.empty())
+    if (rows.front().place.empty())
       return in_transaction([&] {
         const Statement &change = cached(text + "key = ?2"),
                         &remove = cached(delete_unused_values + " AND key = ?1");
-        return std::ranges::all_of(rows.keys, [&](const std::string& key) {
-          return execute(change, {millis(before), key}) && execute(remove, {key});
+        return std::ranges::all_of(rows, [&](const RowName& row) {
+          return execute(change, {millis(before), row.key}) && execute(remove, {row.key});
         });
       });
     // A member that restarts often would never get far from the first entry.
-    if (!std::exchange(has_swept_answers_, true)) next_entry_ = {rows.keys.front(), ""};
-    entries_due_ += entries_per_answer * std::ssize(rows.ids);
+    if (!std::exchange(has_swept_answers_, true)) next_entry_ = {rows.front().key, ""};
+    entries_due_ += entries_per_answer * std::ssize(rows);
     return in_transaction([&] {
-      const Statement& change = cached(text + "rowid = ?2");
+      const Statement& change = cached(text + "rowid = ?2 AND id = ?3");
       return std::ranges::all_of(
-          rows.ids, [&](const std::string& id) { return execute(change, {millis(before), id}); });
+          rows, [&](const RowName& row) { return execute(change, {millis(before), row.place, row.id}); });
     });
   }
 

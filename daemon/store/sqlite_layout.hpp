@@ -30,17 +30,18 @@ inline const std::string delete_unused_values =
 // An entry has only the end of the id, so that many fit into a page.
 inline const std::string is_of_entry =
     "response.expires = entry.expires AND substr(response.id, 30) = +entry.tag AND response.key = entry.key";
+// After an ANALYZE of a nearly empty file, SQLite would read all responses for each entry.
+inline const std::string response_by_time =
+    "ringside_answers AS response INDEXED BY ringside_answers_expires";
 // For a FROM clause. The columns of `response` are null if it was removed.
 inline const std::string answers_by_key =
-    "ringside_answer_keys AS entry LEFT JOIN ringside_answers AS response ON " + is_of_entry;
-// The same without those entries. CROSS keeps the order of the two tables.
-inline const std::string answers_of_key =
-    "ringside_answer_keys AS entry CROSS JOIN ringside_answers AS response WHERE " + is_of_entry +
-    " AND entry.key = ?1";
+    "ringside_answer_keys AS entry LEFT JOIN " + response_by_time + " ON " + is_of_entry;
+// Those of the key ?1 that were not removed. CROSS keeps the order of the two tables.
+inline const std::string answers_of_key = "ringside_answer_keys AS entry CROSS JOIN " + response_by_time +
+                                          " WHERE " + is_of_entry + " AND entry.key = ?1";
 
 inline const std::string delete_unused_entries =
-    "DELETE FROM ringside_answer_keys AS entry WHERE NOT EXISTS (SELECT 1 FROM ringside_answers AS response "
-    "WHERE " +
-    is_of_entry + ")";
+    "DELETE FROM ringside_answer_keys AS entry WHERE NOT EXISTS (SELECT 1 FROM " + response_by_time +
+    " WHERE " + is_of_entry + ")";
 
 }  // namespace ringside::store

@@ -76,27 +76,27 @@ Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime bef
 
 Answer<void> Sweep::modify(const Cursor& cursor, const SqlStore::ShardSql& sql, WallTime before,
                            const RowNames& rows) {
-  if (rows.keys.empty()) return {};
+  if (rows.empty()) return {};
   return store_.modify_each(cursor.shard, {sql.head, still_expired + sql.rest}, before, rows);
 }
 
 // A row with an alarm, messages or streams loses only its value, and is read again after a day.
 Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
   const WallTime before = now - keys::tombstone_time;
-  std::vector<std::string> kept, removed;
+  RowNames kept, removed;
   auto done = read(cursor, "SELECT expires, key, alarm, next_message, streams_until FROM ringside_state",
                    before, [&](const ResultRow& row) {
                      const bool has_parts = row.number(2) != 0 || row.number(3) != 0 || row.time(4) >= before;
-                     (has_parts ? kept : removed).emplace_back(row.text(1));
+                     (has_parts ? kept : removed).push_back({std::string(row.text(1))});
                    });
   if (!done) return done;
   const std::string without_parts = "alarm = 0 AND next_message = 0 AND streams_until < $2 AND ";
-  done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, {removed});
+  done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
   if (!done && done.error().obstacle == keys::Obstacle::none) return done;
   if (!done) kept.insert(kept.end(), removed.begin(), removed.end());  // as with a foreign key on one of them
   const std::string clear =
       "UPDATE ringside_state SET value = NULL, type = '', " + expires_after(keys::tombstone_time);
-  const auto cleared = modify(cursor, {clear, ""}, before, {kept});
+  const auto cleared = modify(cursor, {clear, ""}, before, kept);
   return cleared ? done : cleared;
 }
 
@@ -104,19 +104,21 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
 Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
   RowNames expired, kept, removed;
   std::vector<keys::RepeatId> receipts;
-  auto done = read(cursor,
-                   "SELECT expires, id, key, CAST(length(answer) AS bigint), " + store_.answer_id() +
-                       " FROM ringside_answers",
-                   now, [&](const ResultRow& row) {
-                     const bool is_empty = row.number(3) == std::ssize(keys::erased_response);
-                     const auto id = is_empty ? keys::parse_repeat_id(row.text(1)) : std::nullopt;
-                     if (id) receipts.push_back(*id);
-                     (id ? expired : removed).add(row.text(2), row.text(4));
-                   });
+  auto done =
+      read(cursor,
+           "SELECT expires, id, key, CAST(length(answer) AS bigint), " + store_.row_place() +
+               " FROM ringside_answers",
+           now, [&](const ResultRow& row) {
+             const bool is_empty = row.number(3) == std::ssize(keys::erased_response);
+             const auto id = is_empty ? keys::parse_repeat_id(row.text(1)) : std::nullopt;
+             if (id) receipts.push_back(*id);
+             (id ? expired : removed)
+                 .push_back({std::string(row.text(2)), std::string(row.text(1)), std::string(row.text(4))});
+           });
   if (!done) return done;
   const auto stored = receipts.empty() ? std::set<keys::RepeatId>() : store_.stored_messages(receipts);
   for (std::size_t i = 0; stored && i < receipts.size(); ++i)
-    (stored->contains(receipts[i]) ? kept : removed).add(expired.keys[i], expired.ids[i]);
+    (stored->contains(receipts[i]) ? kept : removed).push_back(std::move(expired[i]));
   done = modify(cursor, {"DELETE FROM ringside_answers", ""}, now, removed);
   if (done)
     done = modify(cursor, {"UPDATE ringside_answers SET " + expires_after(sweep_every), ""}, now, kept);

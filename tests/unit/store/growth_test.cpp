@@ -159,9 +159,12 @@ TEST_CASE("the pages of a list pass a backlog of expired rows in bounded steps")
   CHECK(pages == "k100002;;k124000;");
 }
 
-TEST_CASE("a response is listed however many receipts its key has, and is found without reading them") {
+TEST_CASE(
+    "a response is listed however many receipts its key has, and a file finds it without reading them") {
   const test::SqliteSteps steps;
   Owner owner(GENERATE(from_range(test::engines())));
+  owner.write({.key = {}, .row = {}, .was = {}, .answers = {keys::receipt_of({1, 1}, now)}});
+  owner.place.run("ANALYZE");  // statistics that soon are outdated
   owner.place.run("INSERT INTO ringside_answers" + numbers(backlog) +
                   "SELECT '00000000000000000000000000' || i, 'k', 'erased', " +
                   std::to_string(store::millis(now + 1h)) + ", 0 FROM s");
@@ -188,6 +191,19 @@ TEST_CASE("a file finds its responses again after their entries were dropped") {
   owner.place.run("DROP TABLE ringside_answer_keys");
   REQUIRE(owner.store->connect().has_value());
   CHECK(owner.store->answers(std::array{keys::WantedResponse{{1, 1}, "k"}}, now)->front());
+}
+
+TEST_CASE("a sweep with outdated statistics ends before the store's timeout") {
+  if (test::is_without_postgres()) return;
+  Owner owner("postgres");
+  const std::string fill = "INSERT INTO ringside_answers" + numbers(50'000) +
+                           "SELECT md5('' || random()), 'k' || i, 'content', i, 0 FROM s";
+  for (const char* const sql : {"ALTER TABLE ringside_answers SET (autovacuum_enabled = false)", fill.c_str(),
+                                "DELETE FROM ringside_answers WHERE expires < 150000",
+                                "VACUUM ANALYZE ringside_answers", fill.c_str()})
+    owner.place.run(sql);
+  for (int step = 0; step < 30; ++step) REQUIRE(owner.store->maintain(now, keys::all_slices).has_value());
+  CHECK(owner.place.of_answers("key").empty());
 }
 
 TEST_CASE("PostgreSQL searches no slice while nothing is due") {
