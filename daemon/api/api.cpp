@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "daemon/api/embedded.hpp"
 #include "daemon/api/json_body.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
@@ -301,6 +302,14 @@ Response handle(const Context& context, const Request& request) {
   if (const Route* route = find_route(request.path)) return serve(context, request, *route);
   return problem(Code::not_found, "the API of ringside has no page " + std::string(request.path) +
                                       ", and without a key the request is for no app");
+}
+
+std::string sent_message_body(std::string_view key, std::string_view id) {
+  KeyText shown = key_text(key);
+  std::string body = R"({"key":)" + dump(Json(std::move(shown.text)));
+  if (shown.percent) body += R"(,"key_encoding":"percent")";
+  body.append(R"(,"id":")").append(id).append("\"}\n");
+  return body;
 }
 
 }  // namespace ringside::api

@@ -106,10 +106,7 @@ Response no_content();  // 204
 
 Response render(const Problem&);
 
-// proto/openapi.yaml as JSON, embedded at build time.
-std::string_view openapi_json() noexcept;
-// The page of GET /ui (page.html), and a Content-Security-Policy that allows its script and style by digest.
-std::string_view ui_html() noexcept;
-std::string_view ui_policy() noexcept;
+// The body of the response to a sent message. `id` must need no escaping.
+std::string sent_message_body(std::string_view key, std::string_view id);
 
 }  // namespace ringside::api

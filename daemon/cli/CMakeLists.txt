@@ -1,4 +1,4 @@
-ringside_library(ringside_cli SMALL LINK ringside_store ringside_base ringside_security ringside_routes ringside_config ringside_net ringside_api ringside_run proto_http1 nlohmann_json::nlohmann_json)
+ringside_library(ringside_cli LINK ringside_store ringside_base ringside_security ringside_routes ringside_config ringside_net ringside_api ringside_run proto_http1 nlohmann_json::nlohmann_json)
 target_compile_definitions(ringside_cli PRIVATE RINGSIDE_VERSION="${PROJECT_VERSION}")
 if(RINGSIDE_DAPR)
   target_link_libraries(ringside_cli PUBLIC ringside_dapr_commands)

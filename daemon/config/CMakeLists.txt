@@ -1,1 +1,1 @@
-ringside_library(ringside_config SMALL LINK ringside_base ringside_routes nlohmann_json::nlohmann_json ${YAML_CPP_LIBRARY} Boost::program_options)
+ringside_library(ringside_config LINK ringside_base ringside_routes nlohmann_json::nlohmann_json ${YAML_CPP_LIBRARY} Boost::program_options)

@@ -1,2 +1,2 @@
-ringside_library(ringside_control SMALL LINK ringside_key_service ringside_net ringside_swim ringside_ring ringside_api ringside_config ringside_security ringside_trace)
+ringside_library(ringside_control LINK ringside_key_service ringside_net ringside_swim ringside_ring ringside_api ringside_config ringside_security ringside_trace)
 target_compile_definitions(ringside_control PRIVATE RINGSIDE_VERSION="${PROJECT_VERSION}")

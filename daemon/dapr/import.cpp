@@ -223,7 +223,7 @@ void Import::add_job(std::string_view key, std::string_view value) {
   if (!schedule) return left_out(schedule.error());
   if (job.due == WallTime{} && job.starts == WallTime{}) return left_out("it has no time for its first call");
   const std::string data = read_data(job.payload);
-  if (!data.empty() && !nlohmann::json::accept(data)) return left_out("its data are no JSON");
+  if (!data.empty() && !nlohmann::ordered_json::accept(data)) return left_out("its data are no JSON");
   const auto policy = read_failure_policy(job.policy);
   if (!policy) return left_out("its failure policy cannot be used: " + policy.error().message);
   const auto found = counters_.find(name);

@@ -60,7 +60,7 @@ int Poller::wait_for_asio(int epoll, epoll_event* events, int room, int timeout_
   return asio_has_events ? ::epoll_wait(epoll, events, room, 0) : 0;
 }
 
-void Poller::arm() {
+[[gnu::flatten]] void Poller::arm() {
   if (watched_ == 0 || !in_asio_.is_open() || std::exchange(armed_, true)) return;
   in_asio_.async_wait(Descriptor::wait_read, [this](boost::system::error_code error) {
     armed_ = false;

@@ -1,1 +1,1 @@
-ringside_library(ringside_run SMALL LINK ringside_base ringside_config nlohmann_json::nlohmann_json)
+ringside_library(ringside_run LINK ringside_base ringside_config nlohmann_json::nlohmann_json)

@@ -1,1 +1,1 @@
-ringside_library(ringside_security SMALL LINK ringside_base OpenSSL::SSL OpenSSL::Crypto)
+ringside_library(ringside_security LINK ringside_base OpenSSL::SSL OpenSSL::Crypto)

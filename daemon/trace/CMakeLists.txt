@@ -1,1 +1,1 @@
-ringside_library(ringside_trace SMALL LINK ringside_base proto_http)
+ringside_library(ringside_trace LINK ringside_base proto_http)

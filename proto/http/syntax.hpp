@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <cstring>
 #include <string_view>
 
 namespace ringside::http {
@@ -68,6 +69,20 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
     if (!is(c, bit)) return false;
   }
   return !text.empty();
+}
+
+// The number of bytes of the class value_byte that `text` begins with.
+[[nodiscard]] inline std::size_t value_length(std::string_view text) noexcept {
+  constexpr std::uint64_t each = 0x0101010101010101;
+  std::size_t at = 0;
+  // Values are most of a head, so eight bytes are passed at once if none is below SP or is DEL.
+  for (std::uint64_t word = 0; at + sizeof word <= text.size(); at += sizeof word) {
+    std::memcpy(&word, text.data() + at, sizeof word);
+    const std::uint64_t borrows = (word - each * 0x20) | ((word ^ each * 0x7f) - each);
+    if ((borrows & ~word & each * 0x80) != 0) break;
+  }
+  while (at < text.size() && is(text[at], value_byte)) ++at;
+  return at;
 }
 
 // Whether the text is host [ ":" port ] (RFC 3986 3.2), with a non-empty host and no user information.

@@ -31,7 +31,7 @@ void HeadScanner::reset() noexcept {
   state_ = State::start;
 }
 
-void HeadScanner::fields(std::string_view bytes, std::vector<http::Field>& out) const {
+[[gnu::flatten]] void HeadScanner::fields(std::string_view bytes, std::vector<http::Field>& out) const {
   out.clear();
   for (const Line& line : lines_) out.push_back({of(line.name, bytes), http::trim(of(line.value, bytes))});
 }
@@ -45,7 +45,7 @@ bool HeadScanner::whole_line(std::string_view bytes) {
   while (c != end && is(*c, http::token_byte)) ++c;
   if (c == first || c == end || *c != ':') return false;
   const char* const name_end = c++;
-  while (c != end && is(*c, http::value_byte)) ++c;
+  c += http::value_length({c, end});
   if (end - c < 2 || c[0] != '\r' || c[1] != '\n') return false;
   const auto offset = [&bytes](const char* at) { return static_cast<std::size_t>(at - bytes.data()); };
   if (offset(c) - at_ > limits_.field_line || offset(c) + 2 > limits_.head || lines_.size() == limits_.fields)

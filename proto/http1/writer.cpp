@@ -13,7 +13,7 @@ constexpr std::string_view chunked_line = "Transfer-Encoding: chunked\r\n";
 void append_number(std::string& out, std::uint64_t number, int base = 10) {
   std::array<char, 20> digits;
   const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), number, base).ptr;
-  out.append(digits.data(), end);
+  out.append(digits.data(), static_cast<std::size_t>(end - digits.data()));
 }
 
 void append_field(std::string& out, std::string_view name, std::string_view value) {

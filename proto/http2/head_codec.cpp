@@ -309,7 +309,7 @@ void PlainHead::assign(const http::Trailers& fields) {
   for (const http::Field& field : fields) add(field.name, field.value, field.known, true);
 }
 
-void PlainHead::encode(HpackEncoder& encoder, std::string& out) const {
+[[gnu::flatten]] void PlainHead::encode(HpackEncoder& encoder, std::string& out) const {
   encoder.begin(out);
   std::string_view rest = text_;
   for (const Field& field : fields_) {

@@ -119,7 +119,7 @@ bool is_name(std::string_view name) noexcept {
 bool is_value(std::string_view value) noexcept {
   const auto is_blank = [](char c) { return c == ' ' || c == '\t'; };
   if (value.empty()) return true;
-  return !is_blank(value.front()) && !is_blank(value.back()) && http::all_of(value, http::value_byte);
+  return !is_blank(value.front()) && !is_blank(value.back()) && http::value_length(value) == value.size();
 }
 
 // name_of() of the static table's names, computed once.
@@ -230,7 +230,7 @@ void HpackDecoder::begin(std::string_view block) noexcept {
   seen_field_ = false;
 }
 
-bool HpackDecoder::next(HpackField& field) {
+[[gnu::flatten]] bool HpackDecoder::next(HpackField& field) {
   while (!failed_ && at_ != end_) {
     const auto first = static_cast<std::uint8_t>(*at_);
     std::size_t index = 0;

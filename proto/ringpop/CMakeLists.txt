@@ -1,1 +1,1 @@
-ringside_library(proto_ringpop SMALL LINK proto_wire proto_http nlohmann_json::nlohmann_json)
+ringside_library(proto_ringpop LINK proto_wire proto_http nlohmann_json::nlohmann_json)

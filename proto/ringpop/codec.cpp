@@ -128,7 +128,7 @@ class BodyReader {
   std::optional<WireError> read() {
     const Cursor begin(body_.data(), &seen_);
     const Cursor end(body_.data() + body_.size(), &seen_);
-    nlohmann::json::sax_parse(begin, end, this);
+    nlohmann::ordered_json::sax_parse(begin, end, this);
     return error_;
   }
 
@@ -320,7 +320,8 @@ bool is_plain(char c) {
 // text (labels of a Ringpop application), and puts U+FFFD where bytes are not UTF-8.
 void put_text(std::string& out, std::string_view text) {
   if (!std::ranges::all_of(text, is_plain)) {
-    out += nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    out +=
+        nlohmann::ordered_json(text).dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
     return;
   }
   out += '"';

@@ -3,9 +3,9 @@ find_program(RINGSIDE_CCACHE ccache)
 if(RINGSIDE_CCACHE AND NOT RINGSIDE_PGO) # ccache would rewrite the paths in one step only, and the profile would not fit
   # Paths in the checkout are treated as relative, so that a clone elsewhere can use the cache.
   # In the depend mode a file that is not in the cache is preprocessed once instead of twice.
-  # With huge pages for its heap, the compiler spends less time on page faults.
+  # With huge pages for its heap and a larger cache of free blocks, the compiler spends less time on page faults and in malloc.
   set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
-      GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ${RINGSIDE_CCACHE})
+      GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=1000 ${RINGSIDE_CCACHE})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
 endif()
@@ -37,14 +37,36 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release")
   add_compile_options(-fPIE -ffunction-sections -fdata-sections)
   add_compile_options(-fno-plt) # `-z now` binds all symbols at the start, so a call needs no stub
   add_link_options(-pie -Wl,-z,relro,-z,now,--gc-sections)
+  # The options of the daemon's parts (decision 0111). Code that runs seldom is to take little memory.
+  set(RINGSIDE_FOR_CODECS -O3)
+  set(RINGSIDE_FOR_WORKER -O2)
+  set(RINGSIDE_FOR_SPEED -O2)
+  set(RINGSIDE_FOR_SIZE -Os)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    # With GCC's own limits, the functions of std::string are not inlined.
+    list(APPEND RINGSIDE_FOR_CODECS --param=inline-unit-growth=300 --param=max-inline-insns-single=400 --param=large-function-growth=400)
+    # These passes take much of the compiler's time, and hardly change the speed or the size of this code.
+    set(fewer_passes -fno-schedule-insns2 -fno-gcse -fno-rerun-cse-after-loop -fno-tree-pta)
+    list(APPEND fewer_passes -Wno-maybe-uninitialized) # false alarms on std::optional without them
+    list(APPEND RINGSIDE_FOR_WORKER ${fewer_passes})
+    # These pay only in the worker. -ftree-dominator-opts has to stay, or glibc's fortified open() does not compile.
+    list(APPEND fewer_passes -fno-dse -fno-expensive-optimizations -fno-tree-vrp -fno-thread-jumps -fno-tree-pre -fno-code-hoisting
+         -fno-tree-loop-optimize -fno-ipa-cp -fno-ipa-sra -fno-ipa-modref)
+    list(APPEND RINGSIDE_FOR_SPEED ${fewer_passes})
+    list(APPEND RINGSIDE_FOR_SIZE ${fewer_passes})
+  endif()
 endif()
 if(RINGSIDE_PGO STREQUAL "generate")
-  set(RINGSIDE_PGO_OPTIONS -fprofile-generate)
+  set(RINGSIDE_FOR_SPEED -O3 -fprofile-generate)
   add_link_options(-fprofile-generate)
 elseif(RINGSIDE_PGO STREQUAL "use")
   # Threads count without locks, so counts need correction. Code that the training has not run is optimised as usual.
-  set(RINGSIDE_PGO_OPTIONS -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -flto)
+  set(RINGSIDE_FOR_SPEED -O3 -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -flto)
   add_link_options(-flto=auto)
+endif()
+if(RINGSIDE_PGO)
+  set(RINGSIDE_FOR_CODECS ${RINGSIDE_FOR_SPEED})
+  set(RINGSIDE_FOR_WORKER ${RINGSIDE_FOR_SPEED})
 endif()
 if(RINGSIDE_SANITIZE)
   add_compile_options(-fsanitize=${RINGSIDE_SANITIZE} -fno-sanitize-recover=all)

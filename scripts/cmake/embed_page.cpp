@@ -61,7 +61,7 @@ int main(int argc, char** argv) {
                                "; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
     std::ofstream out(argv[2]);
     out << "// Made from daemon/api/page.html by scripts/cmake/embed_page.cpp.\n"
-           "#include \"daemon/api/api.hpp\"\n\n"
+           "#include \"daemon/api/embedded.hpp\"\n\n"
            "std::string_view ringside::api::ui_html() noexcept {\n  return "
         << literal(page) << ";\n}\nstd::string_view ringside::api::ui_policy() noexcept {\n  return \"" << policy << "\";\n}\n";
     if (!out.flush()) throw std::runtime_error(std::string("cannot write ") + argv[2]);

@@ -1,1 +1,1 @@
-ringside_library(ringside_dapr_commands SMALL LINK ringside_dapr ringside_cli ringside_run ringside_store ringside_net)
+ringside_library(ringside_dapr_commands LINK ringside_dapr ringside_cli ringside_run ringside_store ringside_net)

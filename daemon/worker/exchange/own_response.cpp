@@ -46,9 +46,9 @@ http::ResponseHead head_of(const api::Response& response) {
   return head;
 }
 
-void add_routing_fields(std::vector<http::Field>& fields, const api::View& view,
-                        const IncomingRequest& request, const forward::Routing& routing,
-                        std::string& attempts) {
+[[gnu::flatten]] void add_routing_fields(std::vector<http::Field>& fields, const api::View& view,
+                                         const IncomingRequest& request, const forward::Routing& routing,
+                                         std::string& attempts) {
   if (request.from_member || !request.follows_ring()) return;
   attempts = std::to_string(routing.attempts());
   if (!routing.owner().empty()) fields.push_back({"Ringside-Owner", routing.owner(), http::Name::ringside});

@@ -16,8 +16,8 @@ void UpstreamHead::begin(const Context& context, const IncomingRequest& request)
   append_via(via_, version_of(request.http()), context.view->name);
 }
 
-void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequest& request,
-                           const forward::Request& state, bool body_ended, bool detour) {
+[[gnu::flatten]] void UpstreamHead::compose(Towards towards, Context& context, const IncomingRequest& request,
+                                            const forward::Request& state, bool body_ended, bool detour) {
   if (view_ != context.view) view_ = context.view;
   const bool to_app = towards == Towards::app, to_ringside = towards == Towards::ringside;
   const AppProtocol app_protocol = context.view->app_settings.protocol;

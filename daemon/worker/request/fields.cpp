@@ -253,15 +253,17 @@ std::string_view version_of(const http::RequestHead& head) noexcept {
   return head.http2 ? "2" : head.http10 ? "1.0" : "1.1";
 }
 
-void append_via(std::string& via, std::string_view version, std::string_view name) {
+[[gnu::flatten]] void append_via(std::string& via, std::string_view version, std::string_view name) {
   if (!via.empty()) via += ", ";
   via.append(version).append(" ").append(name);
 }
 
-void write_metadata(const Metadata& metadata, int hops, std::string_view version, std::string& out) {
+[[gnu::flatten]] void write_metadata(const Metadata& metadata, int hops, std::string_view version,
+                                     std::string& out) {
   std::array<char, 12> digits;
   const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), hops).ptr;
-  out.assign(digits.data(), end);
+  out.clear();
+  out.append(digits.data(), static_cast<std::size_t>(end - digits.data()));
   out.append(" ").append(version).append(" ").append(metadata.from).append(" ");
   out.append(metadata.client.empty() ? nobody : metadata.client).append(" ").append(metadata.request_id);
 }
@@ -417,7 +419,7 @@ void fit_head(http::RequestHead& head, std::size_t own) {
   }
 }
 
-ReplyNotes take_reply(http::ResponseHead& head) {
+[[gnu::flatten]] ReplyNotes take_reply(http::ResponseHead& head) {
   ReplyNotes notes;
   bool nominated = false;
   std::erase_if(head.fields, [&](const http::Field& field) {

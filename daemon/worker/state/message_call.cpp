@@ -1,6 +1,6 @@
 #include "daemon/worker/state/message_call.hpp"
 
-#include "daemon/api/json_body.hpp"
+#include "daemon/api/api.hpp"
 #include "daemon/base/assert.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
@@ -206,10 +206,7 @@ void MessageCall::change(std::string_view rest) {
 static std::string sent_body(std::string_view key, keys::RepeatId id) {
   if (std::ranges::all_of(key, [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }))
     return R"({"key":")" + std::string(key) + R"(","id":")" + to_string(id) + "\"}\n";
-  api::Json body;
-  api::put_key(body, key);
-  body["id"] = to_string(id);
-  return api::dump(body) + "\n";
+  return api::sent_message_body(key, to_string(id));
 }
 
 void MessageCall::on_end(const RowEdit::End& end) {

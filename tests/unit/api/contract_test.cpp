@@ -8,6 +8,7 @@
 #include <set>
 
 #include "daemon/api/answers.hpp"
+#include "daemon/api/embedded.hpp"
 #include "daemon/api/keyring.hpp"
 #include "daemon/api/ring_history.hpp"
 #include "daemon/base/limits.hpp"

@@ -5,6 +5,7 @@
 #include <map>
 #include <sstream>
 
+#include "daemon/api/embedded.hpp"
 #include "daemon/api/subscription.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/rng.hpp"

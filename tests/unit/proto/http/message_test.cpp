@@ -105,4 +105,17 @@ TEST_CASE("the media type of an event stream may have any case, and parameters")
     CHECK_FALSE(is_event_stream(value));
 }
 
+TEST_CASE("a value ends at its first control byte, at any position") {
+  for (const char filler : {' ', '~', '\x80', '\xff'}) {
+    for (int byte = 0; byte < 256; ++byte) {
+      const bool ends = (byte < ' ' && byte != '\t') || byte == 0x7f;
+      for (std::size_t at = 0; at < 19; ++at) {
+        std::string text(19, filler);
+        text[at] = static_cast<char>(byte);
+        REQUIRE(value_length(text) == (ends ? at : text.size()));
+      }
+    }
+  }
+}
+
 }  // namespace ringside::test::message_test
