@@ -255,6 +255,7 @@ paths:
         - {name: prefix, in: query, schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the key behind which the page begins}
+        - {name: expired, in: query, schema: {type: boolean}, description: also list the expired values that the store still has}
         - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, without erased ones; a key with 10,000 or more erased answers and receipts is listed too"}
       responses:
         "200":

@@ -15,7 +15,8 @@ std::string page_after(std::string_view key, std::string_view prefix, int limit)
 
 }  // namespace
 
-std::string state_keys(const store::Page<store::Listed>& page, std::string_view prefix, int limit) {
+std::string state_keys(const store::Page<store::Listed>& page, std::string_view prefix, int limit,
+                       bool with_expired) {
   Json keys = Json::array();
   for (const store::Listed& row : page.items) {
     Json& each = keys.emplace_back();
@@ -28,7 +29,8 @@ std::string state_keys(const store::Page<store::Listed>& page, std::string_view 
     if (row.alarm != WallTime{}) each["alarm"] = rfc3339(row.alarm);
   }
   Json body{{"keys", std::move(keys)}};
-  if (page.last) body["next"] = page_after(page.last->key, prefix, limit);
+  if (page.last)
+    body["next"] = page_after(page.last->key, prefix, limit) + (with_expired ? "&expired=true" : "");
   return dump(body) + "\n";
 }
 

@@ -11,7 +11,8 @@
 namespace ringside::api {
 
 // These functions render one page as JSON. It links to the next one if it has a `last`, or else `limit` items.
-[[nodiscard]] std::string state_keys(const store::Page<store::Listed>&, std::string_view prefix, int limit);
+[[nodiscard]] std::string state_keys(const store::Page<store::Listed>&, std::string_view prefix, int limit,
+                                     bool with_expired = false);
 [[nodiscard]] std::string answered_keys(const store::Page<std::string>&, std::string_view prefix, int limit);
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
 [[nodiscard]] std::string state_messages(const std::vector<store::KeyedMessage>&, bool only_failing,

@@ -49,7 +49,7 @@ struct DrainView {
   WallTime since{}, deadline{};
   std::int64_t cut = 0;       // requests still in flight at the deadline
   bool app_is_free = false;   // the node departs, and no request is at its app any more
-  bool ends_stays = false;    // half of the time is over, so keys that stay begin no further turn
+  bool ends_stays = false;    // from half of the time or closes_at on, keys that stay begin no further turn
   Instant closes_at = never;  // the ring's last member takes only calls of handlers from then on
   friend bool operator==(const DrainView&, const DrainView&) = default;
 };

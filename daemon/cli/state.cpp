@@ -69,6 +69,11 @@ struct KeyList {
 };
 constexpr KeyList keys_with_state{"keys", ""}, keys_with_answers{"answered", "&answered=true"};
 
+// An expired value is in the store for another day, so an erasure has to find it.
+KeyList keys_to_remove(const Context& cli) {
+  return cli.has("--all") ? KeyList{"keys", "&expired=true"} : keys_with_state;
+}
+
 // A key sorts before all other keys that begin with it. A list needs all servers of the store, and a removal only one.
 // So a list that fails proves nothing.
 bool may_be_listed(const Context& cli, const KeyList& list, const std::string& key) {
@@ -92,7 +97,7 @@ void remove_key(const Context& cli, const std::string& key) {
 // The key is removed even if no list has it, because it may have a change that is not stored yet.
 void remove_one(const Context& cli) {
   const std::string& key = key_argument(cli, 1, "rm [--all] KEY, or rm [--all] --prefix PREFIX");
-  const bool had_state = may_be_listed(cli, keys_with_state, key) ||
+  const bool had_state = may_be_listed(cli, keys_to_remove(cli), key) ||
                          (cli.has("--all") && may_be_listed(cli, keys_with_answers, key));
   remove_key(cli, key);
   if (had_state) return;
@@ -111,7 +116,7 @@ void remove_by_prefix(const Context& cli, const std::string& prefix) {
   const auto add = [&](const KeyList& list) {
     for (const Json& item : fetch_all(cli, list.path(prefix), list.field)) found.insert(listed_key(item));
   };
-  add(keys_with_state);
+  add(keys_to_remove(cli));
   if (cli.has("--all")) add(keys_with_answers);  // a key's answers outlive its value
   if (found.empty())
     throw Stop(not_found, "no key with state begins with " + quote(prefix) +

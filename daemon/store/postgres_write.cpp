@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
 constexpr std::size_t most_arrays = 50;     // the parameters of a statement for all tables
+constexpr std::string_view unique_violation = "23505";
 
 // Whether a write leaves out the value, because the store has it.
 bool omits_value(const keys::Write& write) {
@@ -57,7 +58,9 @@ class BatchWrite {
     for (const keys::Write& write : writes_) parts.add(write);
     if (!parts.stream_removals.empty()) return write_in_block(state);
     if (write_in_one_statement(state, parts)) return true;
-    return connection().sqlstate() == division_by_zero && connection().is_open() && write_in_block(state);
+    const auto error = connection().sqlstate();
+    return (error == division_by_zero || error == unique_violation) && connection().is_open() &&
+           write_in_block(state);
   }
 
  private:
@@ -150,7 +153,7 @@ class BatchWrite {
     session_.begin_block(continues);
     std::size_t statements = 1;
     if (checks_mark) {
-      statements = send_values(state);
+      statements = send_values(state, state.sql.tail);
       send_mark_check(connection(), session_.identity().id, generation());
     } else {
       PgParameters parameters(most_arrays);
@@ -175,12 +178,14 @@ class BatchWrite {
       connection().send_prepared(each.sql, parameters_of(each.parameters));
     send_removals(parts.removed_messages);
     for (const NewRows* each : parts.inserts()) {
+      // With a tiny state.answer_ttl, a request and its repeat can both run and expire in the same millisecond.
+      const std::string tail = each == &parts.answers ? " ON CONFLICT DO NOTHING" : each->sql.tail;
       if (session_.shards() != nullptr) {
-        send_values(*each);
+        send_values(*each, tail);
       } else if (!each->cells.empty()) {
         PgParameters parameters(most_arrays);
-        connection().send_prepared(
-            "INSERT " + each->sql.head + select_arrays(*each, parameters) + each->sql.tail, parameters);
+        connection().send_prepared("INSERT " + each->sql.head + select_arrays(*each, parameters) + tail,
+                                   parameters);
       }
     }
     connection().send_prepared("COMMIT");
@@ -204,7 +209,7 @@ class BatchWrite {
   }
 
   // Citus routes VALUES several times faster than arrays. Returns the number of statements.
-  std::size_t send_values(const NewRows& all) {
+  std::size_t send_values(const NewRows& all, const std::string& tail) {
     Numbers slices;
     for (std::size_t row = 0; row < all.size(); ++row)
       slices.push_back(std::get<std::int64_t>(all.row(row)[1]));
@@ -221,7 +226,7 @@ class BatchWrite {
               .append(std::to_string(at + 1));
           parameters.add(cell);
         }
-      sql += ")" + all.sql.tail;
+      sql += ")" + tail;
       // Several rows are never prepared. Citus 13.0 to 13.2.0 keeps the plan of an execution whose rows were in one
       // shard, and then puts the rows of other shards there too (citusdata/citus#8371).
       rows.size() == 1 ? connection().send_prepared(sql, parameters) : connection().send(sql, parameters);

@@ -93,11 +93,13 @@ function(ringside_joined)
     # The folders of a part use the same headers and templates (decision 0111).
     ringside_part(codecs "proto/(http|websocket|proxy_protocol|tchannel)" ${RINGSIDE_FOR_CODECS})
     ringside_part(worker "daemon/worker/" ${RINGSIDE_FOR_WORKER})
-    ringside_part(cores "daemon/(base|ring|swim|sim|forward|routes)/" ${RINGSIDE_FOR_SPEED})
-    ringside_part(keys_and_io "daemon/(keys|store|net|key_service)/" ${RINGSIDE_FOR_SPEED})
+    set(seldom_in_store "store/(citus|copy|lists|members|schema|postgres_(check|endpoint|session|tables)|sqlite_tables)[.]")
+    ringside_part(control "daemon/(api/|control/|app/|swim/|sim/|keys/(takeover|witness)[.]|${seldom_in_store})" ${RINGSIDE_FOR_SIZE})
+    ringside_part(keys_and_io "daemon/(base|ring|forward|routes|keys|store|net|key_service)/" ${RINGSIDE_FOR_SPEED})
     # Most daemons never run this part, so its pages stay out of memory together.
     ringside_part(dapr "daemon/dapr/(service/|[^/]*$)" ${RINGSIDE_FOR_SPEED})
-    ringside_part(control "daemon/(api|control|app)/" ${RINGSIDE_FOR_SIZE})
+    list(POP_BACK files dapr keys_and_io control)
+    list(APPEND files ${keys_and_io} ${dapr} ${control}) # the order of linking
     ringside_part(commands "proto/|daemon/" ${RINGSIDE_FOR_SIZE}) # with the configuration, the log and all else
   endif()
   add_library(ringside_joined STATIC ${files})

@@ -570,6 +570,11 @@ class StaleInstances(Sidecar):
         self.wait(lambda: self.ask("PUT", f"{actor}/method/m").status == 200, "b hosts the actor")
         b = self.cluster.hosts[1]
         self.assertEqual(fetch(b.dapr_port, f"{actor}/state", "POST", body=json.dumps([upsert("k", 1)])).status, 204)
+        other = next(f"/v1.0/actors/U/x{n}" for n in range(30) if self.host.owner(f"dapr/U/x{n}") == "a")
+        self.assertEqual(self.ask("PUT", f"{other}/method/m").status, 200)
+        for value in (1, 2):
+            self.assertEqual(fetch(b.dapr_port, f"{other}/state", "POST", body=json.dumps([upsert("k", value)])).status, 204)
+            self.assertEqual(self.ask("GET", f"{other}/state/k").json(), value)
         b.daemon.stop()
         self.host.version_of_ring(1)
         self.assertEqual(self.host.get(row).status, 200)

@@ -314,7 +314,10 @@ class Erasure(TwoHosts):
         self.assertLessEqual(max(len(page["answered"]) for page in pages), 2)
         self.assertEqual(remove("--prefix", "eve:1"), (0, "removed 1 key\n"))  # its response stays, and must still be found
         self.assertEqual(host.get("/v1/state/eve:%FF", method="PUT", body=b"1").status, 204)
-        self.assertEqual(remove("--all", "--prefix", "eve:"), (0, "removed 4 keys\n"))
+        self.assertEqual(host.get("/v1/state/eve:old", method="PUT", body=b"1", headers={"Ringside-State-TTL": "1s"}).status, 204)
+        wait_until(lambda: host.get("/v1/state/eve:old").status == 404, WAIT_SECONDS, "it has expired", [host.daemon])
+        self.assertIn("&expired=true", host.get("/v1/state?expired=true&limit=1").json()["next"])
+        self.assertEqual(remove("--all", "--prefix", "eve:"), (0, "removed 5 keys\n"))
         self.assertEqual(remove("--all", "--prefix", "eve:")[0], 4)
         self.assertEqual([send(key) for key in erased + kept], [409] * 3 + [200] * 3)
         self.assertCountEqual([each["key"] for each in host.get("/v1/state").json()["keys"]], kept)

@@ -102,6 +102,15 @@ class EmptyRing(TwoHosts):
         self.assertEqual([status_of(client) for client in clients], [200] * 5)
         last.kill()
 
+    def test_no_queued_turn_begins_when_the_last_member_cuts_the_running_ones(self):
+        release = threading.Event()
+        self.addCleanup(release.set)
+        host = self.start_alone(lambda *_: ({}, b"") if release.wait() else None, "--drain-timeout", "2s", "--drain-notice", "100ms")
+        clients = [self.send_raw(host, f"k{number % 11}") for number in range(33)]
+        wait_until(lambda: metric(host, "ringside_app_requests_open") == 33, WAIT_SECONDS, "all run or are queued", [host.daemon])
+        host.get("/v1/leave", method="POST")
+        self.assertCountEqual([status_of(client) for client in clients], [504] * 11 + [503] * 22)
+
     def status_of_waiting_request_after_leave(self, is_last):
         hosts = self.start(lambda *_: ({}, b""))
         self.drain(hosts)

@@ -81,14 +81,17 @@ void ActorStorage::run() {
   reply_error({.status = 405, .code = malformed, .message = "this path does not take " + method_});
 }
 
+// Any member serves the state of any actor, as in Dapr.
 void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
+  const keys::Place place = place_of_actor(*context_.view, key_);
+  const bool is_host = place.member.address == context_.self_address && !place.awaits_handover;
   row_.start(
       key_, kind,
       [this, edit](const keys::Seen& seen) {
         fault_.reset();
         return (this->*edit)(seen);
       },
-      [this](const RowEdit::End& end) { settled(end); }, {.call = call_id()});
+      [this](const RowEdit::End& end) { settled(end); }, {.call = call_id(), .trusts_cache = is_host});
 }
 
 std::optional<keys::Change> ActorStorage::fail(std::string why) {

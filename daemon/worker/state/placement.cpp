@@ -37,6 +37,7 @@ bool stands_in(const api::View& view, const PlaceWish& wish) {
   if (!wish.may_stand_in || view.drain.state == api::DrainState::none) return false;
   const bool awaits_app = api::awaits_app(view.drain);
   if (awaits_app && wish.is_awaited_by_drain) return true;
+  if (view.drain.overdue && view.has_turns) return false;  // the app may still run the turns that were cut
   // This node has reported to the others, so one of them may stand in now.
   if (!awaits_app && wish.is_exclusive && view.has_turns &&
       std::ranges::any_of(view.members, api::may_use_keys))

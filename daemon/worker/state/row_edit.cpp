@@ -49,7 +49,7 @@ void RowEdit::run(bool reread) {
                             .repeat = options_.repeat,
                             .is_guest = guest_ != Guest::no,
                             .awaits_release = guest_ == Guest::only_reads && kind_ == Kind::change};
-  switch (lease_.acquire(key_, access, reread, seen)) {
+  switch (lease_.acquire(key_, access, reread || !options_.trusts_cache, seen)) {
     case keys::Begun::runs: return on_granted(std::move(seen));
     case keys::Begun::waits: is_queued_ = true; return;
     case keys::Begun::moved: return on_moved();

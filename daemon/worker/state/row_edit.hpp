@@ -22,6 +22,7 @@ class RowEdit final : keys::Lease::Listener {
     keys::RepeatId repeat{};  // the edit gets Seen::response if one with this id is stored
     std::uint64_t turn = 0;   // the ticket of an open turn. The edit sees its state, and is committed with it
     keys::OwnCallId call{};   // of all edits with this id, at most one changes the key
+    bool trusts_cache = true;  // false: another member may serve the key, even if this node owns its hash
   };
   // RowEdit may call it several times, for example after a concurrent change. Only the last result is used.
   using Edit = keys::Edit;

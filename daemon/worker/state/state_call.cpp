@@ -304,9 +304,10 @@ void StateCall::list(std::string_view target) {
   if (query->flag("answered"))
     return reply_page([=](store::Store& store) { return store.list_answered(prefix, after, most); },
                       [=](const auto& found) { return api::answered_keys(found, prefix, most); });
-  reply_page([=, now = context_.key_service->now().wall](
-                 store::Store& store) { return store.list(prefix, after, most, now); },
-             [=](const auto& found) { return api::state_keys(found, prefix, most); });
+  const bool with_expired = query->flag("expired");
+  const WallTime now = with_expired ? WallTime() : context_.key_service->now().wall;
+  reply_page([=](store::Store& store) { return store.list(prefix, after, most, now); },
+             [=](const auto& found) { return api::state_keys(found, prefix, most, with_expired); });
 }
 
 }  // namespace ringside::worker

@@ -141,12 +141,15 @@ TEST_CASE("an app with a drain notification keeps its keys until it responds or 
 TEST_CASE(
     "the last member keeps its listeners while handlers may still save, and soon takes no new requests") {
   const Drain::Seen saving{.announced = true, .at_app = 3, .turns = 1, .last = true};
-  Drain drain({.notice = 1s});
+  Drain drain({.notice = 1s, .has_turns = true});
   drain.leave(at(0s), 30s, false);
   leaves_ring(drain);
   REQUIRE(drain.poll(instant(1s), saving) == Step::show);
   CHECK(drain.poll(instant(1s), saving) == Step::show);
   CHECK(drain.view().closes_at == instant(6s));
+  CHECK(drain.poll(instant(5s), saving) == Step::none);
+  CHECK(drain.poll(instant(6s), saving) == Step::show);
+  CHECK(drain.view().ends_stays);
   CHECK(drain.poll(instant(29s), saving) == Step::none);
   CHECK(Drain(drain).poll(instant(29s), {.at_app = 2, .last = true}) == Step::depart);
   CHECK(drain.poll(instant(30s), saving) == Step::cut_at_app);

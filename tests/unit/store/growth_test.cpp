@@ -115,7 +115,8 @@ TEST_CASE("a copy of a file has its large values, also after the next write") {
 TEST_CASE("an id that is used again after its response has expired has the new one, also after a sweep") {
   Owner owner(GENERATE(from_range(test::engines())));
   const keys::StoredResponse later{{1, 1}, "new", now + 3h};
-  owner.write({.key = {}, .row = {}, .was = {}, .answers = {test::store_answer(1, "old")}});
+  for (int twice = 0; twice < 2; ++twice)
+    owner.write({.key = {}, .row = {}, .was = {}, .answers = {test::store_answer(1, "old")}});
   owner.write({.key = {}, .row = {}, .was = {}, .answers = {std::make_shared<keys::StoredResponse>(later)}});
   const auto found = owner.store->answers(std::array{keys::WantedResponse{later.id, "k"}}, now + 2h)->front();
   CHECK((found && *found == later));
