@@ -55,9 +55,9 @@ class VanishedHost(ServerTest):
         self.start()
         key, text = keys_of(vanishes, 1)[0], {"Content-Type": "text/plain"}
         self.assertEqual(count(vanishes, key), 1)
-        self.assertEqual(vanishes.get(f"/v1/stream/{key}/log", method="PUT", headers=text).status, 201)
+        # The creation of a stream takes two round trips, so the row is locked while the bytes are sent.
         with self.assertRaises(TimeoutError):
-            vanishes.get(f"/v1/stream/{key}/log", method="POST", headers=text, body=FILLER * 300, timeout=1)
+            vanishes.get(f"/v1/stream/{key}/log", method="PUT", headers=text, body=FILLER * 300, timeout=1)
         self.wait(lambda: cable.stalled and self.sessions("backend_xid IS NOT NULL AND state = 'active' AND wait_event = 'ClientRead'"),
                   "the server holds a lock and waits for the rest of the statement")
         cable.cut()

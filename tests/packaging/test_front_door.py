@@ -4,6 +4,7 @@ A copy of the scripts reads another os-release. Its PATH has the basic tools, an
 """
 import os
 import shutil
+import sys
 import unittest
 
 import pytest
@@ -93,6 +94,7 @@ class Install(FrontDoorTest):
     def install(self, *words):
         """The build under test is finished, and scripts/test may be running ninja in it."""
         self.stand_in("ninja", "")
+        self.stand_in("python3", f'exec {sys.executable} "$@"')
         self.stand_in("cmake", f'PATH="{os.environ["PATH"]}" exec cmake "$@"')
         (self.clone / "build").mkdir(exist_ok=True)
         if not (self.clone / "build" / "release").exists():
