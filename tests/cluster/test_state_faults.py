@@ -22,7 +22,8 @@ import counts  # noqa: E402
 from open_load import OpenLoad  # noqa: E402
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
-RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 300))
+# The load does not wait for answers. Under ThreadSanitizer on a busy machine, 300 a second pile up without end.
+RATE = float(os.environ.get("RINGSIDE_LOAD_RATE", 60 if "tsan" in os.environ.get("TSAN_OPTIONS", "") else 300))
 KEYS = [f"counter:{number}" for number in range(50)]
 
 
