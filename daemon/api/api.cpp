@@ -304,12 +304,14 @@ Response handle(const Context& context, const Request& request) {
                                       ", and without a key the request is for no app");
 }
 
+// The JSON library would take a tenth of a message's time, so it is used only for keys that need escapes.
 std::string sent_message_body(std::string_view key, std::string_view id) {
-  KeyText shown = key_text(key);
-  std::string body = R"({"key":)" + dump(Json(std::move(shown.text)));
-  if (shown.percent) body += R"(,"key_encoding":"percent")";
-  body.append(R"(,"id":")").append(id).append("\"}\n");
-  return body;
+  if (std::ranges::all_of(key, [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }))
+    return R"({"key":")" + std::string(key) + R"(","id":")" + std::string(id) + "\"}\n";
+  Json body;
+  put_key(body, key);
+  body["id"] = id;
+  return dump(body) + "\n";
 }
 
 }  // namespace ringside::api

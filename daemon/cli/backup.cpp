@@ -13,7 +13,7 @@
 namespace ringside::cli {
 namespace {
 
-constexpr int backup_page = 100;  // keys, with their values
+constexpr int backup_page = 100;  // keys or streams
 
 std::optional<std::string_view> file_of(std::string_view where) {
   return take_prefix(where, "file:") ? std::optional(where) : std::nullopt;

@@ -149,8 +149,8 @@ class PgConnection {
   [[nodiscard]] bool is_cockroach() const {
     return libpq()->PQparameterStatus(connection_.get(), "crdb_version") != nullptr;
   }
-  [[nodiscard]] bool is_postgres()
-      const;  // not CockroachDB or YugabyteDB, which lack advisory locks and ctid
+  // False for CockroachDB and YugabyteDB, which lack advisory locks and ctid.
+  [[nodiscard]] bool is_postgres() const;
 
  private:
   enum class Abandoned : std::uint8_t { nothing, on_error, on_silence };

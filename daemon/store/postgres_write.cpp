@@ -13,7 +13,6 @@ namespace ringside::store {
 namespace {
 
 constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
-constexpr std::size_t most_arrays = 50;     // the parameters of a statement for all tables
 constexpr std::string_view unique_violation = "23505";
 
 // Whether a write leaves out the value, because the store has it.
@@ -113,7 +112,10 @@ class BatchWrite {
     // IS TRUE makes it a hashed subplan. A join would be planned for ten rows, as a nested loop.
     const std::string of_stored = " WHERE (key IN (SELECT key FROM stored)) IS TRUE";
     const bool removes = !parts.removed_messages.empty();
-    PgParameters parameters(most_arrays);
+    // The three are the generation, the omitted values and the removed messages.
+    std::size_t most = state.sql.width + 3;
+    for (const NewRows* each : parts.inserts()) most += each->sql.width;
+    PgParameters parameters(most);
     std::string rows = insert_in_generation(state, parameters);
     // The statement fails if the store has lost an omitted value. A block can add the value before its commit.
     if (!omitted_.empty()) {
@@ -156,7 +158,7 @@ class BatchWrite {
       statements = send_values(state, state.sql.tail);
       send_mark_check(connection(), session_.identity().id, generation());
     } else {
-      PgParameters parameters(most_arrays);
+      PgParameters parameters(state.sql.width + 1);
       connection().send_prepared(insert_in_generation(state, parameters), parameters);
     }
     if (!continues) connection().send_prepared("COMMIT");
@@ -183,7 +185,7 @@ class BatchWrite {
       if (session_.shards() != nullptr) {
         send_values(*each, tail);
       } else if (!each->cells.empty()) {
-        PgParameters parameters(most_arrays);
+        PgParameters parameters(each->sql.width);
         connection().send_prepared("INSERT " + each->sql.head + select_arrays(*each, parameters) + tail,
                                    parameters);
       }

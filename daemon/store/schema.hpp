@@ -67,7 +67,7 @@ struct Expected {
 
 // Returns the statements that create what the store lacks, except the row of ringside_store. Fails if this
 // ringside must not use the store. `where` describes it for messages. A store that has the row may lack only
-// indexes, their stand-in ringside_answer_keys, and ringside_members, unless it is replaced.
+// indexes, ringside_answer_keys with its triggers, and ringside_members, unless it is replaced.
 [[nodiscard]] Answer<std::vector<std::string>> missing_parts(const Contents&, Dialect,
                                                              const std::string& where, const Expected&);
 

@@ -19,9 +19,8 @@ inline std::string of_value_in_file(const std::string& expression) {
 
 // Further conditions may follow.
 inline const std::string delete_unused_values =
-    "DELETE FROM ringside_values WHERE NOT EXISTS (SELECT 1 FROM ringside_state WHERE key = "
-    "ringside_values.key "
-    "AND value = '" +
+    "DELETE FROM ringside_values WHERE NOT EXISTS (SELECT 1 FROM ringside_state "
+    "WHERE key = ringside_values.key AND value = '" +
     value_apart + "')";
 
 // --- ringside_answer_keys finds the responses of a key. With an index in its place, a sweep would write a page for each

@@ -26,8 +26,7 @@ struct NewRows {
 
 inline const std::string state_column_names =
     "key, slice, version, was, value, type, expires, changed, alarm, alarm_trace, next_message, "
-    "streams_until, "
-    "value_version, calls";
+    "streams_until, value_version, calls";
 using StateCells = std::array<Parameter, 14>;
 inline constexpr std::size_t was_column = 3, value_column = 4;
 // The row of ringside_state. It points into the arguments.

@@ -202,13 +202,6 @@ void MessageCall::change(std::string_view rest) {
 
 // --- the response
 
-// The JSON library would take a tenth of a message's time, so it is used only for keys that need escapes.
-static std::string sent_body(std::string_view key, keys::RepeatId id) {
-  if (std::ranges::all_of(key, [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }))
-    return R"({"key":")" + std::string(key) + R"(","id":")" + to_string(id) + "\"}\n";
-  return api::sent_message_body(key, to_string(id));
-}
-
 void MessageCall::on_end(const RowEdit::End& end) {
   message_.body.reset();
   if (!end) return refuse(end.error());
@@ -225,7 +218,7 @@ void MessageCall::on_end(const RowEdit::End& end) {
     return reply(std::move(head), std::string(empty_grpc_message), {{"grpc-status", "0"}});
   }
   head.fields.push_back({"Content-Type", "application/json", http::Name::content_type});
-  reply(std::move(head), sent_body(outbox_key(), message_.id));
+  reply(std::move(head), api::sent_message_body(outbox_key(), to_string(message_.id)));
 }
 
 }  // namespace ringside::worker

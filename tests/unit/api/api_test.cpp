@@ -136,6 +136,7 @@ TEST_CASE("requests with random bytes always get a JSON response") {
 }
 
 TEST_CASE("the response to a sent message is JSON for any key") {
+  CHECK(api::sent_message_body("a", "01") == "{\"key\":\"a\",\"id\":\"01\"}\n");
   CHECK(api::sent_message_body("a\"", "01") == "{\"key\":\"a\\\"\",\"id\":\"01\"}\n");
   CHECK(api::sent_message_body("\xff", "01") ==
         "{\"key\":\"%FF\",\"key_encoding\":\"percent\",\"id\":\"01\"}\n");
