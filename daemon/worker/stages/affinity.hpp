@@ -236,7 +236,12 @@ class AffinityStage final : public Stage {
     const forward::Routing& routing = forwarding_.routing();
     if (!can_return() || placed_ == Placed::at_former_owner) return false;
     const bool has_left = context_.view->drain.state != api::DrainState::none && !routing.to_holder();
-    return was_here_ ? has_left || request_.metadata.to_holder : has_left && routing.rerouted();
+    if (was_here_) return has_left || request_.metadata.to_holder;
+    // Only an outdated ring sends a request to a member that has announced its drain. Before that it may be a detour.
+    const bool is_misdirected =
+        context_.view->drain.state > api::DrainState::preparing && request_.follows_ring();
+    return has_left && (routing.rerouted() ||
+                        (is_misdirected && request_.has_turns(context_) && exchange_.can_resend_body()));
   }
 
   // Whether a request for a key that has left this node finds the ring empty. Its sender may stand in.

@@ -162,4 +162,16 @@ TEST_CASE("a request that has waited is sent again after `overloaded` only if it
   CHECK(caller.ended == may_have_run);
 }
 
+TEST_CASE("a member that drains relays a request with turns only if its sender has no other way") {
+  Rig rig(with_turns);
+  rig.set_ring("c");
+  rig.change_view([](api::View& view) { view.drain.state = api::DrainState::preparing; });
+  rig.send({.path = "/detour", .from_peer = true});
+  rig.change_view([](api::View& view) { view.drain.state = api::DrainState::announcing; });
+  CHECK(rig.send({.path = "/outdated", .from_peer = true})["Ringside-Error"] == "not_owner");
+  rig.send({.path = "/upload", .missing = rig.context.replay_bytes() + 1, .from_peer = true});
+  rig.send({.path = "/client"});
+  CHECK(rig.sent() == "c/detour c/upload c/client");
+}
+
 }  // namespace affinity_test
