@@ -309,7 +309,7 @@ void Node::say_goodbye(Now now, TicketId ticket, Outbox& out) {
   if (me().status != ringpop::Status::leave || notification_) return out.done.push_back({ticket, {}, ""});
   own_.gone = true;
   update_self(now, out);
-  notify(now, ticket, pick_living(config_.death_fanout), config_.ping_timeout_min, out);
+  notify(now, ticket, pick_listeners(), config_.ping_timeout_min, out);
 }
 
 void Node::rejoin(Now now, Outbox& out) {
@@ -383,6 +383,7 @@ void Node::evict_self(Now now, TicketId ticket, Outbox& out) {
   rng_.shuffle(std::span(peers));
   const std::size_t share = (peers.size() * static_cast<std::size_t>(config_.evict_ping_percent) + 99) / 100;
   peers.resize(std::min({peers.size(), share, static_cast<std::size_t>(dissemination_.limit())}));
+  if (members_.pingable_count() == 0) peers = pick_listeners();
   notify(now, ticket, peers, config_.ping_timeout, out);
 }
 

@@ -205,6 +205,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] std::vector<const std::string*> pick_others(std::string_view but, int most);
   // Returns up to `most` other members that gossip, even if they own no keys, in random order.
   [[nodiscard]] std::vector<const std::string*> pick_living(int most);
+  // Returns the members that get urgent news. While no other member is in the ring, some that drain are among them.
+  [[nodiscard]] std::vector<const std::string*> pick_listeners();
   void send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
                       const std::string& target, Duration wait, Outbox& out);
   // Processes the answer to a ping-req of any kind. Returns what the helper reports about the target.

@@ -133,6 +133,21 @@ std::vector<const std::string*> Node::pick_living(int most) {
   return living;
 }
 
+// A member that drains hears news by its pings of the ring's members, so with an empty ring it would hear it late.
+std::vector<const std::string*> Node::pick_listeners() {
+  auto listeners = pick_living(config_.death_fanout);
+  if (members_.pingable_count() > 0) return listeners;
+  std::vector<const std::string*> draining;
+  for (const auto& [address, member] : members_.rows())
+    if (address != self() && member.status == ringpop::Status::leave && member.has_left &&
+        !left_members_.silent(address))
+      draining.push_back(&address);
+  rng_.shuffle(std::span(draining));
+  std::copy_n(draining.begin(), std::min<std::ptrdiff_t>(std::ssize(draining), config_.death_fanout),
+              std::back_inserter(listeners));
+  return listeners;
+}
+
 void Node::send_ping_reqs(Now now, const Purpose& purpose, std::span<const std::string* const> helpers,
                           const std::string& target, Duration wait, Outbox& out) {
   out.measures.push_back({Stat::helpers_asked, static_cast<std::int64_t>(helpers.size())});
@@ -298,7 +313,7 @@ void Node::send_urgent(Now now, Outbox& out) {
   urgent_.take(now.steady);
   auto peers = pick_others("", config_.death_fanout);
   // Several members may enter an empty ring at once. Each owns all keys until it hears of the others.
-  if (peers.empty()) peers = pick_living(config_.death_fanout);
+  if (peers.empty()) peers = pick_listeners();
   for (const std::string* address : peers)
     send_ping(now, {&Node::on_urgent_pong}, *address, ping_wait(), out);
 }

@@ -95,6 +95,19 @@ TEST_CASE("after its goodbye a member is not waited for, and is a tombstone only
   CHECK(deployment.all_within(swim::Config().left_remembered + 3s, old, is_tombstone));
 }
 
+// The last one serves the waiting requests only if it knows that the others have ended.
+TEST_CASE("a goodbye reaches the others at once, even if all of them have left the ring", "[sim]") {
+  Deployment deployment(GENERATE(1U, 2U, 3U), GENERATE(2U, 5U));
+  for (const HostId pod : deployment.pods) deployment.world.leave(pod);
+  deployment.world.run_for(3s);
+  while (deployment.pods.size() > 1) {
+    const HostId old = deployment.pods.front();
+    deployment.pods.pop_front();
+    deployment.world.say_goodbye(old);
+    CHECK(deployment.all_within(50ms, old, is_silent));
+  }
+}
+
 TEST_CASE("a draining member that answers late is not silent; one that is powered off is", "[sim]") {
   Deployment deployment(6, 3);
   sim::World& world = deployment.world;
