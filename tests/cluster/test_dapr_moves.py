@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from keyed import WAIT_SECONDS
-from support import metric
+from support import fetch, metric
 from test_dapr_faults import App, Sidecar, upsert
 
 pytestmark = [pytest.mark.keyed, pytest.mark.dapr]
@@ -71,13 +71,34 @@ class Deactivations(Sidecar):
         self.assertGreaterEqual(self.ask("POST", f"{child}/state", [upsert("k", 2)]).status, 400)
         self.assertEqual(self.ask("GET", f"{child}/state/k").body, b"1")
 
-    def test_one_that_is_only_slow_keeps_its_actor(self):
+    def test_it_is_given_up_too_if_its_own_call_times_out_and_is_repeated(self):
         self.start_two(timeout=12)
+        child, = self.activate(1)
+        self.gate("DELETE")
+        self.gate("long", self.next_app)
+        self.drain()
+        call = self.clients.submit(self.call, child)
+        while not call.done():
+            self.assertRaises(TimeoutError, fetch, self.host.dapr_port, "/v1.0/actors/T/parent/method/long", "PUT", timeout=1.5)
+        call.result()
+
+    def test_one_that_is_only_slow_keeps_its_actor(self):
+        self.assert_slow_one_saves(timeout=14, seconds=8, beside_long_call=False)
+
+    def test_it_has_half_of_the_timeout_beside_a_long_call_of_its_app(self):
+        self.assert_slow_one_saves(timeout=24, seconds=8, beside_long_call=True)
+
+    def assert_slow_one_saves(self, timeout, seconds, beside_long_call):
+        self.start_two(timeout=timeout)
         child, = self.activate(1)
         gate = self.gate("DELETE")
         self.drain()
+        self.wait(lambda: self.app.got("DELETE"), "the deactivation runs")
+        if beside_long_call:
+            self.gate("long", self.next_app)
+            self.clients.submit(self.ask, "PUT", "other/method/long")
         call = self.clients.submit(self.call, child)
-        self.assertRaises(TimeoutError, call.result, 6)
+        self.assertRaises(TimeoutError, call.result, seconds)
         self.assertEqual(self.ask("POST", f"{child}/state", [upsert("k", 1)]).status, 204)
         gate.release()
         call.result(WAIT_SECONDS)

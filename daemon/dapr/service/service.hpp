@@ -25,6 +25,8 @@ class SlowCalls {
     std::string key;
   };
   using Handle = std::list<Call>::iterator;
+  // Shorter than the timeouts of clients: one that gives up and calls again is still in its deadlock.
+  static constexpr Millis threshold{500};
 
   [[nodiscard]] Handle add(Call call) {
     const std::lock_guard lock(mutex_);

@@ -24,7 +24,7 @@ class DestinationStage final : public Stage {
 
   void on_source(RequestSource source) override {
     if (request_.for_other_app) other_app_ = source.route->other_app;
-    if (source.own == nullptr && !request_.from_member) slow_.after(context_.config.forward.timeout / 4);
+    if (source.own == nullptr && !request_.from_member) slow_.after(SlowCalls::threshold);
   }
 
   void on_end() override {
@@ -154,7 +154,7 @@ class InstanceStage final : public Stage {
   void on_send(UpstreamHead& head) override {
     // Apps written for Dapr expect reused connections, because daprd keeps its connections open.
     head.wants_kept_connection = true;
-    if (timer_ != 0) deadlock_check_.after(context_.config.forward.timeout / 4);
+    if (timer_ != 0) deadlock_check_.after(context_.config.forward.timeout / 2);
   }
 
   Next on_action(const forward::Action& action) override {
@@ -185,7 +185,7 @@ class InstanceStage final : public Stage {
     if (!service_.slow_calls.may_be_from(request_.key, exchange_.started()) ||
         !service_.use(request_.key,
                       [this](Actors& actors) { return actors.is_awaited(request_.key, timer_); }))
-      return deadlock_check_.after(limits::deadlock_check_longest);
+      return deadlock_check_.after(SlowCalls::threshold / 2);
     service_.use(request_.key, [this](Actors& actors) { actors.lose(request_.key, Clock::now()); });
     answer({api::Code::timeout, "a call waits for the deactivation of a moved actor"});
   }
