@@ -338,6 +338,7 @@ inline constexpr std::size_t spill_members = 8;      // most members that may re
 inline constexpr std::uint64_t spill_percent = 125;  // a member's bound, relative to the mean
 inline constexpr auto holders_ask_time = 3s;  // time for other members to report the keys that they hold
 inline constexpr auto handover_hold = 1s;     // a question of a handover waits this long for a better answer
+inline constexpr auto return_time = 5s;       // in this time a member that returns hears of all others
 inline constexpr auto holders_ask_pause = 50ms;  // delay until a member is asked again for its held keys
 // Slots in the table of active sessions. It takes 1 MiB, and exists only with session routes.
 inline constexpr std::size_t session_slots = std::size_t{1} << 17;

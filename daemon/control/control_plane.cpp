@@ -202,8 +202,11 @@ void ControlPlane::on_notice(const swim::Notice& notice) {
   if (const auto* round = std::get_if<swim::JoinRound>(&notice)) log_join_failure(*round);
   if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();
   if (std::holds_alternative<swim::HealDue>(notice)) heal_with_seeds(nullptr);
-  if (const auto* refuted = std::get_if<swim::Refuted>(&notice); refuted != nullptr && refuted->was_alive)
-    check_own_address();
+  if (const auto* refuted = std::get_if<swim::Refuted>(&notice); refuted != nullptr) {
+    holders_.on_refuted();
+    publish_soon();
+    if (refuted->was_alive) check_own_address();
+  }
   if (const auto* judged = std::get_if<swim::OwnAddressJudged>(&notice))  // posted to avoid a nested step()
     post([this, reachable = judged->reachable] { address_keeper->on_judged(reachable); });
   // A view costs time for each row, and a rollout adds rows. So in a long list, the changes that move no keys

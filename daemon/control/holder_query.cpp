@@ -62,8 +62,10 @@ void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
 // --- as the new owner
 
 void HolderQuery::complete(api::View& view) {
-  keys::Takeover::Cluster cluster{
-      .layout = layout_of(view), .self = view.address, .has_joined = view.has_joined};
+  keys::Takeover::Cluster cluster{.layout = layout_of(view),
+                                  .self = view.address,
+                                  .has_joined = view.has_joined,
+                                  .refutations = refutations_};
   digest_ = cluster.layout.digest();
   const bool has_stays = cluster.has_stays = view.routes && routes::have_keys_that_stay(*view.routes);
   is_active_ = is_active_ || has_stays || (view.has_turns && view.routes);
@@ -75,12 +77,7 @@ void HolderQuery::complete(api::View& view) {
     if (takeover_.has_peer(member.address) ? api::is_running_peer(member) : api::may_use_keys(member))
       cluster.peers[member.address] = {member.name, member.status == ringpop::Status::leave};
 
-  const Instant now = Clock::now();
-  takeover_.on_cluster(now, std::move(cluster));
-  // This node may have refuted its death. Others may then hold its keys, even if the ring here has not changed.
-  const bool has_refuted =
-      std::exchange(incarnation_, plane_.node->incarnation()) != plane_.node->incarnation();
-  if (has_stays && has_refuted && plane_.view && plane_.view->ring == view.ring) takeover_.ask_again(now);
+  takeover_.on_cluster(Clock::now(), std::move(cluster));
   carry_out(view);
   view.awaited = takeover_.awaited();
   view.lacks_report = takeover_.has_overdue();

@@ -25,6 +25,7 @@ class HolderQuery {
   // Completes a new view with what it has to await. Call before the workers get it.
   void complete(api::View&);
   void on_view();                          // call after they have got it
+  void on_refuted() { ++refutations_; }    // takes effect with the next view
   void on_release();                       // as KeyService::on_release()
   void receive(const net::IncomingCall&);  // a question for a report or for releases
   void receive_loss(const net::IncomingCall&) const;
@@ -62,9 +63,9 @@ class HolderQuery {
 
   ControlPlane& plane_;
   net::Timers& timers_;
-  bool is_active_ = false;        // keys have turns or stay; otherwise this node only answers
-  std::uint32_t digest_ = 0;      // of the present layout
-  std::int64_t incarnation_ = 0;  // this node's, in the last view
+  bool is_active_ = false;    // keys have turns or stay; otherwise this node only answers
+  std::uint32_t digest_ = 0;  // of the present layout
+  std::uint64_t refutations_ = 0;
   keys::Takeover takeover_;
   keys::Releases releases_;
   std::map<std::string, Question> questions_;  // by the asker's address

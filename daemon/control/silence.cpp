@@ -166,6 +166,9 @@ void Silence::receive(const net::IncomingCall& call) const {
   bool vouches = false;
   use([&vouches](const keys::Witness& witness) { vouches = witness.vouches(Clock::now()); });
   call.responder.answer(0, vouches ? "true" : "false");
+  // The caller has found this member's lease. If it is a seed that has restarted, it knows no member to join.
+  if (!call.peer.empty() && !plane_.node->is_living(call.peer) && plane_.seeds)
+    plane_.heal_with_seeds(nullptr);
 }
 
 }  // namespace ringside::control

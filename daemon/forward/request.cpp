@@ -146,14 +146,14 @@ Action Request::body_ready(const Facts& facts) {
   return proceed(facts, Proceed::From::limits);
 }
 
-// Handles the timer in AwaitingBody. Returns AllowBody after limits::continue_time, because a forwarding
-// member sends only forward.retry.buffer bytes until then. limits::body_grace times out a stalled client.
+// Handles the timer in AwaitingBody. Returns AskForBody after limits::continue_time, because a forwarding
+// member may have a smaller forward.retry.buffer. limits::body_grace times out a stalled client.
 Action Request::body_timeout(Instant now) {
   if (times_.limited && now >= deadline()) return give_up(Failure::body_late);
   wake_at_ = times_.limited ? deadline() : never;
-  const Instant allow_at = std::get<AwaitingBody>(state_).since + limits::continue_time;
-  if (now >= allow_at) return AllowBody{};
-  wake_at_ = std::min(wake_at_, allow_at);
+  const Instant ask_at = std::get<AwaitingBody>(state_).since + limits::continue_time;
+  if (now >= ask_at) return AskForBody{};
+  wake_at_ = std::min(wake_at_, ask_at);
   return CountAsQueued{};
 }
 

@@ -116,6 +116,9 @@ struct Deliver {  // the injected delay is over
 struct AllowBody {  // tell the client to send its body
   friend bool operator==(const AllowBody&, const AllowBody&) = default;
 };
+struct AskForBody {  // tell the sender how much of the body this node awaits, without accepting the request
+  friend bool operator==(const AskForBody&, const AskForBody&) = default;
+};
 struct BecomeStream {  // try to count the response as a stream, then call became_stream()
   friend bool operator==(const BecomeStream&, const BecomeStream&) = default;
 };
@@ -129,7 +132,7 @@ struct Abort {  // abort the response, so that it cannot be mistaken for a compl
   friend bool operator==(const Abort&, const Abort&) = default;
 };
 using Action = std::variant<Nothing, SendToPeer, SendToApp, Wait, AwaitApp, Proceed, Deliver, AllowBody,
-                            BecomeStream, CountAsQueued, EndEarly, Abort, GiveUp>;
+                            AskForBody, BecomeStream, CountAsQueued, EndEarly, Abort, GiveUp>;
 
 // --- what the shell knows when it reports an event
 

@@ -48,6 +48,7 @@ Step Routing::try_owner(Instant now, const Cluster& cluster) {
     return cluster.stands_in ? serve_here() : wait_for_owner(now, Failure::no_owner, cluster);
   const bool owner_is_new = owner.address != owner_address_;
   if (attempts_ > 0 && owner_is_new) rerouted_ = true;
+  if (rerouted_ || (ring_is_new && !owner_address_.empty())) has_waited_ = true;
   if (ring_is_new || owner_is_new) ring_until_ = never;  // Policy::ring_wait starts again
   owner_ = owner.name;
   owner_address_ = owner.address;

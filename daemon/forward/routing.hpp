@@ -216,7 +216,7 @@ class Routing {
   [[nodiscard]] bool executed_maybe() const { return executed_maybe_; }
   [[nodiscard]] int attempts() const { return attempts_; }
   [[nodiscard]] int repeats_left() const { return policy_.retries - repeats_; }
-  // Whether the request has waited for a new or first owner. Such requests reach that owner in a burst.
+  // Whether the request has waited for a new or first owner, or at the former one. Such requests come in a burst.
   [[nodiscard]] bool has_waited() const { return has_waited_; }
   // Whether the key's owner has changed between two attempts.
   [[nodiscard]] bool rerouted() const { return rerouted_; }

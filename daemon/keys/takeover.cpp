@@ -7,7 +7,7 @@
 namespace ringside::keys {
 namespace {
 
-// The layout that the others have had before the member at `address` joined.
+// The layout that the others have had before the member at `address` joined or returned.
 Layout without_member(Layout layout, std::string_view address) {
   const auto id = layout.ring->find_address(address);
   if (!id) return layout;
@@ -39,10 +39,18 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
     awaited_.former = {without_member(cluster_.layout, cluster_.self)};
     // Others may have joined at the same time, and take this node for the former owner of keys that it never had.
     past_ = {{Layout(), now, false}};
+    // A member without seeds starts alone. Those that find it may have served all keys while it restarted.
+    returns_until_ = cluster_.peers.empty() ? now + limits::return_time : Instant();
     begin_round(now);
-  } else if (before.layout != cluster_.layout) {
-    note_change(now, std::move(before.layout));
-    begin_round(now);
+  } else {
+    const bool has_changed = before.layout != cluster_.layout;
+    const bool has_refuted = before.refutations != cluster_.refutations;
+    if (has_refuted) returns_until_ = now + limits::return_time;
+    const auto is_new = [&before](const auto& peer) { return !before.peers.contains(peer.first); };
+    const bool returns = has_refuted || (now < returns_until_ && std::ranges::any_of(cluster_.peers, is_new));
+    if (has_changed) note_change(now, std::move(before.layout));
+    if (returns) await_layout(without_member(cluster_.layout, cluster_.self));
+    if (has_changed || returns) begin_round(now);
   }
   if (has_lost_report) ask_in_place_of_gone(now);
   on_time(now);
@@ -55,8 +63,12 @@ void Takeover::note_change(Instant now, Layout before) {
     past_.front() = {Layout(), past_.front().replaced, false};
   }
   past_.push_back({before, now, awaited_.former.empty()});
+  await_layout(std::move(before));
+}
+
+void Takeover::await_layout(Layout former) {
   if (awaited_.former.size() == limits::past_rings) awaited_.former = {Layout()};
-  awaited_.former.push_back(std::move(before));
+  awaited_.former.push_back(std::move(former));
 }
 
 void Takeover::ask_again(Instant now) {

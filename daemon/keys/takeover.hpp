@@ -41,6 +41,9 @@ class Takeover {
     bool has_stays = false;         // any member may hold some keys
     bool has_longer_turns = false;  // than `patience`
     Duration patience{};  // a member that does not answer for this long is *overdue*, and is not awaited
+    // How often this node has refuted gossip about itself. It hears only the suspicion, even if others have taken its
+    // keys since, and its own ring never shows that.
+    std::uint64_t refutations = 0;
   };
 
   // --- actions. Each question must get one call of on_report() or on_releases().
@@ -120,6 +123,7 @@ class Takeover {
   };
 
   void note_change(Instant now, Layout before);
+  void await_layout(Layout former);
   void begin_round(Instant now);
   void end_round();
   void want_report(Instant now, const std::string& address, bool is_bystander = false);
@@ -140,6 +144,7 @@ class Takeover {
   std::set<std::string> to_fence_;         // keys that need a fence when their last member has released them
   Claims claims_{};                        // of the present round
   bool is_first_round_ = true;
+  Instant returns_until_{};  // a peer that appears before then may have served the keys of this node
   std::uint64_t last_call_ = 0;
   std::vector<Action> actions_;
 };

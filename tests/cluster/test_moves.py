@@ -19,6 +19,59 @@ pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 TEXT = {"Content-Type": "text/plain"}
 
 
+class Arrivals(MoveTest):
+    def test_the_only_seed_is_found_after_its_restart_and_awaits_a_turn(self):
+        a, b, _ = self.start(names="abc")
+        a.daemon.kill(signal.SIGTERM)
+        self.assertEqual(a.daemon.wait(WAIT_SECONDS), 0)
+        first = self.begin(b, "first")
+        a.seeds = []
+        a.start_daemon()
+        self.cluster.wait_ready(a, WAIT_SECONDS)
+        second = self.queue(a, "second", at=a)
+        self.gates["first"].set()
+        self.assert_answer(first, b, 1)
+        self.assert_answer(second, a, 2)
+        self.assertFalse(logged(a, "outvoted"))
+
+    def test_a_member_that_returns_from_a_pause_awaits_the_turn_of_the_one_that_took_its_key(self):
+        a, b, _ = self.start("--gossip-suspect-timeout", "2s", names="abc")
+        a.daemon.kill(signal.SIGSTOP)
+        self.wait(lambda: b.owner(self.key) == "b", "b has taken the key")
+        first = self.begin(b, "first")
+        a.daemon.kill(signal.SIGCONT)
+        self.wait_weight(a, 1)
+        second = self.queue(b, "second", at=a)
+        self.gates["first"].set()
+        self.assert_answer(first, b, 1)
+        self.assert_answer(second, a, 2)
+
+    def test_a_large_upload_that_began_slowly_follows_its_key_through_several_moves(self):
+        def upload():
+            yield b"x" * 50_000
+            time.sleep(1.5)  # the owner asks for the body after a second
+            yield b"x" * 50_000
+        a, b, c = self.start(names="abc")
+        first = self.begin(c, "first")
+        second = self.queue(c, upload(), at=a, headers={"Content-Length": "100000"})
+        for host in (a, b):
+            self.drain(host)
+            self.assert_only_ran("first at a")
+        self.assertEqual(metric(a, 'ringside_requests_total{path="forwarded"}'), 0)
+        self.gates["first"].set()
+        self.assert_answer(first, a, 1)
+        self.assert_answer(second, c, 2)
+
+    def test_a_queue_that_moves_at_once_is_not_refused_as_overload(self):
+        a, _ = self.start("--forward-in-flight-per-owner", "1")
+        first = self.begin(a, "first")
+        queued = [self.queue(a, str(number), at=a) for number in range(3)]
+        self.drain(a)
+        self.assert_only_ran("first at a")
+        self.gates["first"].set()
+        self.assertEqual([each.result(WAIT_SECONDS).status for each in (first, *queued)], [200] * 4)
+
+
 class OneAppAtATime(MoveTest):
     def test_a_turn_is_awaited_after_a_drain(self):
         a, b = self.start()

@@ -170,6 +170,17 @@ void HttpExchange::send_continue() {
   downstream_->send_continue();
 }
 
+void HttpExchange::ask_for_body(std::size_t bytes) {
+  body_.raise_limit(bytes);
+  if (!request_.from_member) return send_continue();
+  forwarding_.allow_body();
+  const std::string count = std::to_string(bytes);
+  http::ResponseHead head;
+  head.status = 100;
+  head.fields.push_back({"Ringside-Buffer", count, http::Name::ringside});
+  downstream_->send_interim(head);
+}
+
 void HttpExchange::carry_out(const forward::AllowBody&) {
   send_continue();
   downstream_->more_body();

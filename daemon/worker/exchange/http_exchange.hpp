@@ -79,6 +79,9 @@ class HttpExchange final : public net::Deletable {
   void act(const forward::Action&);            // carries out an action that forwarding() returned
   void set_timer();                            // call after a forwarding() event that returns no action
   void send_continue();                        // tells the client to send its body
+  // Asks the sender for the first `bytes` of the body. That does not accept the request: each member on its way keeps
+  // them, so that the request can still follow its key.
+  void ask_for_body(std::size_t bytes);
   void renew_routing();  // restarts the routing after request() has been directed to another member
   void note_failure(std::string_view why) { last_failure_ = why; }  // quoted in the final error
   // Reports that a queue was too full for the attempt. Calls refuse(), unless the request may be retried.
@@ -116,6 +119,7 @@ class HttpExchange final : public net::Deletable {
   void carry_out(const forward::SendToApp&);
   void carry_out(const forward::Proceed&);
   void carry_out(const forward::AllowBody&);
+  void carry_out(const forward::AskForBody&) { ask_for_body(context_.replay_bytes()); }
   void carry_out(const forward::Abort&);
   void carry_out(const forward::GiveUp& end) { answer(problem_of(end)); }
   void carry_out(const auto&) {}  // only stages handle the other actions (Stage::on_action)

@@ -29,6 +29,7 @@ class RequestBody {
   void reserve(const http::Framing& framing) {
     if (framing.kind == http::BodyKind::length) kept_.reserve(bytes(framing));
   }
+  void raise_limit(std::size_t most) { most_ = std::max(most_, most); }
   void add(std::string_view data) {
     received_ += data.size();
     if (!replayable_) return;

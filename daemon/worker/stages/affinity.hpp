@@ -240,8 +240,7 @@ class AffinityStage final : public Stage {
     // Only an outdated ring sends a request to a member that has announced its drain. Before that it may be a detour.
     const bool is_misdirected =
         context_.view->drain.state > api::DrainState::preparing && request_.follows_ring();
-    return has_left && (routing.rerouted() ||
-                        (is_misdirected && request_.has_turns(context_) && exchange_.can_resend_body()));
+    return has_left && (routing.rerouted() || (is_misdirected && request_.has_turns(context_)));
   }
 
   // Whether a request for a key that has left this node finds the ring empty. Its sender may stand in.
@@ -298,7 +297,7 @@ class AffinityStage final : public Stage {
   // The attempt has not run. Looks for another way than a wait for the same member.
   Next avoid_wait() {
     const forward::Routing& routing = forwarding_.routing();
-    const bool sender_may_try = can_return() && exchange_.can_resend_body();  // its links may work
+    const bool sender_may_try = can_return();  // its links may work
     if (stay_.is_granting()) {
       stay_.end_attempt(keys::Stay::GrantEnd::not_sent);  // the key may begin elsewhere
     } else if (!request_.metadata.holder.empty()) {

@@ -59,7 +59,7 @@ class SmallBodyStage final : public Stage {
     forwarding_.body_awaited(Clock::now());
     exchange_.set_timer();
     timing_.enter(obs::Step::body);
-    if (forwarding_.awaits_continue()) exchange_.send_continue();
+    if (forwarding_.awaits_continue()) exchange_.ask_for_body(context_.replay_bytes());
     return Next::stop;
   }
 

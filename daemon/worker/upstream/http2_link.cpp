@@ -4,6 +4,7 @@
 
 #include "daemon/base/error.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/upstream/breakers.hpp"
 
@@ -388,9 +389,18 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   if (over) end_early(id, request_ended);
 }
 
-// Handles a 1xx reply. A peer's 100 is not passed on: it reports that the peer has accepted the request.
+// Handles a 1xx reply. A peer's 100 is not passed on: it reports that the peer has accepted the request, or asks for
+// the beginning of its body.
 void Http2Link::interim(LinkStream& stream) {
-  if (to_ == To::peer && reply_.status == 100) return stream.exchange()->accepted();
+  if (to_ == To::peer && reply_.status == 100) {
+    HttpExchange& exchange = *stream.exchange();
+    const auto bytes = parse_integer(http::find(reply_.fields, "ringside-buffer").value_or(""));
+    if (!bytes) return exchange.accepted();
+    if (++stream.interim_ <= limits::interim_replies) {
+      exchange.ask_for_body(std::min(static_cast<std::size_t>(*bytes), limits::stream_window_bytes));
+      return exchange.body_drained();
+    }
+  }
   if (++stream.interim_ <= limits::interim_replies) return stream.exchange()->interim(reply_);
   session_.reset(stream.id_, http2::Code::cancel);
   wants_flush();

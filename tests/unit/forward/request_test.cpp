@@ -82,6 +82,7 @@ struct Names {
   std::string operator()(const Deliver& delivery) const { return delivery.lost ? "lose it" : "send it now"; }
   std::string operator()(const AllowBody&) const { return "let the client send the body"; }
   std::string operator()(const BecomeStream&) const { return "count it as a stream"; }
+  std::string operator()(const AskForBody&) const { return "ask for the body"; }
   std::string operator()(const CountAsQueued&) const { return "count it as queued"; }
   std::string operator()(const EndEarly&) const { return "end the response early"; }
   std::string operator()(const Abort&) const { return "break the response off"; }
@@ -271,7 +272,7 @@ TEST_CASE("a request waits for its body within the caller's timeout, or else its
     request.body_awaited(start_of_time);
     CHECK(request.timeout(at(limits::queued_grace), {}) == Action(CountAsQueued{}));
     CHECK(request.wake_at() == start_of_time + limits::continue_time);
-    CHECK(request.timeout(at(limits::continue_time), {}) == Action(AllowBody{}));
+    CHECK(request.timeout(at(limits::continue_time), {}) == Action(AskForBody{}));
     CHECK(request.wake_at() == (limited ? start_of_time + response_time : never));
     Request moved = request, late = request;
     CHECK(moved.body_ready(at(9s, without_a())) == Action(SendToPeer{{"b", "b:1"}, 2}));

@@ -46,6 +46,17 @@ TEST_CASE(
         (address.empty() ? Step(SendToApp{2}) : Step(SendToPeer{{"b", address}, 2})));
 }
 
+TEST_CASE("a request that comes back from its key's former owner has waited") {
+  const auto before = ring_of({"b"}, 1), after = ring_of({"c"}, 2);
+  Routing routing({}, subject("k"), "a:1");
+  (void)routing.start(start_of_time, cluster_of(*before, "k"));
+  (void)routing.on_failure(start_of_time, Outcome::declined, true, cluster_of(*before, "k"));
+  CHECK_FALSE(routing.has_waited());
+  const Outcome outcome = GENERATE(Outcome::ring_differs, Outcome::not_executed, Outcome::declined);
+  (void)routing.on_failure(start_of_time, outcome, true, cluster_of(*after, "k"));
+  CHECK(routing.has_waited());
+}
+
 TEST_CASE("each new owner gets the full time to learn of its key") {
   const std::string next = GENERATE("c", "b");  // another member, or the same one after a restart
   const auto before = ring_of({"b"}, 1), empty = ring_of({}, 2), after = ring_of({next}, 3);

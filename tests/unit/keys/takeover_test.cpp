@@ -85,6 +85,36 @@ TEST_CASE("a new owner asks only the former one, and takes each key with its rel
   CHECK(a.core.next_deadline() == never);
 }
 
+TEST_CASE("a member that has just started alone asks those that find it") {
+  const bool is_young = GENERATE(true, false);
+  Owner a("abc");
+  a.core = {};
+  a.cluster.peers.clear();
+  CHECK(a.change("a") == "end");
+  a.now += is_young ? 1s : limits::return_time;
+  a.cluster.peers["b"] = {"b"};
+  CHECK(a.change("ab") == (is_young ? "ask b" : "end"));
+}
+
+TEST_CASE("a member that refutes a suspicion asks those that would have taken its keys") {
+  Owner a("abc");
+  ++a.cluster.refutations;
+  CHECK(a.update() == "ask b, ask c");
+  CHECK(a.report("b", {"x"}) == "x at b, watch b");
+  CHECK(a.report("c") == "end");
+  CHECK(a.update().empty());
+}
+
+TEST_CASE("after a split it also asks the members of which it hears only later") {
+  Owner a("abc");
+  a.cluster.peers.clear();
+  a.change("a");
+  ++a.cluster.refutations;
+  CHECK(a.update() == "end");
+  a.cluster.peers["b"] = {"b"};
+  CHECK(a.change("ab") == "ask b");
+}
+
 TEST_CASE("a holder awaits a learned key that its owner uses, and an older answer does not release it") {
   Owner a("abc");
   a.core.on_in_use(a.now += 1min, "b", "x");

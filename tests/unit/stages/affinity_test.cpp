@@ -169,9 +169,10 @@ TEST_CASE("a member that drains relays a request with turns only if its sender h
   rig.send({.path = "/detour", .from_peer = true});
   rig.change_view([](api::View& view) { view.drain.state = api::DrainState::announcing; });
   CHECK(rig.send({.path = "/outdated", .from_peer = true})["Ringside-Error"] == "not_owner");
-  rig.send({.path = "/upload", .missing = rig.context.replay_bytes() + 1, .from_peer = true});
+  const Ask upload{.path = "/upload", .missing = rig.context.replay_bytes() + 1, .from_peer = true};
+  CHECK(rig.send(upload)["Ringside-Error"] == "not_owner");
   rig.send({.path = "/client"});
-  CHECK(rig.sent() == "c/detour c/upload c/client");
+  CHECK(rig.sent() == "c/detour c/client");
 }
 
 }  // namespace affinity_test
