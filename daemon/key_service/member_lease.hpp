@@ -34,6 +34,12 @@ class MemberLease {
     return now < trusts_until_.load() ? std::optional(epoch_.load()) : std::nullopt;
   }
 
+  // False if other members may have taken this one's keys without its knowledge, as after a pause.
+  [[nodiscard]] bool is_valid(ServerId server) {
+    const std::lock_guard lock(mutex_);
+    return may_confirm(server);
+  }
+
   // --- the store's threads
 
   // Sets the callback for when next_round() has become earlier. Call before open().

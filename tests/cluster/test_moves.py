@@ -46,6 +46,19 @@ class Arrivals(MoveTest):
         self.assert_answer(first, b, 1)
         self.assert_answer(second, a, 2)
 
+    def test_a_member_that_wakes_does_not_start_a_message_that_runs_at_another(self):
+        a, b, _ = self.start("--gossip-suspect-timeout", "2s", names="abc")
+        self.close_gate("job")
+        self.call(a, "POST", f"/v1/send/{self.key}/job", "job", {"Ringside-Delay": "1900ms"})
+        a.daemon.kill(signal.SIGSTOP)
+        self.run_of("job")
+        a.daemon.kill(signal.SIGCONT)
+        self.wait_weight(a, 1)
+        following = self.queue(b, "next", at=a)
+        self.gates["job"].set()
+        self.assert_answer(following, a, 2)
+        self.assertEqual(self.ran(), ["job at b", "next at a"])
+
     def test_a_large_upload_that_began_slowly_follows_its_key_through_several_moves(self):
         def upload():
             yield b"x" * 50_000

@@ -302,7 +302,8 @@ void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
   delivery.lane_ = lane;
   delivery.slot_ = windows_.of(lane).begin(now);
   if (lane != Lane::stored) return context_.adapter->deliver(delivery);
-  if (serves(delivery.due.key)) return look(delivery);
+  const keys::ServerId server = service_.store.server_of(ring::fingerprint32(delivery.due.key));
+  if (serves(delivery.due.key) && service_.member_lease.is_valid(server)) return look(delivery);
   if (!delivery.due.message && stays_elsewhere(delivery.due.key)) return ask_holder(delivery);
   delivery.finish(DueEnd::elsewhere);
 }
