@@ -30,13 +30,13 @@ using keys::Row;
 using keys::Written;
 
 constexpr Millis file_check_pause{100};
-constexpr std::size_t file_sweep_rows = 200;  // of one transaction, for which all writers wait
+constexpr std::size_t file_sweep_rows = 300;  // of one transaction, for which all writers wait
 // Sizes of the write-ahead log, in pages of 4 KiB: a checkpoint starts, the file may be truncated, and a warning.
 constexpr std::int64_t log_pages = 1000, large_log_pages = 2000, stuck_log_pages = 8000;
 
 // Entries of ringside_answer_keys that are examined for each removed response. About one of them is unused.
 constexpr std::int64_t entries_per_answer = 4;
-constexpr std::int64_t entries_per_sweep = 10'000;  // in addition, so that the last unused ones go too
+constexpr std::int64_t entry_page_rows = 10'000;  // of one transaction
 
 class File final : public SqlStore, SqliteWriter {
  public:
@@ -203,12 +203,14 @@ class File final : public SqlStore, SqliteWriter {
     const auto locked = std::chrono::ceil<Millis>(Clock::now() - began);
     if (sweep_.is_due(now)) {
       sweep_.begin(now, {Shard()});
-      entries_due_ += entries_per_sweep;
+      are_entries_late_ = entries_due_ > 0;
+      entries_due_ += entry_page_rows;  // so that the last unused ones go too
+      entry_passes_ = 0;
     }
     for (const auto& swept : {sweep_.step(now), sweep_entries()})
       if (!swept) return swept.error();
     // A sweep fills the log, and all writers wait for its checkpoints.
-    if (sweep_.has_more()) return std::clamp(2 * locked, sweep_pause, Millis(1000));
+    if (sweep_.has_more() || entries_due_ > 0) return std::clamp(locked, Millis(1), Millis(1000));
     return often ? options_.fsync : Millis(1000);
   }
 
@@ -419,15 +421,19 @@ class File final : public SqlStore, SqliteWriter {
     });
   }
 
-  // Goes on through ringside_answer_keys, and removes the entries that are older than all responses.
+  // Goes on through ringside_answer_keys, and removes the entries that are older than all responses. They come
+  // last, because each of their pages would otherwise be written several times.
   Answer<void> sweep_entries() {
-    if (entries_due_ == 0) return {};
+    if (entries_due_ == 0 || (sweep_.has_more() && !are_entries_late_)) return {};
+    const std::int64_t rows = std::min(entries_due_, entry_page_rows);
+    entries_due_ -= rows;
     const auto [key, tag] = std::exchange(next_entry_, {});
     const std::string from = " FROM ringside_answer_keys WHERE (key, tag) >= (?1, ?2) ";
-    auto found = select("SELECT key, tag" + from + "ORDER BY key, tag LIMIT 1 OFFSET ?3",
-                        {key, tag, std::exchange(entries_due_, 0)},
+    auto found = select("SELECT key, tag" + from + "ORDER BY key, tag LIMIT 1 OFFSET ?3", {key, tag, rows},
                         [this](const ResultRow& row) { next_entry_ = std::pair(row.text(0), row.text(1)); });
     if (!found) return found;
+    if (next_entry_.first.empty() && ++entry_passes_ == 2)
+      entries_due_ = 0;  // the first may begin in the middle
     const std::string sql = "DELETE" + from + R"(AND (key, tag) <= (?3, ?4)
         AND (expires >= (SELECT min(expires) FROM ringside_answers)) IS NOT TRUE)";
     const std::string last = next_entry_.first.empty() ? "\x7f" : next_entry_.first;
@@ -491,8 +497,10 @@ class File final : public SqlStore, SqliteWriter {
   std::vector<std::pair<std::string, ino_t>> files_;  // path and inode of the database and its log at open()
   Identity identity_;
   Sweep sweep_{*this, file_sweep_rows};
-  std::int64_t entries_due_ = 0;                    // how many sweep_entries() examines next
+  std::int64_t entries_due_ = 0;                    // how many sweep_entries() has yet to examine
   std::pair<std::string, std::string> next_entry_;  // its key and tag
+  int entry_passes_ = 0;                            // how often it has reached the last entry in this sweep
+  bool are_entries_late_ = false;                   // the last sweep has not got through them
   bool has_swept_answers_ = false;
   Instant checked_until_{};
   std::int64_t schema_version_ = 0;

@@ -7,7 +7,7 @@ namespace {
 
 constexpr Millis sweep_step_time{50};
 constexpr std::size_t swept_streams = 100;   // in one page; each has statements of its own
-constexpr std::size_t swept_answers = 2000;  // in one page; they lie next to each other
+constexpr std::size_t swept_answers = 4000;  // in one page; they lie next to each other
 
 // Another transaction may have renewed a row since its page was read. The sum keeps the planner from the index on
 // `expires`, in which it would read all expired rows.
