@@ -225,12 +225,17 @@ TicketId ControlPlane::ticket(TaskDone done) {
 
 void ControlPlane::on_app(bool is_urgent) {
   const bool absent = app->app().state == api::AppState::none && !config.ring.without_app;
+  // A member that joins asks none without an app. So an app that was taken away counts as down until its turns end.
+  may_have_turns_ =
+      !absent || (may_have_turns_ && has_turns(config) &&
+                  (all_metrics.sum(&obs::WorkerMetrics::app_open) > 0 || holders_.has_keys_to_release()));
+  if (absent && may_have_turns_) last_turns_timer_.after(limits::handover_hold);
   const bool has_state = other_setting != swim::SharedSetting::store && !store.lacks_connections &&
                          !silence_.verdict().lacks_store && (config.state.store.empty() || !store.id.empty());
-  const auto place = absent                            ? swim::App::none
-                     : !app->has_place() || !has_state ? swim::App::down
-                     : other_setting                   ? swim::App::excluded
-                                                       : swim::App::ready;
+  const auto place = !may_have_turns_                            ? swim::App::none
+                     : absent || !app->has_place() || !has_state ? swim::App::down
+                     : other_setting                             ? swim::App::excluded
+                                                                 : swim::App::ready;
   if (observer) observer->on_app();
   if (!drain.leaving())
     step([&](swim::Node& core, Now time, swim::Outbox& out) {
@@ -333,8 +338,8 @@ void ControlPlane::end(const std::string& error) {
 
 void ControlPlane::stop() {
   if (std::exchange(*stopped_, true)) return;
-  for (auto* timer :
-       {&swim_timer_, &join_timer_, &first_member_timer_, &address_timer_, &drain_timer_, &view_timer_})
+  for (auto* timer : {&swim_timer_, &join_timer_, &first_member_timer_, &address_timer_, &drain_timer_,
+                      &view_timer_, &last_turns_timer_})
     timer->cancel();
   directory_.stop();
   silence_.stop();

@@ -257,11 +257,13 @@ class ControlPlane final : api::Admin, ControlState {
   HolderQuery holders_{*this, timers};
   Directory directory_{*this, timers};
   Silence silence_{*this, timers};
+  bool may_have_turns_ = false;  // this node has an app, or had one whose turns still run
   net::Timer swim_timer_{timers, [this] { step(&swim::Node::on_deadline); }};
   net::Timer join_timer_{timers, [this] { on_join_timeout(); }};
   net::Timer first_member_timer_{timers, [this] { publish(); }};
   net::Timer view_timer_{timers, [this] { publish(); }};
   net::Timer address_timer_{timers, [this] { recheck_own_address(); }};
+  net::Timer last_turns_timer_{timers, [this] { on_app(); }};
   net::Timer drain_timer_{timers, [this] { advance_drain(); }};
 };
 

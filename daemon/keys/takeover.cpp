@@ -24,6 +24,7 @@ Layout without_member(Layout layout, std::string_view address) {
 
 void Takeover::on_cluster(Instant now, Cluster cluster) {
   Cluster before = std::exchange(cluster_, std::move(cluster));
+  while (!past_.empty() && now - past_.front().replaced > cluster_.patience) past_.pop_front();
   bool has_lost_report = false;
   for (auto at = members_.begin(); at != members_.end();) {
     const bool is_gone = !cluster_.peers.contains(at->first);
@@ -57,7 +58,6 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
 }
 
 void Takeover::note_change(Instant now, Layout before) {
-  while (!past_.empty() && now - past_.front().replaced > cluster_.patience) past_.pop_front();
   if (past_.size() == limits::past_rings) {
     past_.pop_front();
     past_.front() = {Layout(), past_.front().replaced, false};

@@ -153,8 +153,8 @@ class MoveTest(ClusterTest):
     def assert_value(self, count):
         self.assertEqual({state(host, self.key).body for host in self.cluster.hosts}, {str(count).encode()})
 
-    def check_turn_is_awaited(self, former, following, move, headers=None):
-        first = self.begin(following, "first", headers)
+    def check_turn_is_awaited(self, former, following, move, headers=None, entry=None):
+        first = self.begin(entry or following, "first", headers)
         move()
         second = self.queue(former, "second", at=following)
         self.gates["first"].set()

@@ -59,6 +59,13 @@ class Arrivals(MoveTest):
         self.assert_answer(following, a, 2)
         self.assertEqual(self.ran(), ["job at b", "next at a"])
 
+    def test_a_member_that_starts_awaits_a_turn_at_an_app_that_was_taken_away(self):
+        a, b = self.start()
+        b.daemon.kill(signal.SIGTERM)
+        self.assertEqual(b.daemon.wait(WAIT_SECONDS), 0)
+        self.check_turn_is_awaited(a, b, lambda: (self.call(a, "DELETE", "/v1/app"), self.cluster.start([b])), entry=a)
+        self.wait(lambda: any(member.get("app") == "none" for member in b.members()), "a is known to have no app")
+
     def test_a_large_upload_that_began_slowly_follows_its_key_through_several_moves(self):
         def upload():
             yield b"x" * 50_000

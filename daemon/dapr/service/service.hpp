@@ -26,7 +26,9 @@ class SlowCalls {
   };
   using Handle = std::list<Call>::iterator;
   // Shorter than the timeouts of clients: one that gives up and calls again is still in its deadlock.
-  static constexpr Millis threshold{500};
+  [[nodiscard]] static Duration threshold(const config::Config& config) {
+    return std::min<Duration>(Millis(400), Duration(config.forward.timeout) / 4);
+  }
 
   [[nodiscard]] Handle add(Call call) {
     const std::lock_guard lock(mutex_);

@@ -24,7 +24,7 @@ class DestinationStage final : public Stage {
 
   void on_source(RequestSource source) override {
     if (request_.for_other_app) other_app_ = source.route->other_app;
-    if (source.own == nullptr && !request_.from_member) slow_.after(SlowCalls::threshold);
+    if (source.own == nullptr && !request_.from_member) slow_.after(SlowCalls::threshold(context_.config));
   }
 
   void on_end() override {
@@ -185,7 +185,7 @@ class InstanceStage final : public Stage {
     if (!service_.slow_calls.may_be_from(request_.key, exchange_.started()) ||
         !service_.use(request_.key,
                       [this](Actors& actors) { return actors.is_awaited(request_.key, timer_); }))
-      return deadlock_check_.after(SlowCalls::threshold / 2);
+      return deadlock_check_.after(SlowCalls::threshold(context_.config));
     service_.use(request_.key, [this](Actors& actors) { actors.lose(request_.key, Clock::now()); });
     answer({api::Code::timeout, "a call waits for the deactivation of a moved actor"});
   }
