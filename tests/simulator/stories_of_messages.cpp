@@ -146,7 +146,8 @@ void Clients::fan_out(const std::string& key) {
   bool has_rung = false;
   for (const Run& run : history_.runs) {
     const Operation& operation = history_.operation(run.operation);
-    deliveries += operation.key.starts_with(key + "-to");
+    // A sleep may end late, when the first deliveries have made room for further ones.
+    deliveries += operation.key.starts_with(key + "-to") && run.span.begin < began + 2s;
     has_rung |= operation.key == key && operation.kind == Operation::Kind::alarm;
   }
   if (deliveries != deliveries_of_outbox)
