@@ -275,7 +275,9 @@ bool Key::is_in_use() const {
   const auto may_change = [](const TurnQueue::Running& run) { return !run.reads_only || run.takes_turn; };
   // A failing write is retried for ever. Once its requests have got their errors, the new owner fences it off.
   const bool is_storing = has_unstored() && (!traffic->writes.in_doubt() || !queue.committing.empty());
-  return is_storing || std::ranges::any_of(queue.running, may_change) ||
+  // A fence follows its read. It would fail the turn of a member that has got the key in between.
+  const bool is_fencing = handover == Handover::fencing && traffic->cache.is_busy();
+  return is_storing || is_fencing || std::ranges::any_of(queue.running, may_change) ||
          (may_begin && (!queue.waiting.empty() || queue.has_own_message));
 }
 

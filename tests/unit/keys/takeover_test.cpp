@@ -343,6 +343,18 @@ TEST_CASE("a guest that awaits the release does not fail with the store of the f
   CHECK(node.events() == "1 runs, 3 moved");
 }
 
+TEST_CASE("a key is not passed on until its fence is stored") {
+  Node node;
+  node.table.await_release("k", "former");
+  node.table.take_over({"k", true}, node.now);
+  CHECK(node.table.is_in_use("k"));
+  node.table.hand_over(*node.table.find("k"), node.now.steady);
+  node.read();
+  CHECK_FALSE(node.table.has_releases());
+  node.write(node.take());
+  CHECK(node.table.has_releases());
+}
+
 TEST_CASE("a write that keeps failing is fenced off by the new owner") {
   Node former, next({}, 2);
   former.put(1, "k", "late");
