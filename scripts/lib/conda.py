@@ -30,6 +30,6 @@ def programs(name, packages):
                             ["-c", INSTALL, f"{work}/new", f"{work}/cache", *packages]):
                 done = subprocess.run([sys.executable, *command], cwd=work, capture_output=True, text=True, timeout=600, check=False)
                 if done.returncode != 0:
-                    raise unittest.SkipTest(f"{name} cannot be installed: {done.stderr.strip()[-300:]}")
+                    raise unittest.SkipTest(f"{name} cannot be installed (exit code {done.returncode}): {done.stderr.strip()[-300:]}")
             pathlib.Path(work, "new").rename(target)
     return target / "bin"
