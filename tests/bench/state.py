@@ -69,12 +69,14 @@ class Stands:
         self.ends = contextlib.ExitStack()
         self.urls = {"header": "header"}
         self.databases = set(databases)
+        self.server, self.stores = None, 0
 
     def __enter__(self):
         if "redis" in self.databases and shutil.which("redis-server"):
             self.urls["redis"] = self.start_redis()
         if "postgres" in self.databases and postgres.programs():
-            self.urls["postgres"] = self.url_without_password(self.ends.enter_context(postgres.Postgres()))
+            self.server = self.ends.enter_context(postgres.Postgres())
+            self.urls["postgres"] = self.url_without_password(self.server)
         for name in self.databases - set(self.urls):
             print(f"skipped: {name} is not installed (scripts/bootstrap bench)", file=sys.stderr)
         return self
@@ -96,6 +98,12 @@ class Stands:
         file.write_text(f"*:*:*:*:{server.password}\n", encoding="ascii")
         return server.url.replace(f":{server.password}@", "@") + f"?passfile={file}"
 
+    def new_store(self):
+        """Clusters that shared one would take each other for the sides of a split."""
+        self.stores += 1
+        self.server.sql(f"CREATE DATABASE store{self.stores}")
+        return self.server.store(database=f"store{self.stores}")
+
     def app(self, server, store="header"):
         return ["env", f"PYTHONPATH={self.packages}", sys.executable, APP, server, self.urls[store]]
 
@@ -106,7 +114,7 @@ class Stands:
         cluster = self.ends.enter_context(Cluster(self.build / "ringside", folder))
         flags = ["--workers", str(workers)]
         if store:
-            flags += ["--state-store", f"file:{folder}/state.db" if store == "file" else self.urls[store]]
+            flags += ["--state-store", f"file:{folder}/state.db" if store == "file" else self.new_store()]
         for number, app in enumerate(apps):
             where = {"app_address": f"127.0.0.1:{app}"} if isinstance(app, int) else {"app_command": app}
             cluster.add("abcd"[number], flags=flags, **where)
