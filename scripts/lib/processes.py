@@ -71,6 +71,7 @@ class Process:
 
     def __init__(self, name, argv, log_path, keep=False, env=None, cwd=None, user=None):
         self.name, self.argv, self.log_path = name, [str(a) for a in argv], log_path
+        self.is_told_to_end = False
         with open(log_path, "ab") as log:
             self.child = subprocess.Popen(
                 self.argv, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, env=env, cwd=cwd,
@@ -84,6 +85,7 @@ class Process:
         return self.child.poll() is None
 
     def kill(self, sig=signal.SIGKILL):
+        self.is_told_to_end |= sig in (signal.SIGKILL, signal.SIGTERM, signal.SIGINT)
         if self.running():
             self.child.send_signal(sig)
 
@@ -111,13 +113,14 @@ class Timeout(Exception):
 
 def wait_until(condition, timeout, what, processes=(), pause=0.01):
     """Calls `condition` until it returns something true, and returns that. Gives up, with the tails of the processes'
-    logs, when the time is over or as soon as one of them is dead."""
+    logs, when the time is over or as soon as one of them has ended without a signal to do so."""
     deadline = time.monotonic() + timeout
     while True:
+        # First, because the last act of a process may make the condition true.
+        dead = [p for p in processes if not p.running() and not p.is_told_to_end]
         answer = condition()
         if answer:
             return answer
-        dead = [p for p in processes if not p.running()]
         if dead or time.monotonic() > deadline:
             why = f"{dead[0].name} is dead" if dead else f"not within {timeout} s"
             raise Timeout("\n".join([f"{what}: {why}", *(p.tail() for p in processes)]))
