@@ -40,18 +40,21 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
     awaited_.former = {without_member(cluster_.layout, cluster_.self)};
     // Others may have joined at the same time, and take this node for the former owner of keys that it never had.
     past_ = {{Layout(), now, false}};
-    // A member without seeds starts alone. Those that find it may have served all keys while it restarted.
-    returns_until_ = cluster_.peers.empty() ? now + limits::return_time : Instant();
     begin_round(now);
   } else {
     const bool has_changed = before.layout != cluster_.layout;
     const bool has_refuted = before.refutations != cluster_.refutations;
-    if (has_refuted) returns_until_ = now + limits::return_time;
+    // Those that find a member that is alone may have served all keys, for example while it restarted.
+    if (has_refuted || before.peers.empty()) returns_until_ = now + limits::return_time;
     const auto is_new = [&before](const auto& peer) { return !before.peers.contains(peer.first); };
-    const bool returns = has_refuted || (now < returns_until_ && std::ranges::any_of(cluster_.peers, is_new));
+    const bool has_new_peer = std::ranges::any_of(cluster_.peers, is_new);
+    const bool returns = has_refuted || (has_new_peer && now < returns_until_);
     if (has_changed) note_change(now, std::move(before.layout));
     if (returns) await_layout(without_member(cluster_.layout, cluster_.self));
     if (has_changed || returns) begin_round(now);
+    // A member that enters the ring may come from another ring, in which it has had keys of this node.
+    for (const auto& peer : cluster_.peers)
+      if (has_changed && is_new(peer) && !peer.second.has_left) want_report(now, peer.first, true);
   }
   if (has_lost_report) ask_in_place_of_gone(now);
   on_time(now);
@@ -125,8 +128,12 @@ void Takeover::want_report(Instant now, const std::string& address, bool is_byst
   if (!cluster_.peers.contains(address)) return;
   Member& member = members_[address];
   const bool is_new = member.report == Member::Report::not_needed;
-  member.is_bystander = is_bystander && (is_new || member.is_bystander);
-  if (!is_new) return;
+  if (!is_new) {
+    if (!is_bystander && std::exchange(member.is_bystander, false))
+      for (const std::string& other : member.others) want_report(now, other);
+    return;
+  }
+  member.is_bystander = is_bystander;
   if (!member.is_asked()) {
     member.silent_since = now;
     member.failures = 0;
@@ -180,7 +187,7 @@ void Takeover::on_report(Instant now, const Call& call, std::optional<HeldAnswer
     claims_.all.push_back({cluster_.peers.at(call.to).name, std::move(answer->keys)});
   for (const std::string& other : answer->others) {
     member->others.insert(other);
-    want_report(now, other);
+    if (!member->is_bystander) want_report(now, other);
   }
   on_time(now);
 }

@@ -109,7 +109,7 @@ class Takeover {
     Instant ask_at{};
     Instant silent_since{};
     bool is_overdue = false;
-    bool is_bystander = false;  // its report is wanted only for the keys that stay
+    bool is_bystander = false;  // only the keys that stay wait for its report, and its `others` are not asked
 
     [[nodiscard]] bool is_asked() const {
       return report == Report::wanted || !keys.empty() || !received.empty();

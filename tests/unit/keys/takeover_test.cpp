@@ -85,15 +85,32 @@ TEST_CASE("a new owner asks only the former one, and takes each key with its rel
   CHECK(a.core.next_deadline() == never);
 }
 
-TEST_CASE("a member that has just started alone asks those that find it") {
-  const bool is_young = GENERATE(true, false);
+TEST_CASE("the keys of a member that was alone wait for those that find it, however late") {
   Owner a("abc");
   a.core = {};
   a.cluster.peers.clear();
   CHECK(a.change("a") == "end");
-  a.now += is_young ? 1s : limits::return_time;
+  a.now += GENERATE(1s, 3600s);
   a.cluster.peers["b"] = {"b"};
-  CHECK(a.change("ab") == (is_young ? "ask b" : "end"));
+  CHECK(a.change("ab") == "ask b");
+  CHECK_FALSE(a.core.awaited().former.back().ring->find_address("a"));
+}
+
+TEST_CASE("a member of another ring is asked for its turns, and no other key waits") {
+  Owner a("abc");
+  const Layout before = a.cluster.layout;
+  a.cluster.peers["e"] = {"e"};
+  CHECK(a.change("abce") == "ask e");
+  CHECK(a.core.awaited().former == std::vector{before});
+  CHECK(a.report("e", {"x"}, {"b"}) == "x at e, watch e, end");
+}
+
+TEST_CASE("those that a new member names are asked once a former owner names that member") {
+  Owner a("abc");
+  a.cluster.peers["e"] = {"e"};
+  CHECK(a.change("ace") == "ask b, ask e");
+  CHECK(a.report("e", {}, {"d"}).empty());
+  CHECK(a.report("b", {}, {"e"}) == "ask d");
 }
 
 TEST_CASE("a member that refutes a suspicion asks those that would have taken its keys") {
