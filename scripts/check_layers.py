@@ -40,7 +40,8 @@ LAYERS = {
                     "proto/ringpop/messages.hpp"],
     "daemon/forward": ["daemon/base", "daemon/ring", "proto/wire"],
     "daemon/routes": ["daemon/base", "proto/http/"],
-    "daemon/keys": ["daemon/base", "daemon/ring"],
+    "daemon/calendar": ["daemon/base"],
+    "daemon/keys": ["daemon/base", "daemon/calendar", "daemon/ring"],
     "daemon/store": ["daemon/base", "daemon/keys", "proto/http/"],
     "daemon/obs": ["daemon/base"],
     "daemon/trace": ["daemon/base", "proto/http/"],
@@ -56,7 +57,7 @@ LAYERS = {
                            "daemon/net/write_batch.hpp"],
     "daemon/worker/request": in_worker(),
     "daemon/worker/exchange": in_worker("request"),  # it knows no feature, and so nothing of keys
-    "daemon/worker/state": in_worker("request", "exchange") + KEYS,
+    "daemon/worker/state": in_worker("request", "exchange") + KEYS + ["daemon/calendar"],
     "daemon/worker/ringpop": in_worker("request", "exchange"),
     "daemon/worker/upstream": in_worker("request", "exchange", "ringpop"),
     "daemon/worker/stages": in_worker("request", "exchange", "state", "upstream") + KEYS,
@@ -104,6 +105,7 @@ OUTSIDE = [
     ("llhttp", r"llhttp", [], []),  # tests only
     ("nghttp2", r"nghttp2/", [], []),  # tests only
     ("liburing", r"liburing", ["daemon/net"], []),
+    ("cctz", r"cctz/", ["daemon/calendar"], []),
     ("zlib", r"zlib\.h", ["proto/tchannel"], []),
     ("SQLite", r"sqlite3\.h", ["daemon/store"], ["daemon/store/libraries.hpp"]),
     ("libpq", r"libpq-fe\.h", ["daemon/store"], ["daemon/store/libraries.hpp"]),

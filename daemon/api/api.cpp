@@ -90,7 +90,8 @@ ANY  any path, with the header Ringside-Key: the same
 ANY  /v1/local/{path}         to this node's own app
 ANY  /v1/nodes/{name}/{path}  to the app of that node
 POST /v1/send/{key}/{path}    a message: stored now, and delivered to that key's app with one effect
-GET  /v1/messages             those not delivered yet (?key=, ?failing=true; DELETE .../{key}/{id}, POST .../retry)
+GET  /v1/messages             those not delivered yet (?key=, ?state=, ?path=; GET or DELETE .../{key}/{id}, POST .../retry)
+GET  /v1/pauses               paths whose messages wait (PUT and DELETE /v1/pauses/{path})
 ANY  /v1/stream/{key}/{name}  a key's append-only log: PUT creates, POST appends, GET reads (?offset=-1&live=sse)
 GET  /v1/streams              the streams (?key=)
 POST /v1/scatter              to many apps at once: {"path": "/online", "timeout": "5s"}

@@ -48,6 +48,7 @@ enum class Code : std::uint8_t {
   no_owner,
   app_down,
   app_error,
+  app_ended,
   draining,
   name_conflict,
   not_owner,

@@ -20,6 +20,7 @@ class Query {
   [[nodiscard]] std::vector<std::string_view> all(std::string_view name) const;
   // Reads a boolean parameter: true for `name`, `name=1` and `name=true`; false if absent or anything else.
   [[nodiscard]] bool flag(std::string_view name) const;
+  [[nodiscard]] const std::vector<std::pair<std::string, std::string>>& parts() const { return parts_; }
 
  private:
   std::vector<std::pair<std::string, std::string>> parts_;

@@ -56,32 +56,6 @@ std::string state_alarms(const std::vector<keys::Alarm>& listed, int limit) {
   return dump(body) + "\n";
 }
 
-std::string state_messages(const std::vector<store::KeyedMessage>& listed, bool only_failing, int limit) {
-  Json messages = Json::array();
-  for (const auto& [key, message] : listed) {
-    if (only_failing && message->failures == 0) continue;
-    Json& each = messages.emplace_back();
-    put_key(each, key);
-    each["id"] = to_string(message->id);
-    const KeyText receiver = key_text(message->receiver);
-    each["receiver"] = receiver.text;
-    if (receiver.percent) each["receiver_encoding"] = "percent";
-    each["state"] = message->is_dead() ? "dead" : message->failures > 0 ? "failing" : "waiting";
-    if (!message->target.empty()) each["path"] = message->target;
-    if (!message->name.empty()) each["name"] = message->name;
-    if (!message->is_dead()) each["due"] = rfc3339(message->due);
-    if (message->every != Millis::zero()) each["every"] = print_duration(message->every);
-    if (message->failures > 0) each["failures"] = message->failures;
-    if (!message->cause.empty()) each["cause"] = message->cause;
-  }
-  Json body{{"messages", std::move(messages)}};
-  if (static_cast<int>(listed.size()) == limit)
-    body["next"] = "/v1/messages?limit=" + std::to_string(limit) + (only_failing ? "&failing=true" : "") +
-                   "&after=" + std::to_string(listed.back().message->number) + "-" +
-                   http::percent_encode(listed.back().key);
-  return dump(body) + "\n";
-}
-
 std::string state_streams(const store::Page<store::KeyedStream>& page, int limit) {
   Json streams = Json::array();
   for (const auto& [key, stream] : page.items) {

@@ -1,4 +1,4 @@
-// The pages GET /v1/state, /v1/alarms, /v1/messages and /v1/streams.
+// The pages GET /v1/state, /v1/alarms and /v1/streams.
 #pragma once
 
 #include <optional>
@@ -15,8 +15,6 @@ namespace ringside::api {
                                      bool with_expired = false);
 [[nodiscard]] std::string answered_keys(const store::Page<std::string>&, std::string_view prefix, int limit);
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
-[[nodiscard]] std::string state_messages(const std::vector<store::KeyedMessage>&, bool only_failing,
-                                         int limit);
 [[nodiscard]] std::string state_streams(const store::Page<store::KeyedStream>&, int limit);
 // Parses the `after` parameter in the URL of the next page of alarms; nullopt: invalid.
 [[nodiscard]] std::optional<keys::Alarm> parse_after(std::string_view);

@@ -212,7 +212,11 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
                                  .fsync = config_.state.fsync,
                                  .password = store_password_};
     const auto on_health = [this](const keys::StoreHealth::Report& report) {
-      control_->set_store(report.id, report.trouble, report.lacks_connections);
+      std::vector<api::Warning> warnings;
+      if (!report.trouble.empty())
+        warnings.push_back({"store_failed", "the state of keys cannot be changed: " + report.trouble});
+      for (const auto& [code, detail] : report.warnings) warnings.push_back({code, detail});
+      control_->set_store(report.id, report.trouble, report.lacks_connections, std::move(warnings));
     };
     return shared_->store
         .emplace(shared_->key_service, around_.connect_store(options), metrics_.state, on_health)

@@ -452,20 +452,32 @@ inline constexpr std::size_t message_bytes = 256 * 1024;  // of a body
 inline constexpr std::size_t message_target_bytes = 2048;
 inline constexpr std::size_t message_field_bytes = 256;  // of a name, a Content-Type, or a failure's cause
 inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
-// Most messages of one key, dead ones included, and their memory. Each change of an outbox copies its list.
+// Most living messages of one key, and their memory. Each change of an outbox copies its list.
 inline constexpr std::size_t outbox_messages = 2000;
 inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
 // The turn of a message may exceed both by this factor. Otherwise full outboxes whose handlers send would deadlock.
 inline constexpr std::size_t outbox_reserve_factor = 2;
-inline constexpr std::size_t outbox_in_flight = 16;    // most deliveries of one key to others; one for each
-inline constexpr std::size_t receiver_in_flight = 8;   // most deliveries of one member to one key
-inline constexpr std::size_t receiver_waiting = 1000;  // most that wait for these; others count as failed
+inline constexpr std::size_t outbox_in_flight = 16;   // most deliveries of one key to others; one for each
+inline constexpr std::size_t receiver_in_flight = 8;  // most deliveries of one member to one key
 // Most deliveries to one other member, and to all of them. They do not count against alarms_at_once.
 inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;
 inline constexpr std::size_t deliveries_waiting = 100'000;  // most that wait for any permit
 inline constexpr auto message_every_min = 100ms;
-inline constexpr auto message_pause_max = 5min;  // between two attempts
-inline constexpr auto message_retry_time = 24h;  // a message that has failed this long is dead
+inline constexpr auto message_pause_max = 4min;      // between two attempts, without the jitter
+inline constexpr auto message_retry_time = 24h;      // a message that has failed this long is dead
+inline constexpr auto message_rollout_time = 15min;  // the same if the app has no handler for it
+inline constexpr int message_crashes = 3;   // a message is dead when the app has ended in so many trials
+inline constexpr auto trial_time = 2s;      // the first trial of a message runs alone for this long
+inline constexpr auto trial_pause = 500ms;  // no trial begins so soon after the end of the app
+inline constexpr std::size_t chosen_messages =
+    100;  // most ids, and dead messages, of one cancellation or retry
+inline constexpr std::size_t paused_paths = 100;
+inline constexpr auto message_census =
+    10s;  // a member counts the messages and reads the paused paths so often
+inline constexpr int counted_outboxes = 200'000;  // most keys of a shard whose due messages are counted
+inline constexpr auto message_late = 5min;        // a message that has been due for so long causes a warning
+inline constexpr auto members_ask_time = 1s;  // for the members to list their deliveries, or to pause a path
+inline constexpr auto long_transaction = 1min;  // `ringside state check` warns of an older one
 inline constexpr auto receipt_time = 2min;  // a receipt is kept this long, and while its message is stored
 inline constexpr std::size_t aborted_turns = 50'000;       // remembered by each worker, for late calls
 inline constexpr auto commit_check_pause = 2ms;            // a late call checks its turn's commit this often

@@ -127,13 +127,17 @@ send a message to a key: it is stored now, and its app gets it as a POST with on
 Prints the id of the message.
 
   ringside send account:7 /deposit -d 100
-  ringside send report:sales /build --every 24h --name nightly
+  ringside send report:sales /build --cron '0 2 * * * Europe/Berlin' --name nightly
 
   -d, --data DATA             body: text, @FILE, or @- for standard input; form data unless -H sets Content-Type
   -H, --header 'NAME: VALUE'  Content-Type or Idempotency-Key; can be repeated
       --delay TIME            not before this duration has passed, or before a time such as 2026-12-24T18:00:00Z
       --every DURATION        again and again
+      --cron EXPRESSION       at the times of five fields of cron, with an optional time zone
       --name NAME             replace the key's message of this name
+      --timeout DURATION      time limit of each attempt (default: forward.timeout)
+      --max-attempts N        the message is dead after so many attempts (default: after 24 hours)
+      --on-dead PATH          tell the key at this path if the message dies
 )"},
     Command{.run = ask_apps, .text = R"(ask [METHOD] /path
 send an HTTP request to all apps of the cluster, and print the answers as they arrive
@@ -207,6 +211,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
       --ttl DURATION          with set: delete the value after this time without a change
       --version-is VERSION    with set: only if the key has this version; 0: only if it has no value
       --all                   with rm: also erase its messages, streams, and the answers that are stored for repeated requests
+      --cancel-incoming       with rm: first cancel the messages that any key has for it
       --prefix PREFIX         with rm and restore: every key that has this prefix, one after the other
       --from STORE            with get and ls: read this backup, and not the cluster
       --replace               with copy: overwrite a target that has keys; with restore: also empty keys that the backup lacks; with import:
@@ -225,16 +230,30 @@ list the alarms of keys, the next one first
 An app sets an alarm with the header Ringside-Alarm. Those in the past were sent to the app, which has not taken them yet.
 )"},
     Command{.run = messages, .text = R"(messages [KEY]
-list the messages that are not delivered yet, or cancel or retry one
+list the messages that are not delivered yet, and show, retry, cancel or pause them
 
-A message is stored under the key whose turn has sent it, and otherwise under its receiver.
+A message is stored under the key whose turn has sent it, and otherwise under its receiver. A PATH may end with *.
 
   ringside messages --failing
   ringside messages account:7 --cancel rent
+  ringside messages --state dead --path /invoice --retry-all
+  ringside messages --pause /invoice
 
       --failing               only those whose last attempt has failed, dead ones included
-      --cancel ID             remove the key's message with this id or name
-      --retry ID              try the key's failing or dead message with this id or name now
+      --state STATE           only those that are waiting, running, paused, failing or dead
+      --prefix PREFIX         only those under keys with this prefix
+      --receiver KEY          only those for this key
+      --path PATH             only those to this path
+      --cause TEXT            only those whose last failure contains this text
+      --show ID               print the key's message with this id or name, with its body
+      --cancel ID             remove it, and abort its delivery
+      --retry ID              try it now, if it is failing or dead
+      --cancel-all            cancel all that would be listed; it asks first
+      --retry-all             retry all failing and dead ones that would be listed
+      --dry-run               only list what these two would change
+      --yes                   do not ask
+      --pause PATH            deliver no message to this path, in the whole cluster
+      --resume PATH           end such a pause
 )"},
     Command{.run = stream, .text = R"(stream WHAT [KEY] [NAME]
 list the streams of keys, print one, or follow it

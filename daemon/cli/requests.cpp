@@ -170,8 +170,13 @@ void send_message(const Context& cli) {
   HttpRequest request = build_request(cli, "/v1/send/");
   request.method = "POST";
   if (!request.body) request.body.emplace();
-  for (const auto& [flag, field] :
-       {std::pair("--delay", "Ringside-Delay"), {"--every", "Ringside-Every"}, {"--name", "Ringside-Name"}})
+  for (const auto& [flag, field] : {std::pair("--delay", "Ringside-Delay"),
+                                    {"--every", "Ringside-Every"},
+                                    {"--cron", "Ringside-Cron"},
+                                    {"--name", "Ringside-Name"},
+                                    {"--timeout", "Ringside-Timeout"},
+                                    {"--max-attempts", "Ringside-Max-Attempts"},
+                                    {"--on-dead", "Ringside-On-Dead"}})
     if (const auto value = cli.get(flag)) {
       if (std::ranges::any_of(*value,
                               [](char c) { return static_cast<unsigned char>(c) < ' ' || c == 0x7F; }))

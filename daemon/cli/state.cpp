@@ -9,6 +9,7 @@
 #include "daemon/base/text.hpp"
 #include "daemon/cli/backup.hpp"
 #include "daemon/cli/http_client.hpp"
+#include "daemon/cli/messages.hpp"
 #include "daemon/config/syntax.hpp"
 #include "daemon/security/secret.hpp"
 #include "proto/http/message.hpp"
@@ -97,10 +98,13 @@ void remove_key(const Context& cli, const std::string& key) {
 // The key is removed even if no list has it, because it may have a change that is not stored yet.
 void remove_one(const Context& cli) {
   const std::string& key = key_argument(cli, 1, "rm [--all] KEY, or rm [--all] --prefix PREFIX");
+  const std::string incoming = "receiver=" + http::percent_encode(key);
   const bool had_state = may_be_listed(cli, keys_to_remove(cli), key) ||
                          (cli.has("--all") && may_be_listed(cli, keys_with_answers, key));
+  const bool had_incoming = cli.has("--cancel-incoming") && cancel_incoming(cli, incoming);
   remove_key(cli, key);
-  if (had_state) return;
+  if (cli.has("--all")) warn_of_incoming(cli, incoming);
+  if (had_state || had_incoming) return;
   const std::string prefix = key.substr(0, key.find('*'));
   const bool means_prefix = !prefix.empty() && (prefix != key || key.ends_with(':') || key.ends_with('/'));
   throw Stop(not_found, "the key " + quote(key) + " has no state" +
@@ -112,13 +116,16 @@ void remove_one(const Context& cli) {
 void remove_by_prefix(const Context& cli, const std::string& prefix) {
   expect_words(cli, 0, "rm [--all] --prefix PREFIX");
   if (prefix.empty()) throw Stop(usage, "the prefix is empty; nothing was removed");
+  const std::string incoming = "receiver_prefix=" + http::percent_encode(prefix);
+  const bool had_incoming = cli.has("--cancel-incoming") && cancel_incoming(cli, incoming);
   std::set<std::string> found;
   const auto add = [&](const KeyList& list) {
     for (const Json& item : fetch_all(cli, list.path(prefix), list.field)) found.insert(listed_key(item));
   };
   add(keys_to_remove(cli));
   if (cli.has("--all")) add(keys_with_answers);  // a key's answers outlive its value
-  if (found.empty())
+  if (found.empty() && cli.has("--all")) warn_of_incoming(cli, incoming);
+  if (found.empty() && !had_incoming)
     throw Stop(not_found, "no key with state begins with " + quote(prefix) +
                               (prefix.ends_with('*') ? "; a prefix is no pattern, so leave out the *" : ""));
   std::uint64_t removed = 0;
@@ -132,6 +139,7 @@ void remove_by_prefix(const Context& cli, const std::string& prefix) {
                                 ", so repeat the command: " + stop.what());
   }
   cli.err << "removed " << plural(removed, "key") << "\n";
+  if (!found.empty() && cli.has("--all")) warn_of_incoming(cli, incoming);
 }
 
 void list_keys(const Context& cli, const std::string& prefix) {
@@ -253,32 +261,6 @@ std::unique_ptr<store::Store> open_store(const Context& cli, const std::string& 
 
 void alarms(const Context& cli) {
   list_all(cli, "/v1/alarms", "alarms", {{"DUE", "due"}, {"KEY", "key"}});
-}
-
-void messages(const Context& cli) {
-  cli.allow_one_of({"--failing", "--cancel", "--retry"});
-  if (!cli.words.empty() && cli.words.front().empty()) throw Stop(usage, "the key is empty");
-  const std::string key = cli.words.empty() ? "" : http::percent_encode(cli.words.front());
-  if (const auto id = cli.has("--cancel") ? cli.get("--cancel") : cli.get("--retry")) {
-    if (key.empty())
-      throw Stop(usage, "name the key that has the message: ringside messages KEY --cancel|--retry ID");
-    const std::string path = "/v1/messages/" + key + "/" + http::percent_encode(*id);
-    body_of(fetch(api_address(cli),
-                  cli.has("--cancel") ? HttpRequest(path, "DELETE") : HttpRequest(path + "/retry", "POST")));
-    return;
-  }
-  list_all(cli,
-           std::string("/v1/messages?failing=") + (cli.has("--failing") ? "true" : "false") +
-               (key.empty() ? "" : "&key=" + key),
-           "messages",
-           {{"KEY", "key"},
-            {"ID", "id"},
-            {"NAME", "name"},
-            {"RECEIVER", "receiver"},
-            {"PATH", "path"},
-            {"STATE", "state"},
-            {"DUE", "due"},
-            {"CAUSE", "cause"}});
 }
 
 void stream(const Context& cli) {

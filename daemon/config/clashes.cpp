@@ -179,7 +179,7 @@ class ClashFinder {
         has_failed("app.key_concurrency"))
       return;
     for (std::size_t i = 0; i < config_.routes.size(); ++i)
-      if (const routes::Rule& rule = config_.routes[i]; rule.turn)
+      if (const routes::Rule& rule = config_.routes[i]; rule.turn && rule.turn != routes::TurnMode::none)
         problem("routes",
                 "route " + std::to_string(i + 1) + " (" + rule.match +
                     ") sets turn, but the app gets several requests for a key at a time",

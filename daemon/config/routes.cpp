@@ -43,6 +43,7 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
   if (name == "upgrade") return set_switch(text, rule.upgrade);
   if (name == "held") return set_switch(text, rule.long_poll);
   if (name == "spill") return set_switch(text, rule.spill);
+  if (name == "abort") return set_switch(text, rule.abort);
   if (name == "stay") return set_stay(text, rule.stay);
   if (name == "match") rule.match = text;
   if (name == "methods") rule.methods.push_back(text);
@@ -56,7 +57,7 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
     rule.missing = static_cast<Missing>(found - missing_words.begin());
   } else if (name == "turn") {
     rule.turn = routes::parse_turn(text);
-    if (!rule.turn) return quote(text) + " is not one of exclusive, body";
+    if (!rule.turn) return quote(text) + " is not one of exclusive, body, none";
   } else if (name == "timeout") {
     const auto value = parse_duration(text);
     if (!value) return value.error();
@@ -109,7 +110,7 @@ Found<routes::Rules> read_routes(const YAML::Node& node) {
                     .noun = "route",
                     .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
                     .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade",
-                             "held", "stay", "session", "concurrency", "turn", "learn", "spill"}};
+                             "held", "stay", "session", "concurrency", "turn", "learn", "spill", "abort"}};
   if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
   std::vector<ListReader::Marks> marks;  // for each route, the YAML positions of its fields

@@ -50,6 +50,7 @@ Json json_of(const routes::Rule& rule) {
     json["stay"] = rule.stay == limits::stay_idle ? Json(true) : Json(print_duration(*rule.stay));
   if (!rule.learn.empty()) json["learn"] = rule.learn;
   if (rule.spill) json["spill"] = true;
+  if (rule.abort) json["abort"] = true;
   if (rule.turn) json["turn"] = routes::word_of(*rule.turn);
   if (rule.session) json["session"] = routes::print_session(*rule.session);
   return json;

@@ -114,6 +114,7 @@ AskOnce::Reader http_answer(std::size_t body_bytes, bool always) {
       bytes.remove_prefix(head.length);
       if (status < 200 && status != 101) continue;
       AskOnce::Answer answer{.status = status};
+      answer.retry_after = http::find(head.head->fields, http::Name::retry_after).value_or("");
       const bool wanted = always || status < 200 || status >= 400;
       if (wanted && !read_start(framing, bytes, body_bytes, answer.start) && !over) return std::nullopt;
       return answer;

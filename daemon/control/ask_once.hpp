@@ -22,8 +22,9 @@ class AskOnce final : public net::StreamEvents {
     std::string start{};  // the start of the body, up to the requested length
     std::string error{};  // why there is no response, one sentence; empty: success
     bool nobody_listens = false;
-    bool hung_up = false;  // the server closed the connection without sending a byte
-    Address at{};          // the item of Question::at that accepted the connection; empty: none
+    bool hung_up = false;       // the server closed the connection without sending a byte
+    Address at{};               // the item of Question::at that accepted the connection; empty: none
+    std::string retry_after{};  // the field Retry-After
   };
   // Parses the response from all `bytes` so far; returns nullopt to wait for more. `over`: no more will come.
   using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool over)>;

@@ -278,7 +278,7 @@ void ControlPlane::publish() {
   if (const auto other = find_other_setting(); std::exchange(other_setting, other) != other) on_app(true);
   const auto next = view_maker.make(
       *node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app, other_setting,
-              store.trouble, observer ? observer->view() : nullptr, silence_.verdict()});
+              store.warnings, observer ? observer->view() : nullptr, silence_.verdict()});
   holders_.complete(*next);
   view = next;
   silence_.on_view();
@@ -382,8 +382,11 @@ void ControlPlane::run(api::Command command, api::Reply reply) {
   post([this, command = std::move(command), reply = std::move(reply)] { command(*this, reply); });
 }
 
-void ControlPlane::set_store(std::string id, std::string trouble, bool lacks_connections) {
-  post([this, id = std::move(id), trouble = std::move(trouble), lacks_connections] {
+void ControlPlane::set_store(std::string id, std::string trouble, bool lacks_connections,
+                             std::vector<api::Warning> warnings) {
+  post([this, id = std::move(id), trouble = std::move(trouble), lacks_connections,
+        warnings = std::move(warnings)] {
+    store.warnings = warnings;
     store.lacks_connections = lacks_connections;
     store.trouble = trouble;
     if (!id.empty() && config.ring.identity == config::Identity::name) step(&swim::Node::set_store, id);

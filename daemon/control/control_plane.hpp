@@ -109,7 +109,7 @@ class ControlPlane final : api::Admin, ControlState {
   void set_mark_secrets(std::vector<std::string> secrets) { view_maker.set_mark_secrets(std::move(secrets)); }
   // Reports the id of state.store, or in `trouble` why the store is unreachable. With `lacks_connections`
   // this member owns no keys. Callable from any thread.
-  void set_store(std::string id, std::string trouble, bool lacks_connections);
+  void set_store(std::string id, std::string trouble, bool lacks_connections, std::vector<api::Warning>);
   void start();  // resolves the seeds, joins, gossips
   // Leaves the ring, lets requests in flight complete and calls OnEnd (control/drain.hpp). Has no effect if
   // the node is already leaving.

@@ -104,6 +104,7 @@ struct ControlState {
   struct {
     std::string id, trouble;
     bool lacks_connections = false;
+    std::vector<api::Warning> warnings;
   } store;
   std::optional<swim::SharedSetting> other_setting;  // keeps this node out of the ring
   bool has_sessions = false;                         // whether any current route has the option `session`

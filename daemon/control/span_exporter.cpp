@@ -1,5 +1,9 @@
 #include "daemon/control/span_exporter.hpp"
 
+#include <random>
+
+#include "daemon/base/retry_after.hpp"
+#include "daemon/net/clock.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/security/secret.hpp"
 
@@ -106,7 +110,8 @@ void SpanExporter::on_answer(const AskOnce::Answer& answer) {
   if (answer.status / 100 != 2) {
     if (!is_retryable_export(answer.status)) metrics_.spans_refused.add(std::exchange(batch_, {}).count);
     return on_failure(answer.status,
-                      answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status));
+                      answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status),
+                      parse_retry_after(answer.retry_after, net::wall_now()));
   }
   const auto rejections = trace::rejections_in(answer.start);
   const std::uint64_t count = std::exchange(batch_, {}).count, refused = std::min(count, rejections.spans);
@@ -120,11 +125,12 @@ void SpanExporter::on_answer(const AskOnce::Answer& answer) {
 }
 
 // Only the first failure in a row is a warning.
-void SpanExporter::on_failure(int status, const std::string& cause) {
+void SpanExporter::on_failure(int status, const std::string& cause, Millis retry_after) {
   obs::log(pause_ == Duration::zero() ? obs::Level::warn : obs::Level::debug, "traces_failed",
            {{"receiver", receiver()}, {"cause", cause}, {"remedy", remedy_for_export(status, cause)}});
   pause_ = std::clamp<Duration>(2 * pause_, limits::span_export_period, limits::span_export_pause_max);
-  retry_at_ = Clock::now() + pause_;
+  Rng rng(std::random_device{}());
+  retry_at_ = Clock::now() + with_jitter(std::max(std::chrono::ceil<Millis>(pause_), retry_after), rng);
 }
 
 std::string SpanExporter::receiver() const {

@@ -29,8 +29,9 @@ class SpanExporter {
   void on_tick();
   void send(bool only_full);
   void on_answer(const AskOnce::Answer&);
-  void on_failure(int status, const std::string& cause);  // status 0: there was no response
-  [[nodiscard]] std::string receiver() const;             // the URL without its query, which may be a secret
+  void on_failure(int status, const std::string& cause,
+                  Millis retry_after = {});    // status 0: there was no response
+  [[nodiscard]] std::string receiver() const;  // the URL without its query, which may be a secret
 
   const trace::Settings settings_;
   const security::TlsPtr tls_;  // null: the URL is not https

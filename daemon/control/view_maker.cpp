@@ -351,8 +351,7 @@ void ViewMaker::warn_of_self(const swim::Node& node, const Circumstances& circum
         "' too, and this node has left the ring for it; give one of the two another node.name";
     view.warnings.push_back({"name_conflict", view.name_conflict});
   }
-  if (const std::string& trouble = circumstances.store_trouble; !trouble.empty())
-    view.warnings.push_back({"store_failed", "the state of keys cannot be changed: " + trouble});
+  std::ranges::copy(circumstances.store_warnings, std::back_inserter(view.warnings));
   const auto* self = api::member_at(view, view.address);
   if (self != nullptr && self->damped)
     view.warnings.push_back(

@@ -73,7 +73,7 @@ class ViewMaker {
     Instant now;
     std::string cluster_app{};                           // app.id of this cluster; empty: not known
     std::optional<swim::SharedSetting> other_setting{};  // keeps this node out of the ring
-    std::string store_trouble{};                         // why the store currently fails; empty: it works
+    std::span<const api::Warning> store_warnings{};
     std::shared_ptr<const api::AdapterView> adapter{};
     keys::Witness::Verdict silence{};
   };

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "daemon/dapr/fields.hpp"
-#include "daemon/keys/outbox.hpp"
+#include "daemon/keys/retry_policy.hpp"
 
 namespace ringside::dapr {
 namespace {

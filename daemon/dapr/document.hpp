@@ -42,7 +42,7 @@ struct StateValue {
 
 // How a reminder's failed call is retried. After the last attempt, the reminder waits for its next period.
 struct FailurePolicy {
-  Millis interval{};          // pause between attempts; 0: one second at first, growing to five minutes
+  Millis interval{};          // pause between attempts; 0: one second at first, growing to four minutes
   std::int64_t attempts = 0;  // maximum, including the first attempt; 0: no limit
   friend bool operator==(const FailurePolicy&, const FailurePolicy&) = default;
 };

@@ -190,11 +190,14 @@ void Request::fault_injected(Instant until, bool lost) {
 bool Request::body_arrived(Instant now) {
   RINGSIDE_ASSERT(allows(Event::body_arrived));
   const bool tell = std::exchange(awaits_continue_, false) && accepted();
-  if (is<Attempting>() && !times_.limited) {
-    routing_.extend(now + times_.response);
-    wake_at_ = deadline();
-  }
+  renew_deadline(now);
   return tell;
+}
+
+void Request::renew_deadline(Instant now) {
+  if (!is<Attempting>() || times_.limited) return;
+  routing_.extend(now + times_.response);
+  wake_at_ = deadline();
 }
 
 Action Request::accepted(Instant now, bool body_ended) {

@@ -171,6 +171,7 @@ class Request {
   Action app_restarts(const Facts&);
   Action app_is_back(Instant now);
   Action key_moved(const Facts&);
+  void renew_deadline(Instant now);  // the attempt has its whole time for the response again
   void slots_taken(Instant until);
   Action slot_free(const Facts&);
   void body_awaited(Instant now);

@@ -288,6 +288,20 @@ bool KeyService::is_in_use(std::string_view key) {
   return with_key(key, [key](const Table& table) { return table.is_in_use(key); });
 }
 
+// --- deliveries of messages
+
+void KeyService::set_paused(const PausedPaths& paths) {
+  if (*paused() == paths) return;
+  in_shards(all_shards, [&](Table& table, std::size_t) { table.set_paused(paths); });
+  const std::lock_guard lock(mutex_);
+  paused_ = std::make_shared<PausedPaths>(paths);
+}
+
+std::shared_ptr<const PausedPaths> KeyService::paused() const {
+  const std::lock_guard lock(mutex_);
+  return paused_;
+}
+
 // --- timers
 
 void KeyService::on_sooner(std::function<void()> sooner) {

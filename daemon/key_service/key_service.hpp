@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 
+#include "daemon/key_service/delivery_lease.hpp"
 #include "daemon/key_service/member_lease.hpp"
 #include "daemon/key_service/shared_loads.hpp"
 #include "daemon/keys/deadlock.hpp"
@@ -153,6 +154,12 @@ class KeyService {
   [[nodiscard]] Instant peek_due(Lane lane) const { return earliest(lane).first; }  // arms nothing
   [[nodiscard]] std::size_t untried_alarms() const { return untried_alarms_; }
 
+  // --- deliveries of messages
+
+  SharedDeliveries deliveries;
+  void set_paused(const PausedPaths&);                              // one thread at a time
+  [[nodiscard]] std::shared_ptr<const PausedPaths> paused() const;  // the same object until they change
+
   // --- the store's threads
 
   StoreStatus store;
@@ -208,7 +215,8 @@ class KeyService {
   // When the scheduler next checks for due timers.
   PerLane<std::atomic<Instant>> armed_{{never, never, never, never}};
 
-  mutable std::mutex mutex_;  // guards call_waits_ and sooner_, which requests seldom need
+  mutable std::mutex mutex_;  // guards the next three, which requests seldom need
+  std::shared_ptr<const PausedPaths> paused_ = std::make_shared<PausedPaths>();
   CallWaits call_waits_;
   std::function<void()> sooner_;
 };

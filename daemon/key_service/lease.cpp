@@ -7,7 +7,10 @@
 namespace ringside::keys {
 
 Leases::Leases(net::WriteBatch& batch, KeyService& service, std::size_t worker)
-    : batch_(batch), service_(service), worker_(worker) {
+    : deliveries(service.deliveries, [&batch](std::function<void()> task) { batch.post(std::move(task)); }),
+      batch_(batch),
+      service_(service),
+      worker_(worker) {
   service.connect(worker, [this](std::vector<Event> events) {
     batch_.post([this, events = std::move(events)]() mutable { take(std::move(events)); });
   });
@@ -58,6 +61,7 @@ void Leases::ring_changed() {
     const Lease& lease = *found->second;
     lease.listener_.on_ring_change(tenure_->since(ring::fingerprint32(lease.key_)) != lease.owned_since_);
   }
+  deliveries.wake();
 }
 
 // Access::tenure is the time since which only this node can have served the key. Older cached rows are stale.
@@ -136,12 +140,12 @@ std::uint64_t TurnLease::new_ticket() {
   return with_ledger([](Ledger& ledger) { return ledger.issue(); });
 }
 
-void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& seen, bool is_delivery) {
+void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& seen, Transaction::Of of) {
   release();
   ticket_ = ticket;
   transaction_.state = Transaction::State::open;
   transaction_.key = key;
-  transaction_.is_delivery = is_delivery;
+  transaction_.of = of;
   transaction_.seen = seen;
   transaction_.base = seen.outbox;
   transaction_.base_streams = seen.streams;

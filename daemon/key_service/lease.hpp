@@ -25,6 +25,8 @@ class Leases final : net::Flushable {
   void ring_changed();  // notifies the waiting leases, oldest first
   [[nodiscard]] CallSlots& call_slots() { return call_slots_; }
 
+  WorkerDeliveries deliveries;
+
  private:
   friend class Lease;
   friend class TurnLease;
@@ -103,7 +105,7 @@ class TurnLease {
 
   [[nodiscard]] std::uint64_t new_ticket();
   // Aborts any earlier transaction.
-  void open(std::uint64_t ticket, std::string_view key, const Seen&, bool is_delivery);
+  void open(std::uint64_t ticket, std::string_view key, const Seen&, Transaction::Of);
   [[nodiscard]] bool is_active() const { return ticket_ != 0; }
   // The next three have no effect unless is_active().
   [[nodiscard]] std::optional<Change>

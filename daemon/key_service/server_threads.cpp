@@ -33,11 +33,14 @@ class ServerThreads::Shares {
   void give(const std::vector<Result>& results, const auto& report) const {
     const Now now = server_.service_.now();
     std::vector<Loss> losses;
+    std::vector<Cancelled> cancelled;
     server_.service_.in_shards(shards_, [&](Table& table, std::size_t shard) {
       report(table, std::span(results).subspan(parts_[shard].first, parts_[shard].second), now);
       std::ranges::move(table.take_losses(), std::back_inserter(losses));
+      std::ranges::move(table.take_cancelled(), std::back_inserter(cancelled));
     });
     server_.shared_.health.report(losses);
+    if (!cancelled.empty()) server_.service_.deliveries.cancel(cancelled);
   }
 
  private:
@@ -489,6 +492,7 @@ void ServerThreads::maintain() {
     if (outcome) {
       if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
       works(Role::maintainer);
+      if (queried) queried = take_census();
       if (!queried && shared_.health.trouble(id_).empty() && query_failures.due(Clock::now()))
         obs::log(obs::Level::warn, "state_query_failed", {{"cause", queried.error().text}});
       continue;
@@ -504,6 +508,11 @@ store::Answer<void> ServerThreads::check_server() {
   const auto status = ask_status(Role::maintainer);
   if (!status) return status.error();
   if (id_ == 0) shared_.on_status(*status);
+  // A member that starts must not deliver to a paused path.
+  if (id_ == 0 && !incarnation_)
+    if (const auto paused = ask(Role::maintainer, std::bind_front(&ServerThreads::read_paused, this));
+        !paused)
+      return paused.error();
   shared_.health.warn(id_, status->warning);
   std::shift_right(round_trips_.begin(), round_trips_.end(), 1);
   round_trips_.front() = status->answered - status->asked;
@@ -522,6 +531,31 @@ store::Answer<void> ServerThreads::check_and_renew() {
     const auto failure = service_.member_lease.renew(store);
     return failure ? *failure : store::Answer<void>();
   });
+}
+
+store::Answer<PausedPaths> ServerThreads::read_paused(store::Store& store) {
+  auto paused = store.paused_paths();
+  if (!paused) return paused;
+  service_.set_paused(*paused);
+  shared_.health.set_paused(*paused);
+  return paused;
+}
+
+// A count that takes long is repeated less often, but still within a minute.
+store::Answer<void> ServerThreads::take_census() {
+  const Instant began = Clock::now();
+  if (began < census_at_) return {};
+  const Slices slices = service_.store.slices_of(id_);
+  const auto counts =
+      id_ != 0 && slices.none() ? store::MessageCounts() : ask(Role::maintainer, [&](store::Store& store) {
+        const auto paused = id_ == 0 ? read_paused(store) : PausedPaths();
+        return paused ? store.count_messages(slices, service_.now().wall) : paused.error();
+      });
+  census_at_ = began + std::clamp<Duration>(100 * (Clock::now() - began), limits::message_census,
+                                            4 * limits::message_census);
+  if (!counts) return counts.error();
+  shared_.health.set_messages(id_, *counts);
+  return {};
 }
 
 store::Answer<void> ServerThreads::clean() {

@@ -35,6 +35,8 @@ class ServerThreads {
   // These two are for server 0, which has the lease of this member.
   void wake_maintainer();  // MemberLease::next_round() has changed
   void resign();           // after join()
+  // Reads the paused paths, and puts them into effect. For the maintenance thread of server 0.
+  [[nodiscard]] store::Answer<PausedPaths> read_paused(store::Store&);
 
   // Queues `run` for the maintenance thread, and passes its result to `on_result` on any thread. Only an
   // `is_urgent` query jumps the queue and is not limited by limits::state_lists; its caller must limit their number.
@@ -88,6 +90,7 @@ class ServerThreads {
   [[nodiscard]] store::Answer<void> check_server();
   [[nodiscard]] store::Answer<void> check_and_renew();
   [[nodiscard]] store::Answer<void> clean();
+  [[nodiscard]] store::Answer<void> take_census();
   [[nodiscard]] bool stops_within(Duration);
 
   const Shared& shared_;
@@ -112,7 +115,7 @@ class ServerThreads {
   // --- of the maintenance thread
   std::optional<std::string> incarnation_;
   std::array<Duration, 4> round_trips_{};  // of the latest checks
-  Instant clean_at_{};
+  Instant clean_at_{}, census_at_{};
   obs::LogPace sweep_failures_;
 
   std::mutex mutex_;

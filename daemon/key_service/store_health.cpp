@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/obs/log.hpp"
 
@@ -43,7 +44,7 @@ void StoreHealth::failed(ServerId id, Role role, const store::Failure& failure) 
 }
 
 void StoreHealth::publish(const std::string& store_id) {
-  Report report{.id = report_.id};
+  Report report{.id = report_.id, .warnings = report_.warnings};
   const auto& first = servers_.front().threads;
   if (report.id.empty() &&
       std::ranges::all_of(first, [](const Thread& each) { return each.has_worked && !each.failure; }))
@@ -95,6 +96,52 @@ void StoreHealth::set_clock_offset(Millis offset) {
                           (offset > Millis::zero() ? " ahead of" : " behind") +
                           " this host's; the times of keys follow the store's"},
             {"remedy", "synchronize the clocks of both hosts"}});
+}
+
+void StoreHealth::set_messages(ServerId server, const store::MessageCounts& counts) {
+  const std::lock_guard lock(mutex_);
+  servers_[server].messages = counts;
+  publish_messages();
+}
+
+void StoreHealth::set_paused(const PausedPaths& paused) {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(paused_, paused) == paused) return;
+  obs::log(obs::Level::info, "messages_paused", {{"paths", joined(paused.patterns, " ")}});
+  publish_messages();
+}
+
+void StoreHealth::publish_messages() {
+  store::MessageCounts all;
+  for (const Server& server : servers_) {
+    all.due += server.messages.due;
+    all.failing += server.messages.failing;
+    all.dead += server.messages.dead;
+    all.oldest_due = std::max(all.oldest_due, server.messages.oldest_due);
+  }
+  metrics_.messages_due.set(all.due);
+  metrics_.messages_failing.set(all.failing);
+  metrics_.messages_dead.set(all.dead);
+  metrics_.oldest_due.set(all.oldest_due / std::chrono::seconds(1));
+  metrics_.paused_paths.set(std::ssize(paused_.patterns));
+
+  const auto are = [](std::int64_t count) {
+    return std::to_string(count) + (count == 1 ? " message is" : " messages are");
+  };
+  const auto before = std::exchange(report_.warnings, {});
+  auto& warnings = report_.warnings;
+  if (all.dead > 0)
+    warnings.emplace_back("messages_dead",
+                          are(all.dead) + " dead; see `ringside messages --state dead`, and retry or cancel");
+  if (all.oldest_due >= limits::message_late)
+    warnings.emplace_back("messages_late",
+                          are(all.due) + " due and not finished, the oldest for " +
+                              print_duration(std::chrono::floor<std::chrono::minutes>(all.oldest_due)) +
+                              "; see `ringside messages --state running`");
+  if (!paused_.patterns.empty())
+    warnings.emplace_back("messages_paused", "messages to " + joined(paused_.patterns, ", ") +
+                                                 " wait for `ringside messages --resume PATH`");
+  if (warnings != before) on_change_(report_);
 }
 
 void StoreHealth::count_reads(std::size_t rows) {

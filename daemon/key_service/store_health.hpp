@@ -24,6 +24,7 @@ class StoreHealth {
     std::string id{};       // of the store; empty until all threads of server 0 have worked at the same time
     std::string trouble{};  // why a server fails; empty: all work
     bool lacks_connections = false;  // server 0 may work for other members, so they should serve the keys
+    std::vector<std::pair<std::string, std::string>> warnings{};  // about messages: a code, and a sentence
 
     friend bool operator==(const Report&, const Report&) = default;
   };
@@ -37,6 +38,8 @@ class StoreHealth {
   // Logs the warning unless it is the server's previous one.
   void warn(ServerId, const std::string& warning);
   void set_clock_offset(Millis);  // the store's clock minus this host's
+  void set_messages(ServerId, const store::MessageCounts&);
+  void set_paused(const PausedPaths&);
 
   void count_reads(std::size_t rows);
   void count_writes(std::span<const Write>, std::span<const Written>, Duration took);
@@ -52,11 +55,13 @@ class StoreHealth {
   struct Server {
     std::array<Thread, roles.size()> threads{};
     std::string address{}, warning{};
+    store::MessageCounts messages{};
 
     [[nodiscard]] std::string trouble() const;
   };
 
   void publish(const std::string& store_id);
+  void publish_messages();
 
   obs::StateMetrics& metrics_;
   const std::function<void(const Report&)> on_change_;
@@ -64,6 +69,7 @@ class StoreHealth {
   mutable std::mutex mutex_;  // also guards the metrics, which allow only one writer at a time
   std::array<Server, most_servers> servers_;
   Report report_;
+  PausedPaths paused_;
   bool clock_differs_ = false;
   obs::LogPace row_failures_;
 };

@@ -25,8 +25,16 @@ class StoreThreads {
 
   // --- from workers, after start(). The callbacks run on any thread.
 
-  // Queues `run` for server 0, as ServerThreads::query() does. It fails if limits::state_lists are queued.
-  void query(auto run, auto on_result) { servers_[0]->query(std::move(run), std::move(on_result), false); }
+  // Queues `run` for the key's server, or for server 0, as ServerThreads::query() does. It fails if limits::state_lists
+  // are queued.
+  void query(auto run, auto on_result, std::string_view key = {}) {
+    const ServerId server = key.empty() ? 0 : service_.store.server_of(ring::fingerprint32(key));
+    servers_[server]->query(std::move(run), std::move(on_result), false);
+  }
+  // For a query of server 0, as ServerThreads::read_paused().
+  [[nodiscard]] store::Answer<PausedPaths> read_paused(store::Store& store) {
+    return servers_[0]->read_paused(store);
+  }
   // Jumps the queue, so listings do not delay alarms. The server must have occurred in StoreStatus::map.
   void scan_alarms(ServerId, AlarmScan, std::function<void(store::Answer<AlarmPage>)>);
   // Queues Store::read_chunks() for the key's server. It fails if limits::stream_page_reads are queued there.

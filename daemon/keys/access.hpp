@@ -37,6 +37,8 @@ struct Access {
   RepeatId repeat{};        // derived from the Idempotency-Key, to find a stored response; needs a store
   std::uint64_t turn = 0;   // set by begin(): ticket of the access (this or a caller) with the turn; 0: none
   bool is_message = false;  // `repeat` is the id of a message, and its stored response is the receipt
+  bool is_exclusive =
+      false;  // no other request has a turn beside this one, whatever Settings::concurrency is
   // The key has left this node. The access runs only beside a turn that is still running here, or as a call of
   // that turn. Otherwise it ends with the key's release.
   bool is_guest = false;
@@ -68,7 +70,14 @@ struct Seen {
   ValuePtr calls{};              // Row::calls
   StreamsPtr streams{};          // Row::streams
   ResponseUse responses{};       // set only for a request with an Idempotency-Key
+  ValuePtr alarm_trace{};        // Row::alarm_trace
 
+  // Returns the message or the alarm of `key` with this id; nullopt: it is gone.
+  [[nodiscard]] std::optional<Message> message(std::string_view key, RepeatId id) const {
+    if (id == alarm_id(alarm)) return alarm_of(key, alarm, alarm_trace);
+    const MessagePtr found = find_message(outbox, id);
+    return found ? std::optional(*found) : std::nullopt;
+  }
   [[nodiscard]] bool has_message(RepeatId id) const {
     return id == alarm_id(alarm) || find_message(outbox, id);
   }
@@ -99,8 +108,8 @@ struct Change {
   // If true and `value` is null, the key's messages, streams and stored responses are erased too, including the
   // responses that running requests have yet to store (decisions/0080).
   bool erases = false;
-  std::string_view span{};  // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
-  std::vector<MessageChange> messages{};
+  std::string_view span{};                // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
+  std::vector<MessageChange> messages{};  // one with the alarm's id sets its attempts
   std::vector<StreamChange> streams{};
   StreamsPtr* streams_after = nullptr;  // if set, commit() puts the result of `streams` there
   OwnCallId

@@ -1,7 +1,6 @@
 #include "daemon/keys/key.hpp"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "daemon/base/assert.hpp"
@@ -17,7 +16,7 @@ std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list, Wal
 
 // `row` has the version and the streams of the change, and still the former outbox.
 std::optional<CallResult> result_of_call(const Change& change, const Row& row) {
-  if (change.value) return CallResult{row.version.number, std::ssize(messages_of(row.outbox))};
+  if (change.value) return CallResult{row.version.number, count_messages(row.outbox)};
   if (!change.messages.empty()) {
     const auto& message = change.messages.front().message;
     const RepeatId id = message ? message->id : RepeatId();
@@ -81,7 +80,8 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const auto queued = std::ranges::count_if(traffic->queue.waiting, &Access::takes_turn);
   const bool is_next = queued == 0 || context.settings.concurrency == 0;
   if (is_decided && has_row &&
-      (!wish.takes_turn || (is_next && traffic->queue.turns().have_room(shares(wish), context.settings)))) {
+      (!wish.takes_turn ||
+       (is_next && traffic->queue.turns().have_room(shares(wish), wish.is_exclusive, context.settings)))) {
     run(wish, now, seen);
     return Begun::runs;
   }
@@ -104,6 +104,7 @@ void Key::run(TurnQueue::Waiting& access, Now now, Seen& seen) {
   seen = {row.value_version, row.value_at(now.wall), row.alarm, access.unchecked, std::move(access.response)};
   seen.has_row = row.version != Version();
   seen.outbox = row.outbox;
+  seen.alarm_trace = row.alarm_trace;
   seen.calls = row.calls;
   seen.streams = row.streams;
   if (responses && access.repeat && !access.is_message)
@@ -114,7 +115,7 @@ void Key::run(TurnQueue::Waiting& access, Now now, Seen& seen) {
   traffic->queue.running.push_back({access.id, row.version, access.ticket, access.turn, access.takes_turn,
                                     access.reads_only, access.repeat, now, access.may_share,
                                     shares(access) || access.has_sharing_caller, seen.response != nullptr,
-                                    access.is_message});
+                                    access.is_message, access.is_exclusive});
 }
 
 // Starts the waiting requests that can run now. A request that awaits a read or lookup keeps its queue place.
@@ -141,12 +142,13 @@ void Key::give_turns(Now now, KeyContext& context) {
       if (awaits_sizes && !next.response) ready = false;
     }
     const bool is_next = !queued || context.settings.concurrency == 0;
-    const bool free = !next.takes_turn || (is_next && turns.have_room(shares(next), context.settings));
+    const bool free =
+        !next.takes_turn || (is_next && turns.have_room(shares(next), next.is_exclusive, context.settings));
     if (!ready || !free) {
       queued = queued || next.takes_turn;
       return false;
     }
-    if (next.takes_turn) turns.add(shares(next));
+    if (next.takes_turn) turns.add(shares(next), next.is_exclusive);
     Seen seen;
     run(next, now, seen);
     context.events.emplace_back(Runs{next.id, std::move(seen)});
@@ -200,6 +202,25 @@ bool Key::apply_to_streams(const Change& change, WallTime now) {
   return true;
 }
 
+void Key::apply_to_messages(const Change& change, const TurnQueue::Running& run, WallTime now) {
+  for (const MessageChange& each : change.messages) {
+    if (each.message && each.id && each.id == alarm_id(row.alarm))
+      row.alarm_trace = alarm_trace_of(*each.message);
+    if (!each.aborts) continue;
+    for (const MessagePtr& message : messages_of(row.outbox))
+      if (message->has_handle(each.id) && message->due <= now)
+        traffic->writes.cancelled.push_back({row.version,
+                                             {message->id, message->receiver == name ? "" : message->receiver,
+                                              std::string(change.callers) + " " + hex(run.ticket, 16)}});
+  }
+  if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now, row.version);
+  if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {
+    traffic->writes.note_delivered(message->id);
+    const MessageChange end{message->handle(), message->next_repetition(now)};
+    row.outbox = Outbox::with(row.outbox, {&end, 1}, now, row.version);
+  }
+}
+
 void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, KeyContext& context) {
   RINGSIDE_ASSERT(!change.erases || (change.value && *change.value == nullptr));
   if (!has_unstored()) traffic->writes.stored_outbox = row.outbox;
@@ -214,12 +235,7 @@ void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
     row.outbox = nullptr;
     row.streams = nullptr;
   }
-  if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now.wall);
-  if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {
-    traffic->writes.note_delivered(message->id);
-    row.outbox = Outbox::with(row.outbox,
-                              std::array{MessageChange{message->id, message->delivered(now.wall)}}, now.wall);
-  }
+  apply_to_messages(change, run, now.wall);
   if (change.value) {
     row.value = *change.value;
     row.value_version = row.version;
@@ -496,6 +512,11 @@ void Key::confirm(Version version, WallTime now, KeyContext& context) {
   if (handover == Handover::fencing) handover = Handover::done;
   for (StreamsPtr* each : {&row.streams, &traffic->writes.stored_streams})
     if (*each) *each = Streams::trimmed(*each, traffic->writes.stored_streams);
+  if (row.outbox && !row.outbox->dead_changes.empty()) row.outbox = Outbox::trimmed(row.outbox, version);
+  std::erase_if(traffic->writes.cancelled, [&](const auto& each) {
+    if (each.first <= version) context.cancelled.push_back(each.second);
+    return each.first <= version;
+  });
   traffic->writes.forget_tries();
   traffic->repeats.confirm(version, traffic->queue.waiting);
 
@@ -510,6 +531,7 @@ void Key::confirm(Version version, WallTime now, KeyContext& context) {
 void Key::drop_changes(const Row& found, CommitResult result, const std::string& cause, WallTime now,
                        KeyContext& context) {
   traffic->writes.forget_tries();
+  traffic->writes.cancelled.clear();
   settle_all(result, cause, context);
   for (auto& run : traffic->queue.running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
   traffic->repeats.drop_unstored();

@@ -49,6 +49,7 @@ struct KeyContext {
   std::deque<ServerQueue> queues{};  // by ServerId; a deque, because it may grow while a queue is in use
   std::vector<Event> events{};
   std::vector<Loss> losses{};
+  std::vector<Cancelled> cancelled{};
 
   [[nodiscard]] ServerQueue& queue(ServerId);
 };
@@ -151,6 +152,7 @@ struct Key {
   }
   void run(TurnQueue::Waiting&, Now, Seen&);
   [[nodiscard]] bool apply_to_streams(const Change&, WallTime now);
+  void apply_to_messages(const Change&, const TurnQueue::Running&, WallTime now);
   void apply(const Change&, const TurnQueue::Running&, Now, KeyContext&);
   void want_read(TurnQueue::Waiting&, KeyContext&);
   void want_lookup(TurnQueue::Waiting&, KeyContext&);

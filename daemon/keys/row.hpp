@@ -85,7 +85,7 @@ struct Row {
   ValuePtr value;
   WallTime expires{};      // when the value expires or was deleted; the epoch: never
   WallTime alarm{};        // when the app gets an alarm request for the key; the epoch: never
-  ValuePtr alarm_trace{};  // the span that has set the alarm, as a W3C traceparent; null: none was sampled
+  ValuePtr alarm_trace{};  // the span that has set the alarm, and its attempts (message.hpp); null: neither
   OutboxPtr outbox{};      // the other messages of the key
   StreamsPtr streams{};
   Generation generation = 0;  // of the store when the row was read, or found missing. A change keeps it

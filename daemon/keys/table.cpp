@@ -391,7 +391,7 @@ std::optional<Due> Table::fire(Lane lane, Now now) {
 // Creates the timer for the call, and keeps it if it is needed afterwards.
 void Table::use_timer(Key& key, const std::function<void(OutboxTimer&)>& use) {
   if (!key.timer) {
-    key.timer = std::make_unique<OutboxTimer>(timers_, key);
+    key.timer = std::make_unique<OutboxTimer>(timers_, key, paused_);
     ++alarms_;
   }
   OutboxTimer& timer = *key.timer;
@@ -422,7 +422,7 @@ MessagePtr Table::claim(std::string_view name, Now now) {
 
 void Table::end_due(const Due& due, DueEnd end, Now now) {
   Key& key = record(due.key);
-  use_timer(key, [&](OutboxTimer& timer) { timer.ended(due.message, end, now); });
+  use_timer(key, [&](OutboxTimer& timer) { timer.ended(due, end, now); });
   if (!due.message || due.message->receiver != due.key) return;
   key.traffic->queue.has_own_message = false;
   rest(key);

@@ -85,6 +85,7 @@ class Table {
   void verify(ServerId = 0);
   // Call after read() and written(). Returns the losses that they have revealed.
   [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(context_.losses, {}); }
+  [[nodiscard]] std::vector<Cancelled> take_cancelled() { return std::exchange(context_.cancelled, {}); }
 
   // --- other members
 
@@ -123,6 +124,7 @@ class Table {
   void add_alarm(const Alarm&, Now);
   [[nodiscard]] MessagePtr claim(std::string_view key, Now);
   void end_due(const Due&, DueEnd, Now);
+  void set_paused(PausedPaths paused) { paused_ = std::move(paused); }  // a poll finds resumed messages
 
   // --- adapters
 
@@ -192,6 +194,7 @@ class Table {
 
   KeyContext context_;
   TimerQueue timers_;
+  PausedPaths paused_;
   boost::unordered_flat_set<Slot, ByName, ByName> records_;
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;

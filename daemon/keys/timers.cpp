@@ -5,6 +5,7 @@
 #include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/keys/key.hpp"
+#include "daemon/keys/retry_policy.hpp"
 
 namespace ringside::keys {
 
@@ -49,7 +50,7 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
   const std::vector<MessagePtr> changed = only_in(record.stored_outbox(), record.row.outbox);
   const auto is_blocked = [&](const Message& message) {
     return message.keeps_order && std::ranges::any_of(changed, [&](const MessagePtr& earlier) {
-             return earlier->number < message.number && earlier->keeps_order && !earlier->is_dead() &&
+             return earlier->number < message.number && earlier->keeps_order &&
                     earlier->receiver == message.receiver &&
                     !record.traffic->writes.was_delivered(earlier->id);
            });
@@ -60,22 +61,28 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
   };
   Next first;
   if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && is_free(record.name))
-    first.at = std::max(time_of(alarm), pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
+    first.at = std::max(time_of(alarm_due(record.row)),
+                        pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
   for_each_ready(record.row.outbox, [&](const MessagePtr& message) {
-    if (time_of(message->due) < first.at && is_free(message->receiver) && !is_blocked(*message) &&
-        is_stored(*message))
-      first = {time_of(message->due), message};
+    if (paused_.has(*message))
+      first.has_paused = true;
+    else if (time_of(message->due) < first.at && is_free(message->receiver) && !is_blocked(*message) &&
+             is_stored(*message))
+      first = {time_of(message->due), message, first.has_paused};
   });
   return first;
 }
 
 // A message that is due after limits::alarm_ahead usually needs no timer, because a poll of the store finds it.
-// But a poll sees only the key's first message. So the timer is also set while a delivery runs or has failed.
+// But a poll sees only the key's first message. So the timer is also set while a delivery runs, has failed or is paused.
 void OutboxTimer::plan(Now now) {
   if (pause_.alarm && pause_.alarm != alarm_id(key().row.alarm)) pause_ = {};
-  const Instant due = std::max(next(now).at, now.steady);
+  const Next first = next(now);
+  const Instant due = std::max(first.at, now.steady);
   if (queued() && due > std::max(at(), now.steady)) cancel();
-  if (due != never && (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed())) set_by(due);
+  if (due != never &&
+      (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed() || first.has_paused))
+    set_by(due);
 }
 
 std::optional<Due> OutboxTimer::fire(Now) {
@@ -86,17 +93,21 @@ std::optional<Due> OutboxTimer::fire(Now) {
 MessagePtr OutboxTimer::claim(Now now) {
   RINGSIDE_ASSERT(is_looking_ && key().known);
   is_looking_ = false;
-  const auto [due, found] = next(now);
-  const Row& row = key().row;
-  MessagePtr message = due > now.steady ? nullptr
-                       : found          ? found
-                                        : alarm_of(key().name, row.alarm, row.alarm_trace);
+  const Next first = next(now);
+  MessagePtr message = first.at > now.steady ? nullptr : first.message;
+  if (first.at <= now.steady && !message) {
+    Message alarm = alarm_of(key().name, key().row.alarm, key().row.alarm_trace);
+    if (pause_.alarm == alarm.id) alarm.failures = pause_.failures;
+    alarm.attempts.runs = std::max(alarm.attempts.runs, alarm.failures);
+    message = std::make_shared<const Message>(std::move(alarm));
+  }
   if (message) in_flight_.push_back(message);
   plan(now);
   return message;
 }
 
-void OutboxTimer::ended(const MessagePtr& message, DueEnd end, Now now) {
+void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
+  const MessagePtr& message = due.message;
   RINGSIDE_ASSERT(message ? std::ranges::count(in_flight_, message) == 1 : is_looking_);
   if (message)
     std::erase(in_flight_, message);
@@ -106,7 +117,7 @@ void OutboxTimer::ended(const MessagePtr& message, DueEnd end, Now now) {
   if (end == DueEnd::failed) {
     const RepeatId alarm = message && message->is_alarm() ? message->id : RepeatId();
     const std::int64_t failures = pause_.alarm == alarm ? pause_.failures + 1 : 1;
-    pause_ = {alarm, failures, now.steady + pause_after(failures)};
+    pause_ = {alarm, failures, now.steady + (due.pause > Millis::zero() ? due.pause : pause_after(failures))};
     cancel();
   } else if (message && message->id == alarm_id(key().row.alarm)) {
     pause_ = {message->id, 0, now.steady + limits::alarm_poll};  // the handler has echoed Ringside-Alarm
@@ -133,8 +144,7 @@ Destinations::Taken Destinations::take(Due& due, std::span<const Limit> limits) 
     Destination& destination = all_[limit.name];
     destination.most = limit.in_flight;
     if (grant(limit.name, destination, due)) continue;
-    if (destination.waiting.size() == limit.waiting || waiting_ == limits::deliveries_waiting)
-      return Taken::too_many_wait;
+    if (waiting_ == limits::deliveries_waiting) return Taken::too_many_wait;
     ++waiting_;
     destination.waiting.push_back(due);
     return Taken::waits;
@@ -203,7 +213,8 @@ void AlarmPolls::tick(Now now, const Slices& slices, Instant next_due) {
   if (has_gained || covered_ < now.wall || covered_ > until + limits::alarm_poll) covered_ = now.wall;
   if (!current_ && covered_ < until) current_ = {slices, std::exchange(covered_, until), until};
 
-  if (sweep_) return;
+  swept_pages_ = has_gained || !is_slow_ ? 0 : std::max(0, swept_pages_ - 10);
+  if (sweep_ || swept_pages_ > 0) return;
   if (!next_sweep_ || next_due > now.steady)
     next_sweep_ = {now.steady, current_ ? std::min(current_->from, now.wall) : now.wall};
   if (next_due > next_sweep_->steady) sweep_ = {slices, {}, std::exchange(next_sweep_, std::nullopt)->wall};
@@ -217,6 +228,7 @@ std::optional<AlarmScan> AlarmPolls::next(std::size_t untried) {
   }
   if (!sweep_ || untried >= limits::alarms_untried) return std::nullopt;
   reading_ = Reading::sweep;
+  ++swept_pages_;
   return sweep_;
 }
 

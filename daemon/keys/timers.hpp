@@ -47,6 +47,7 @@ struct Due {
   MessagePtr message{};                // with Lane::stored: null until OutboxTimer::claim() has chosen one
   std::any what{};                     // with other lanes: opaque data for the adapter that has set the timer
   std::vector<std::string> permits{};  // those that it has taken from Destinations
+  Millis pause{};  // with DueEnd::failed: until the next attempt; 0: by the number of failures
 };
 
 // A timer of one key. Destroying it cancels it. The queue and the key must outlive it.
@@ -84,13 +85,14 @@ enum class DueEnd : std::uint8_t {
 // would, and calls claim(). Each look yields one message, and the timer then queues behind those of other keys.
 class OutboxTimer final : public Timer {
  public:
-  OutboxTimer(TimerQueue& queue, Key& key) : Timer(queue, Lane::stored, key) {}
+  OutboxTimer(TimerQueue& queue, Key& key, const PausedPaths& paused)
+      : Timer(queue, Lane::stored, key), paused_(paused) {}
 
   void listed(WallTime due, Now);  // the store has a message or an alarm of the key with this time
   void stored(Now);                // this node has written the key's row
   // Ends the look, and returns the message that is now in flight; null: none is due. The row must be in memory.
   [[nodiscard]] MessagePtr claim(Now);
-  void ended(const MessagePtr&, DueEnd, Now);  // ends a delivery; null: ends the look in place of claim()
+  void ended(const Due&, DueEnd, Now);  // ends a delivery, or else the look in place of claim()
 
   [[nodiscard]] bool is_busy() const { return is_looking_ || !in_flight_.empty(); }
   [[nodiscard]] bool has_failed() const { return pause_.failures > 0; }
@@ -100,7 +102,8 @@ class OutboxTimer final : public Timer {
  private:
   struct Next {
     Instant at = never;
-    MessagePtr message{};  // null: the alarm
+    MessagePtr message{};     // null: the alarm
+    bool has_paused = false;  // a message was skipped for its path
   };
   struct Pause {
     RepeatId alarm{};  // zero: all messages wait
@@ -112,6 +115,7 @@ class OutboxTimer final : public Timer {
   void plan(Now);
   void set_by(Instant);
 
+  const PausedPaths& paused_;
   bool is_looking_ = false;
   std::vector<MessagePtr> in_flight_;
   WallTime listed_{};
@@ -152,7 +156,7 @@ class Destinations {
  public:
   struct Limit {
     std::string name;
-    std::size_t in_flight, waiting;
+    std::size_t in_flight;
   };
   enum class Taken : std::uint8_t { all, waits, too_many_wait };
 
@@ -200,6 +204,12 @@ class AlarmPolls {
   // One of these two reports the result of next()'s page.
   void read(const AlarmPage&);
   void failed();
+  // Each sweep reads the keys of paused messages in vain. So while there may be any, it reads ten pages a poll on
+  // average. Call when the paused paths change.
+  void set_slow(bool is_slow) {
+    is_slow_ = is_slow;
+    swept_pages_ = 0;
+  }
 
  private:
   enum class Reading : std::uint8_t { nothing, sweep, current };
@@ -207,7 +217,9 @@ class AlarmPolls {
   std::optional<AlarmScan> sweep_, current_;  // the next page of each scan; nullopt: that scan is complete
   Reading reading_ = Reading::nothing;
   Slices slices_;
-  WallTime covered_{};  // the current scans have covered slices_ until this time
+  bool is_slow_ = false;
+  int swept_pages_ = 0;  // beyond that average
+  WallTime covered_{};   // the current scans have covered slices_ until this time
   // The next sweep ends at `wall`. The alarms before that which have been read are timers up to `steady`.
   std::optional<Now> next_sweep_;
 };

@@ -20,10 +20,10 @@ bool TurnQueue::Running::comes_too_late(const Change& change, Version latest) co
   return change.is_conditional && changed != Changed::no && saw != latest;
 }
 
-bool TurnQueue::Count::have_room(bool shares, const Settings& settings) const {
+bool TurnQueue::Count::have_room(bool shares, bool is_exclusive, const Settings& settings) const {
   if (settings.concurrency == 0) return true;
   if (shares) return alone == 0 && shared < settings.sharing;
-  return shared == 0 && std::cmp_less(alone, settings.concurrency);
+  return shared == 0 && std::cmp_less(alone, is_exclusive || has_exclusive ? 1 : settings.concurrency);
 }
 
 const TurnQueue::Running* TurnQueue::find_caller(std::string_view callers) const {
@@ -35,7 +35,7 @@ const TurnQueue::Running* TurnQueue::find_caller(std::string_view callers) const
 TurnQueue::Count TurnQueue::turns() const {
   Count turns;
   for (const Running& run : running)
-    if (run.takes_turn) turns.add(run.shares);
+    if (run.takes_turn) turns.add(run.shares, run.is_exclusive);
   return turns;
 }
 

@@ -43,7 +43,7 @@ struct TurnQueue {
     Now began;
     bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
     bool replays;            // the request gets a stored response
-    bool is_message;
+    bool is_message, is_exclusive;
     bool is_stale = false;      // the request saw a change that was later refused, or an erased response
     bool is_erased = false;     // the key was erased during the request; the response may hold erased data
     OutboxPtr erased_outbox{};  // with has_erased(): the messages that the erasure has removed
@@ -59,9 +59,13 @@ struct TurnQueue {
   };
   struct Count {  // counts the requests that have the key's turn
     std::size_t alone = 0, shared = 0;
+    bool has_exclusive = false;
 
-    void add(bool shares) { ++(shares ? shared : alone); }
-    [[nodiscard]] bool have_room(bool shares, const Settings&) const;
+    void add(bool shares, bool is_exclusive) {
+      ++(shares ? shared : alone);
+      has_exclusive = has_exclusive || is_exclusive;
+    }
+    [[nodiscard]] bool have_room(bool shares, bool is_exclusive, const Settings&) const;
   };
   struct Waiting : Access {
     std::uint64_t read = 0;           // number of the row read that the request awaits (CacheReads); 0: none
@@ -152,6 +156,7 @@ class RowWrites {
   // What the store has, while a change is unstored. Key sets them before the first such change.
   OutboxPtr stored_outbox;
   StreamsPtr stored_streams;
+  std::vector<std::pair<Version, Cancelled>> cancelled;  // by the versions that are not stored yet
 
  private:
   enum class State : std::uint8_t { idle, wanted, writing };

@@ -31,7 +31,7 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   if (all.messages.size() + call->messages.size() > limits::turn_messages) return false;
   std::size_t bytes = 0;  // a message that the turn has replaced or cancelled is still in memory
   for (const Change* each : {&all, &*call})
-    for (const auto& [id, message] : each->messages) bytes += id ? 0 : message->bytes();
+    for (const MessageChange& sent : each->messages) bytes += sent.id ? 0 : sent.message->bytes();
   if (bytes > limits::outbox_bytes) return false;
   std::size_t appended = 0;
   for (const Change* each : {&all, &*call})

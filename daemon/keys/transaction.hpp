@@ -16,9 +16,11 @@ using Edit = std::function<std::optional<Change>(const Seen&)>;
 struct Transaction {
   enum class State : std::uint8_t { open, committing, committed, aborted, unknown };
 
+  enum class Of : std::uint8_t { request, delivery, observer };  // an observer has `turn: none`
+
   State state = State::open;
   std::string key{};
-  bool is_delivery = false;  // the turn's request is a message
+  Of of = Of::request;
   // The key's state, with the changes of the turn's calls. A changed value has a provisional version.
   Seen seen{};
   OutboxPtr base{};                            // seen.outbox without these changes

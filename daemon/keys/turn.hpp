@@ -36,6 +36,9 @@ class Turn {
     bool is_read = false;
     bool awaits_news = false;  // the request waits for a change, so it must not block that change
     bool runs_alone = false;   // even if it is a read
+    bool observes = false;     // it sees the value beside the turns of others, and changes nothing
+
+    [[nodiscard]] bool takes_turn() const { return !awaits_news && !observes; }
   };
 
   // --- actions
@@ -62,13 +65,14 @@ class Turn {
     RINGSIDE_ASSERT(is(State::idle));
     request_ = request;
     const bool needs_receipt = request.message && !request.is_own_message;
-    return {.takes_turn = !request.awaits_news,
+    return {.takes_turn = request.takes_turn(),
             .may_share = may_share(),
-            .reads_only = request.is_read,
-            .ticket = request.ticket,
+            .reads_only = request.is_read || request.observes,
+            .ticket = request.observes ? 0 : request.ticket,
             .callers = callers,
             .repeat = needs_receipt ? request.message : request.repeat,
-            .is_message = needs_receipt};
+            .is_message = needs_receipt,
+            .is_exclusive = request.message && rules_.has_state_fields};
   }
   void queued() { move(State::idle, State::waiting); }
   void granted(Seen&& seen, bool has_store) {
@@ -92,7 +96,7 @@ class Turn {
 
   // Returns true if the response must be gathered before the commit. `awaits_status`: a gRPC status is to come.
   [[nodiscard]] bool responded(int status, bool awaits_status) {
-    const bool gathers = status < 500 && (request_.repeat || (awaits_status && !request_.awaits_news));
+    const bool gathers = status < 500 && (request_.repeat || (awaits_status && request_.takes_turn()));
     move(State::running, gathers ? State::gathering : State::running);
     return gathers;
   }
@@ -140,7 +144,7 @@ class Turn {
   [[nodiscard]] bool has_had_conflict() const { return has_had_conflict_; }
   // Whether the app may be working on the request in its turn. `is_sent`: an attempt awaits its response.
   [[nodiscard]] bool occupies_app(bool is_sent) const {
-    return !request_.awaits_news && (is(State::gathering) || (is(State::running) && is_sent));
+    return request_.takes_turn() && (is(State::gathering) || (is(State::running) && is_sent));
   }
   // Returns when the turn would end if the client left now. The turn starts with sent() and normally lasts
   // `length`. If the request's deadline is later, the turn lasts until that deadline, but at most that length
@@ -157,7 +161,7 @@ class Turn {
   }
   // Calls of actors have no state fields, and never share.
   [[nodiscard]] bool may_share() const {
-    return request_.is_read && !request_.awaits_news && !request_.runs_alone && rules_.has_state_fields &&
+    return request_.is_read && request_.takes_turn() && !request_.runs_alone && rules_.has_state_fields &&
            !has_had_conflict_;
   }
 

@@ -105,6 +105,8 @@ struct StateMetrics {
   Gauge servers, servers_failing;
   Gauge clock_offset;  // in seconds
   Counter lost;
+  Gauge messages_due, messages_failing, messages_dead, paused_paths;  // of the whole store
+  Gauge oldest_due;                                                   // in seconds
   Gauge keys, bytes;   // number of keys in memory, and their total size
   Gauge unstored;      // keys whose last change the store has not confirmed yet
   Gauge held, placed;  // as keys::Stays::Counts

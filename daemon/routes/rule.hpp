@@ -29,9 +29,10 @@ inline constexpr std::array<std::string_view, 4> missing_words{"reject", "local"
 enum class TurnMode : std::uint8_t {
   exclusive,  // every request runs alone
   body,       // every request runs alone, until the end of its response
+  none,       // a request runs at once, beside any turn, and cannot change the value
 };
 
-inline constexpr std::array<std::string_view, 2> turn_words{"exclusive", "body"};
+inline constexpr std::array<std::string_view, 3> turn_words{"exclusive", "body", "none"};
 
 [[nodiscard]] inline std::string_view word_of(TurnMode turn) {
   return turn_words[static_cast<std::size_t>(turn)];
@@ -59,6 +60,7 @@ struct Rule {
   std::optional<TurnMode> turn{};
   std::vector<std::string> learn{};  // templates for the keys that a response names
   bool spill = false;                // a request may go to another member while its key's owner is busy
+  bool abort = false;                // a turn ends when its client leaves
   [[nodiscard]] bool keeps_keys() const { return stay || !learn.empty(); }
   [[nodiscard]] Millis stay_time() const { return stay.value_or(limits::learned_idle); }  // if keeps_keys()
   [[nodiscard]] bool takes_upgrades() const { return upgrade || keeps_keys() || session; }

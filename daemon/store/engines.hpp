@@ -69,6 +69,9 @@ void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
 inline const std::string message_column_names =
     "key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, request";
 KeyedMessage message_of(const ResultRow&);
+std::string request_column(const keys::Message&);
+inline const std::string is_living_sql = "number < " + std::to_string(keys::first_dead_number),
+                         is_dead_sql = "number >= " + std::to_string(keys::first_dead_number);
 
 inline const std::string stream_column_names =
     "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail";
@@ -109,8 +112,11 @@ class SqlStore : public Store {
   Answer<Page<Listed>> list(std::string_view prefix, std::string_view after, int most, WallTime now) final;
   Answer<Page<std::string>> list_answered(std::string_view prefix, std::string_view after, int most) final;
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
-  Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
-                                                  bool only_failing, int most) final;
+  Answer<Page<KeyedMessage>> list_messages(const MessageScan&, int most) final;
+  Answer<DeadMessages> find_dead(std::string_view key, const MessageChoice&) final;
+  Answer<MessageCounts> count_messages(const keys::Slices&, WallTime now) final;
+  Answer<keys::PausedPaths> paused_paths() final;
+  Answer<void> set_paused(std::string_view pattern, bool is_paused) final;
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
                                                        WallTime now) final;
   Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
@@ -153,6 +159,9 @@ class SqlStore : public Store {
   virtual Answer<void> modify(std::span<const SqlCall>) = 0;  // likewise, in one transaction
   // Likewise, for a row of ringside_members. `sql` ends with a RETURNING clause.
   virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
+  // Runs a query in each shard of these slices. $2 is the time, if there is one.
+  virtual Answer<void> select_in(const keys::Slices&, const ShardSql&, std::optional<WallTime>,
+                                 const OnRow&) = 0;
 
   friend class Sweep;
   // The SQL for a text that finds a row without an index. Another row may get the same one later.

@@ -126,18 +126,27 @@ Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, Wall
   return found;
 }
 
-// The beginning of `request` has its four lines.
-Answer<std::vector<KeyedMessage>> SqlStore::list_messages(std::string_view key, std::int64_t number,
-                                                          bool only_failing, int most) {
+// The beginning of `request` has its first three lines. With Citus the list of one key needs only one worker.
+Answer<Page<KeyedMessage>> SqlStore::list_messages(const MessageScan& scan, int most) {
+  const bool is_of_key = !scan.key.empty();
   const std::string sql =
       "SELECT key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, "
-      "substr(request, 1, 4096) FROM ringside_messages WHERE key >= $1 AND (key > $1 OR number > $2) " +
-      std::string(only_failing ? "AND failures > 0 " : "") + "ORDER BY key, slice, number LIMIT $3";
-  std::vector<KeyedMessage> found;
-  auto done = select(sql, {key_text(key), number, most},
-                     [&](const ResultRow& row) { found.push_back(message_of(row)); });
-  if (!done) return std::move(done).error();
-  return found;
+      "substr(request, 1, 4096) FROM ringside_messages WHERE " +
+      std::string(is_of_key ? "key = $1 AND slice = $2 AND number > $3"
+                            : "(key, slice, number) > ($1, $2, $3)") +
+      " AND key < $4 " + (scan.only_failed ? "AND failures > 0 " : "") +
+      "ORDER BY key, slice, number LIMIT $5";
+  const std::string& first = is_of_key                             ? scan.key
+                             : scan.after.starts_with(scan.prefix) ? scan.after
+                                                                   : scan.prefix;
+  const auto read = [&](int rows, const OnRow& on_row) {
+    return select(
+        sql,
+        {key_text(first), keys::slice_of(first), scan.after_number, key_text(scan.prefix) + "\x7f", rows},
+        on_row);
+  };
+  return read_page(most, read, message_of,
+                   [&](const ResultRow& row) { return scan.has(*message_of(row).message); });
 }
 
 }  // namespace ringside::store

@@ -227,6 +227,14 @@ class Postgres final : public SqlStore {
     return found;
   }
 
+  Answer<void> select_in(const keys::Slices& slices, const ShardSql& sql, std::optional<WallTime> time,
+                         const OnRow& on_row) override {
+    for (const auto& [number, shard] : by_shard(slices))
+      if (auto done = ask_in(shard, sql, PgParameters::of(shard, millis(time.value_or(WallTime()))), on_row);
+          !done)
+        return done;
+    return {};
+  }
   Answer<void> select_page(const Shard& shard, const ShardSql& sql, WallTime from, WallTime before,
                            const OnRow& on_row) override {
     return ask_in(shard, {sql.head, sql.rest + skip_locked()},

@@ -50,6 +50,23 @@ Finding connections(std::int64_t free, bool is_pooled) {
   return {Level::error, text + "; raise max_connections, or use a pool"};
 }
 
+// Each message leaves rows behind, which the server keeps for as long as an older transaction may need them.
+void check_transactions(PgConnection& connection, Findings& found) {
+  const PgRows oldest = connection.ask(
+      R"(SELECT CAST(pid AS bigint) FROM pg_stat_activity WHERE usesysid IS NOT NULL AND pid <> pg_backend_pid()
+           AND (backend_xid IS NOT NULL OR (backend_xmin IS NOT NULL AND datname = current_database()))
+           AND (xact_start < now() - $1 * interval '1 ms' OR greatest(age(backend_xid), age(backend_xmin)) > 1000)
+         ORDER BY xact_start LIMIT 1)",
+      PgParameters::of(Millis(limits::long_transaction).count()));
+  if (!oldest)
+    found.push_back({Level::warning, "the server's transactions are unknown: " + connection.failure().text});
+  else if (oldest.size() > 0)
+    found.push_back(
+        {Level::warning, "the server's process " + std::to_string(oldest.number(0, 0)) +
+                             " has a long transaction, so deleted rows stay, and messages become ever "
+                             "slower; end it, and set idle_in_transaction_session_timeout"});
+}
+
 // Returns the findings for one server. Other users' rows in pg_stat_activity have a `datid`, but no type.
 Findings check_server(PgConnection& connection) {
   const auto before = std::chrono::system_clock::now();
@@ -79,6 +96,7 @@ Findings check_server(PgConnection& connection) {
                      "its clock differs from this host's by " +
                          print_duration(std::chrono::round<std::chrono::seconds>(std::chrono::abs(offset))) +
                          "; the times of keys follow the store's clock, so synchronize both"});
+  if (connection.is_postgres()) check_transactions(connection, found);
   return found;
 }
 

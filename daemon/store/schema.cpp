@@ -72,7 +72,8 @@ std::vector<Part> all_parts(Dialect dialect) {
                 " NOT NULL, due bigint NOT NULL, every bigint NOT NULL, failures bigint NOT NULL, "
                 "failing_since bigint NOT NULL, cause text, PRIMARY KEY (key, slice, number)"),
       index("ringside_messages_id", "ringside_messages (id)"),
-      index("ringside_messages_failing", "ringside_messages (key, slice, number) WHERE failures > 0"),
+      index("ringside_messages_failing",
+            "ringside_messages (key, slice, number, due, failures) WHERE failures > 0"),
       table("ringside_streams",
             of_key + "name " + bytewise +
                 " NOT NULL, version bigint NOT NULL, type text NOT NULL, length bigint NOT NULL, "
@@ -99,7 +100,7 @@ std::vector<Part> all_parts(Dialect dialect) {
   // The primary key lets only one of several starting members insert the row.
   parts.push_back(table("ringside_store",
                         "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL, "
-                        "generation bigint NOT NULL DEFAULT 0"));
+                        "generation bigint NOT NULL DEFAULT 0, paused text NOT NULL DEFAULT ''"));
   return parts;
 }
 

@@ -10,19 +10,19 @@
 //     changed  bigint  time of the last write
 //     alarm    bigint  when the app gets a request for the key; 0: never
 //     slice    bigint  keys::Slice of the key, as in all tables that have a key
-//     alarm_trace  bytes  the span that has set the alarm; null: none
+//     alarm_trace  bytes  the span that has set the alarm, and its attempts; null: neither
 //     next_message  bigint  keys::next_due() of the key's outbox
 //     streams_until bigint  keys::Streams::expires; 0: the key has none
 //     value_version bigint  the `version` that has last set or deleted the value; 0: none has
 //     calls    bytes   the records of recent calls (keys/calls.cpp); null: none
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
-//   ringside_messages  one keys::Message for each row; `request` is described at PartRows::add_message()
+//   ringside_messages  one keys::Message for each row; `request` is described in messages.cpp
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
 //                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks.
 //                      `forks` is written only with a new generation
 //   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
 //   ringside_members   one keys::Presence for each running member. It is not copied
-//   ringside_store     one row: the store's random id, its format, the app that owns it, and its generation
+//   ringside_store     one row: the store's random id, its format, the app that owns it, its generation, and the paused paths
 //
 // A file has two more (sqlite_layout.hpp).
 #pragma once
@@ -36,8 +36,8 @@
 namespace ringside::store {
 
 // Any change of the tables needs two new numbers. A store of another format is refused (decisions/0100).
-inline constexpr int plain_format = 7;
-inline constexpr int distributed_format = 8;  // each primary key includes the slice
+inline constexpr int plain_format = 9;
+inline constexpr int distributed_format = 10;  // each primary key includes the slice
 
 // The generation of a store while copy() fills it for the first time, and after that has failed.
 inline constexpr keys::Generation unfinished = -1;

@@ -395,6 +395,12 @@ class File final : public SqlStore, SqliteWriter {
                    keys::Obstacle::rejected};
   }
 
+  Answer<void> select_in(const keys::Slices&, const ShardSql& sql, std::optional<WallTime> time,
+                         const OnRow& on_row) override {
+    const std::string text = sql.head + " WHERE " + sql.rest;
+    return time ? select(text, {millis(*time)}, on_row) : select(text, {}, on_row);
+  }
+
   Answer<void> select_page(const Shard&, const ShardSql& sql, WallTime from, WallTime before,
                            const OnRow& on_row) override {
     return select(sql.head + " WHERE " + sql.rest, {millis(from), millis(before)}, on_row);

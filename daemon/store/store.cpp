@@ -33,27 +33,6 @@ keys::Row row_of(const ResultRow& row) {
   return found;
 }
 
-KeyedMessage message_of(const ResultRow& row) {
-  std::string_view rest = row.text(11);
-  const auto flags = take_until(rest, '\n'), target = take_until(rest, '\n'), type = take_until(rest, '\n'),
-             trace = take_until(rest, '\n');
-  keys::Message message{.id = keys::parse_repeat_id(row.text(3)).value_or(keys::RepeatId{0, 1}),
-                        .receiver = key_of(row.text(5)),
-                        .name = key_of(row.text(4)),
-                        .target = std::string(target),
-                        .body = keys::Value::make(rest, type),
-                        .trace = std::string(trace),
-                        .has_sender = flags.find('s') != flags.npos,
-                        .keeps_order = flags.find('o') != flags.npos,
-                        .every = Millis(row.number(7)),
-                        .due = row.time(6),
-                        .failures = row.number(8),
-                        .failing_since = row.time(9),
-                        .cause = key_of(row.text(10)),
-                        .number = row.number(2)};
-  return {key_of(row.text(0)), std::make_shared<const keys::Message>(std::move(message))};
-}
-
 void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
   if (list && list->size() == most) list.reset();
   if (list)
@@ -69,27 +48,41 @@ void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {
 
 Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,
                                                    std::vector<keys::Row> rows) {
-  const auto add = [&]<class Item>(auto part, const std::string& sql, auto parse, auto Item::* order,
-                                   auto make) {
+  const auto select_having = [&](auto part, const std::string& sql, const OnRow& on_row) {
     std::vector<std::string_view> wanted;
     for (std::size_t i = 0; i < rows.size(); ++i)
       if (rows[i].*part) wanted.push_back(names[i]);
-    if (wanted.empty()) return Answer<void>();
+    return wanted.empty() ? Answer<void>() : select_of_keys(sql, wanted, on_row);
+  };
+  const auto add = [&]<class Item>(auto part, const std::string& sql, auto parse, auto Item::* order,
+                                   auto make) {
     std::map<std::string, std::vector<std::shared_ptr<const Item>>> found;
-    auto done = select_of_keys(sql, wanted, [&](const ResultRow& row) {
+    auto done = select_having(part, sql, [&](const ResultRow& row) {
       auto [key, item] = parse(row);
       found[std::move(key)].push_back(std::move(item));
     });
     for (auto& [key, items] : found) std::ranges::sort(items, {}, order);
     for (std::size_t i = 0; i < rows.size(); ++i)
-      if (rows[i].*part) rows[i].*part = make(found[std::string(names[i])]);
+      if (rows[i].*part) rows[i].*part = make(found[std::string(names[i])], i);
     return done;
   };
-  static const std::string messages = "SELECT " + message_column_names + " FROM ringside_messages WHERE ",
-                           streams = "SELECT " + stream_column_names +
-                                     ", forks FROM ringside_streams WHERE expires <> 1 AND ";
-  auto added = add(&keys::Row::outbox, messages, message_of, &keys::Message::number, keys::Outbox::make);
-  if (added) added = add(&keys::Row::streams, streams, stream_of, &keys::Stream::name, keys::Streams::make);
+  static const std::string
+      messages =
+          "SELECT " + message_column_names + " FROM ringside_messages WHERE " + is_living_sql + " AND ",
+      dead_messages =
+          "SELECT key, (SELECT count(*) FROM ringside_messages AS own WHERE own.key = ringside_state.key "
+          "AND own.slice = ringside_state.slice AND " +
+          is_dead_sql + ") FROM ringside_state WHERE ",
+      streams = "SELECT " + stream_column_names + ", forks FROM ringside_streams WHERE expires <> 1 AND ";
+  std::map<std::string, std::int64_t> dead;
+  auto added = select_having(&keys::Row::outbox, dead_messages,
+                             [&](const ResultRow& row) { dead[key_of(row.text(0))] = row.number(1); });
+  const auto make_outbox = [&](const auto& found, std::size_t i) {
+    return keys::Outbox::make(found, dead[std::string(names[i])], rows[i].version);
+  };
+  const auto make_streams = [](const auto& found, std::size_t) { return keys::Streams::make(found); };
+  if (added) added = add(&keys::Row::outbox, messages, message_of, &keys::Message::number, make_outbox);
+  if (added) added = add(&keys::Row::streams, streams, stream_of, &keys::Stream::name, make_streams);
   if (!added) return std::move(added).error();
   return rows;
 }

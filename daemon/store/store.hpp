@@ -58,6 +58,35 @@ struct KeyedMessage {
   keys::MessagePtr message;
 };
 
+// Which messages a list has. They are ordered by encoded key and by number.
+struct MessageScan {
+  std::string key{};  // of the outbox; empty: any that begins with `prefix`
+  std::string prefix{};
+  std::string after{};  // the page begins after this key's message with `after_number`
+  std::int64_t after_number = 0;
+  bool only_failed = false;  // those that are failing or dead, which have an index
+  std::function<bool(const keys::Message&)> has = [](const keys::Message&) { return true; };
+};
+
+// The messages of one outbox that have this name or one of these handles.
+struct MessageChoice {
+  std::string name;  // not empty
+  std::vector<keys::RepeatId> handles{};
+  std::string receiver{};  // empty: any
+
+  [[nodiscard]] bool has(const keys::Message&) const;
+};
+
+struct DeadMessages {
+  std::vector<keys::MessagePtr> messages{};
+  keys::Version since{};  // as keys::MessageChange::dead_since
+};
+
+struct MessageCounts {
+  std::int64_t due = 0, failing = 0, dead = 0;
+  Millis oldest_due{};  // for how long the first message has been due
+};
+
 struct KeyedStream {
   std::string key;
   keys::StreamPtr stream;
@@ -115,9 +144,15 @@ class Store {
                                                   int most) = 0;
   // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
-  // Returns up to `most` messages after the key's message `number`, by encoded key and number. Bodies may be cut.
-  virtual Answer<std::vector<KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
-                                                          bool only_failing, int most) = 0;
+  // Returns up to `most` messages. Their bodies and baggage may be cut.
+  virtual Answer<Page<KeyedMessage>> list_messages(const MessageScan&, int most) = 0;
+  // Returns up to limits::chosen_messages dead messages of the key.
+  virtual Answer<DeadMessages> find_dead(std::string_view key, const MessageChoice&) = 0;
+  // With several servers, only the shards of these slices are counted.
+  virtual Answer<MessageCounts> count_messages(const keys::Slices&, WallTime now) = 0;
+  // These two are for server 0.
+  virtual Answer<keys::PausedPaths> paused_paths() = 0;
+  virtual Answer<void> set_paused(std::string_view pattern, bool is_paused) = 0;
   // Returns up to `most` streams after the key's stream `name`, by encoded key and name, without tail and producers.
   virtual Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
                                                  WallTime now) = 0;

@@ -37,9 +37,9 @@ StateCells state_cells(const keys::Write& write, std::string_view encoded_key, W
   const keys::Row& row = write.row;
   // A row without a value lasts as long as its other parts, or each sweep would read it in vain.
   const WallTime streams_until = row.streams ? row.streams->expires : WallTime{};
-  const WallTime expires = row.value    ? row.expires
-                           : row.outbox ? WallTime{}
-                                        : std::max(row.expires, streams_until);
+  const WallTime expires = row.value                              ? row.expires
+                           : keys::count_messages(row.outbox) > 0 ? WallTime{}
+                                                                  : std::max(row.expires, streams_until);
   return {encoded_key,
           keys::slice_of(write.key),
           row.version.number,
@@ -77,6 +77,11 @@ void PartRows::add(const keys::Write& write) {
     add_row(answers, {keep(to_string(each->id)), Bytes{each->response}, millis(each->expires)});
   for (const auto& each : keys::only_in(write.had, write.row.outbox)) removed_messages.push_back(each->id);
   for (const auto& each : keys::only_in(write.row.outbox, write.had)) add_message(*each);
+  if (write.row.outbox)
+    for (const auto& each : write.row.outbox->dead_changes) {
+      removed_messages.push_back(each.id);
+      if (each.message) add_message(*each.message);
+    }
   if (write.erases || write.had_streams != write.row.streams) add_streams(write);
 }
 
@@ -85,17 +90,11 @@ void PartRows::add_row(NewRows& to, std::initializer_list<Parameter> after_slice
   to.cells.insert(to.cells.end(), after_slice);
 }
 
-// The column `request` has four lines, and then the body: the flags `s` (has_sender) and `o` (keeps_order), the
-// target, the Content-Type, and the trace.
 void PartRows::add_message(const keys::Message& message) {
-  std::string request = std::string(message.has_sender ? "s" : "") + (message.keeps_order ? "o" : "");
-  for (const auto line : {std::string_view(message.target), message.body->type(),
-                          std::string_view(message.trace), message.body->bytes()})
-    request.append("\n").append(line);
-  add_row(messages,
-          {message.number, keep(to_string(message.id)), keep(key_text(message.name)),
-           keep(key_text(message.receiver)), millis(message.due), message.every.count(), message.failures,
-           millis(message.failing_since), keep(key_text(message.cause)), Bytes{keep(std::move(request))}});
+  add_row(messages, {message.number, keep(to_string(message.id)), keep(key_text(message.name)),
+                     keep(key_text(message.receiver)), millis(message.due), message.every.count(),
+                     message.failures, millis(message.failing_since), keep(key_text(message.cause)),
+                     Bytes{keep(request_column(message))}});
 }
 
 void PartRows::add_streams(const keys::Write& write) {

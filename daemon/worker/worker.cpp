@@ -156,6 +156,7 @@ struct Worker::State {
     if (view->gives_way && !view->has_joined) context.owner_until = {};
     take_view(std::move(view));
     upstream_heads.release_views();
+    if (scheduler && ring_moved) scheduler->on_ring();
     if (new_routes) context.take_routes();
     if (app_moved) relay.leave_app();  // requests in flight finish at the app's old address
     // If this node's address has changed, HTTP connections to a remote app are replaced: they use the old

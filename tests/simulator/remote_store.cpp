@@ -103,9 +103,19 @@ class RemoteStore final : public store::Store {
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) override {
     return ask(&Store::alarms, after, until, most);
   }
-  Answer<std::vector<store::KeyedMessage>> list_messages(std::string_view key, std::int64_t number,
-                                                         bool only_failing, int most) override {
-    return ask(&Store::list_messages, key, number, only_failing, most);
+  Answer<store::Page<store::KeyedMessage>> list_messages(const store::MessageScan& scan, int most) override {
+    return ask(&Store::list_messages, scan, most);
+  }
+  Answer<store::DeadMessages> find_dead(std::string_view key, const store::MessageChoice& choice) override {
+    return sometimes_late(ask(&Store::find_dead, key, choice));
+  }
+  // SQLite has no shards, so the server of the first slice counts all.
+  Answer<store::MessageCounts> count_messages(const keys::Slices& slices, WallTime time) override {
+    return slices[0] ? ask(&Store::count_messages, slices, time) : store::MessageCounts();
+  }
+  Answer<keys::PausedPaths> paused_paths() override { return ask(&Store::paused_paths); }
+  Answer<void> set_paused(std::string_view pattern, bool is_paused) override {
+    return ask(&Store::set_paused, pattern, is_paused);
   }
   Answer<store::Page<store::KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
                                                        WallTime time) override {

@@ -60,7 +60,7 @@ void Sidecar::call_actor(Delivery& delivery, OwnRequest request, const std::stri
   request.target = path;
   request.body = delivery.body;
   if (!request.body.empty()) request.type = "application/json";
-  request.field = {"Dapr-Reentrancy-Id", chain};
+  request.fields[0] = {"Dapr-Reentrancy-Id", chain};
   delivery.send(request, std::move(then), "x-daprremindercancel");
 }
 
@@ -86,10 +86,11 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
   call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
     // Two failures need no warning: RingsideActivate is no real method, and an undelivered call is retried.
     // But the next host does not wait for a deactivation that has found no room.
-    if (!due.activates && (!result.was_not_run || (result.found_no_room && !due.timer)))
+    if (!due.activates &&
+        (!result.was_not_run() || (result.outcome == OwnResult::Outcome::busy && !due.timer)))
       warn_of(path, result);
     using End = Actors::End;
-    const End end = result.was_not_run      ? End::undelivered
+    const End end = result.was_not_run()    ? End::undelivered
                     : was_cancelled(result) ? End::cancelled
                                             : End::over;
     service.use(due.key, [&](Actors& actors) { actors.ended(due, end, context.key_service->now()); });
@@ -97,7 +98,12 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
   });
 }
 
+// If its crashes have used up the attempts of its policy, the reminder goes on to its next time.
 void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
+  const std::int64_t crashes = delivery.due.message->attempts.crashes, most = reminder.policy.attempts;
+  if (crashes > 0 && most > 0 && reminder.failures + crashes >= most)
+    return store(delivery,
+                 [reminder](Document& document, WallTime now) { document.called(reminder, true, now); });
   const std::string path =
       path_of_key(delivery.due.key) + "/method/remind/" + http::percent_encode(reminder.name);
   delivery.body = reminder_call(reminder);
@@ -108,9 +114,11 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {
     warn_of(path, result);
     // An attempt that certainly did not reach the app does not count for the reminder's failure policy.
-    if (result.was_not_run) return delivery.finish(keys::DueEnd::failed);
+    // Nor does the end of the app, unless a trial blames it on this reminder.
     if (result.end == OwnResult::End::stale) return delivery.finish();
-    if (result.end == OwnResult::End::moved) return delivery.finish(keys::DueEnd::elsewhere);
+    if (result.was_not_run() || result.end == OwnResult::End::moved ||
+        result.outcome == OwnResult::Outcome::app_ended)
+      return delivery.finish(result);
     store(delivery, [reminder, result](Document& document, WallTime now) {
       const bool succeeded = result.end == OwnResult::End::done;
       if (document.called(reminder, succeeded, now) && succeeded && was_cancelled(result))

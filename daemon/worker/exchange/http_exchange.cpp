@@ -374,6 +374,7 @@ void HttpExchange::fail_client(api::Problem problem) {
 // --- the end
 
 bool HttpExchange::client_ended() {
+  if (request_.metadata.aborts) return false;
   stages_->on_half_close();
   attempt_.client_ended();
   if (const forward::Flow* response = forwarding_.flow()) return !response->endless;
@@ -383,7 +384,7 @@ bool HttpExchange::client_ended() {
 bool HttpExchange::outlive_client(Downstream& nobody) {
   if (!active()) return false;
   std::optional<Instant> until;
-  stages_->on_client_left(until);
+  if (!request_.metadata.aborts) stages_->on_client_left(until);
   if (!until) {
     finish();
     return false;

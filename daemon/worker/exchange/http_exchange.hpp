@@ -38,7 +38,7 @@ class HttpExchange final : public net::Deletable {
   // Called by ExchangeHandle::leave(). Returns true if the request continues with `nobody` as its Downstream,
   // and false if the request has ended.
   [[nodiscard]] bool outlive_client(Downstream& nobody);
-  // Call when the client has half-closed its connection. Returns false for a long poll or an event stream,
+  // Call when the client has half-closed its connection. Returns false for a long poll, an event stream or `abort`,
   // whose client is then presumed to be gone and needs no response.
   [[nodiscard]] bool client_ended();
   void cut(Cut);  // ends or reroutes the request if it is of the kind that the Cut selects

@@ -5,6 +5,7 @@
 
 #include "daemon/api/view.hpp"
 #include "daemon/base/hex.hpp"
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "daemon/worker/request/grpc.hpp"
@@ -67,12 +68,13 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   if (route != nullptr) {
     metadata.response_timeout = route->rule.timeout;
     metadata.turn = route->rule.turn;
+    metadata.aborts = route->rule.abort;
     if (route->rule.keeps_keys()) keep_keys(wanted.kind == Route::Kind::key);
     seeks_room = wanted.kind == Route::Kind::begin || (wanted.kind == Route::Kind::key && route->rule.spill);
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
     if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
   }
-  if (wanted.of_state) take_state_call();
+  if (wanted.of_state) take_state_call(from);
   metadata.awaits_news = awaits_news();
   if (metadata.awaits_news) metadata.response_timeout = Millis::zero();
   if (wanted.kind == Route::Kind::any || wanted.kind == Route::Kind::begin || is_redirected) {
@@ -97,9 +99,13 @@ void IncomingRequest::keep_keys(bool names_key) {
 }
 
 // A client must not repeat a change: it could overwrite another one made in between. Members can, by the call's id.
-void IncomingRequest::take_state_call() {
+void IncomingRequest::take_state_call(const http::RequestHead& from) {
   metadata.of_state = true;
   metadata.repeatable = http::is_safe(http().method);
+  // The limit is also that of the message's attempts, so it must reach the owner undiminished.
+  if (is_limited() && is_send() && http::find(from.fields, http::Name::ringside_timeout))
+    metadata.response_timeout = metadata.timeout;
+  if (is_read() && http().target.starts_with(messages_prefix)) here_only = true;  // the store has the answer
 }
 
 void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& from) {
@@ -143,7 +149,8 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   own.framing = {http::BodyKind::length, request.body.size()};
   own.takes_trailers = is_grpc_type(request.type);
   if (!request.type.empty()) own.fields.push_back({"Content-Type", request.type, http::Name::content_type});
-  if (request.field) own.fields.push_back(*request.field);
+  for (const http::Field& field : request.fields)
+    if (!field.value.empty()) own.fields.push_back(field);
   head.assign(own);
   metadata.clear();
   metadata.from = context.view->name;
@@ -155,6 +162,9 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   if (request.is_own_message()) overrides.place = forward::Place::local_only;
   metadata.message = request.message;
   http::encode_value(request.sender, metadata.sender);
+  metadata.attempt += request.attempt;
+  metadata.trial += request.trial;
+  if (!request.node.empty()) find_node(*context.view, std::string(request.node));
 }
 
 // --- how the request is to be served
@@ -183,7 +193,7 @@ bool IncomingRequest::is_event_stream() const {
 
 bool IncomingRequest::awaits_news() const {
   // A request that its route gives a turn needs a time limit, whatever it asks for.
-  if (is_limited() || !http().upgrade.empty() || metadata.turn) return false;
+  if (is_limited() || !http().upgrade.empty() || (metadata.turn && !observes())) return false;
   return is_event_stream() || (http().method == "GET" && route != nullptr && route->rule.long_poll);
 }
 
@@ -270,8 +280,7 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
   if (const auto& fault = overrides.fault.empty() ? metadata.fault : overrides.fault; !fault.empty())
     return problem_of(Code::bad_request, fault);
   if (metadata.has_send_fields && !is_send())
-    return problem_of(Code::bad_request,
-                      "Ringside-Delay, Ringside-Every and Ringside-Name are for POST /v1/send/{key}/{path}");
+    return problem_of(Code::bad_request, joined(send_fields, ", ") + " are for POST /v1/send/{key}/{path}");
   if (const routes::Callback* callback = forbidden_callback(view))
     return problem_of(Code::reserved_path, callback->refusal());
   if (!overrides.app.empty() && overrides.app != api::app_id_of(view)) {
@@ -280,7 +289,7 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
                                              "' (Ringside-App), and the app of " + view.name +
                                              (id.empty() ? " has no name (app.id)" : " is '" + id + "'"));
   }
-  if (!node.empty() && !is_sticky) return node_trouble(view);
+  if (!node.empty() && !is_sticky && !is_own_) return node_trouble(view);
   if (is_of_session_here() && from_member && api::has_drained(view.drain))
     return problem_of(Code::draining, "the sessions of " + view.name + " have ended or go elsewhere");
   if (!metadata.node.empty() && metadata.node != view.name && metadata.node != view.address)

@@ -18,18 +18,20 @@ namespace ringside::worker {
 // A request that this node itself sends for a key, because one of the key's timers is due.
 struct OwnRequest {
   std::string_view key{}, method{}, target{};
-  std::string_view body{};             // from_node() reads only its size
-  std::string_view type{};             // Content-Type; empty: none
-  std::optional<http::Field> field{};  // an additional header field
+  std::string_view body{};              // from_node() reads only its size
+  std::string_view type{};              // Content-Type; empty: none
+  std::array<http::Field, 3> fields{};  // additional header fields; one without a value is left out
   // If it delivers a message of the key: its id, and its span as a traceparent. `sender` is empty unless a turn sent it.
   std::string_view message{}, receiver{}, sender{}, link{};
-  std::uint64_t timer = 0;          // the adapter's id of the timer; 0: none
-  std::optional<Millis> timeout{};  // none: forward.timeout
-  Millis slot_wait{};               // replaces a shorter forward.queue_wait
-  bool ends_move = false;           // the key has moved, and its release waits for this request
-  bool pinned = false;              // served on this node, regardless of the key's owner
-  bool of_state = false;            // a read of /v1/state or /v1/stream, at whichever member serves the key
-  bool awaits_news = false;         // as Metadata::awaits_news
+  std::string_view attempt{}, trial{};  // as in Metadata
+  std::uint64_t timer = 0;              // the adapter's id of the timer; 0: none
+  std::optional<Millis> timeout{};      // none: forward.timeout
+  Millis slot_wait{};                   // replaces a shorter forward.queue_wait
+  bool ends_move = false;               // the key has moved, and its release waits for this request
+  bool pinned = false;                  // served on this node, regardless of the key's owner
+  bool of_state = false;                // a call that ringside answers itself
+  bool awaits_news = false;             // as Metadata::awaits_news
+  std::string_view node{};              // in place of `key`: the name of the member that is asked
 
   // Whether the key has sent the message to itself. The request's turn then removes the message.
   [[nodiscard]] bool is_own_message() const { return !message.empty() && receiver == key; }
@@ -79,6 +81,7 @@ struct IncomingRequest {
   }
   [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
   [[nodiscard]] bool is_read() const { return http().method == "GET" || to_head(); }
+  [[nodiscard]] bool observes() const { return metadata.turn == routes::TurnMode::none; }
 
   // --- calls that ringside answers itself (keys/calls.hpp)
   [[nodiscard]] bool is_changing_call() const { return metadata.of_state && !is_read(); }
@@ -87,9 +90,9 @@ struct IncomingRequest {
 
   // --- messages (keys/outbox.hpp)
   [[nodiscard]] bool is_send() const { return metadata.of_state && http().target.starts_with(send_prefix); }
-  // Whether this is a call of /v1/send or /v1/messages/{key}.
+  // Whether this is a call of /v1/send, or a change of /v1/messages/{key}.
   [[nodiscard]] bool is_message_call() const {
-    return is_send() || (metadata.of_state && !key.empty() && http().target.starts_with(messages_prefix));
+    return is_send() || (is_changing_call() && !key.empty() && http().target.starts_with(messages_prefix));
   }
   [[nodiscard]] bool is_delivery() const { return !metadata.message.empty(); }
 
@@ -123,7 +126,7 @@ struct IncomingRequest {
  private:
   void clear();
   void keep_keys(bool names_key);
-  void take_state_call();
+  void take_state_call(const http::RequestHead& from);
   void follow_detour(const api::View&);
   // Returns the reserved app path that this request is not allowed to call; nullptr if it is allowed.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;

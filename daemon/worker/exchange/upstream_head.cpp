@@ -73,6 +73,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
     add("Ringside-Session", session_);
   }
   if (metadata.awaits_news) add("Ringside-Awaits-News", "1");
+  if (metadata.aborts) add("Ringside-Abort", "1");
   if (metadata.turn) add("Ringside-Turn", routes::word_of(*metadata.turn));
   if (!metadata.callers.empty()) add("Ringside-Call-Chain", metadata.callers);
   if (metadata.of_state) {

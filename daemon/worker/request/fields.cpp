@@ -154,12 +154,17 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     metadata.sender = value;
   } else if (http::equals_ignore_case(name, "ringside-age")) {
     if (std::uint32_t age = 0; take_hex(value, age)) metadata.age = std::chrono::microseconds(age);
+  } else if (http::equals_ignore_case(name, "ringside-attempt")) {
+    metadata.attempt = value;
+  } else if (http::equals_ignore_case(name, "ringside-trial")) {
+    metadata.trial = value;
+  } else if (http::equals_ignore_case(name, "ringside-abort")) {
+    metadata.aborts = true;
   }
 }
 
 bool is_send_field(std::string_view name) {
-  return http::equals_ignore_case(name, "ringside-delay") ||
-         http::equals_ignore_case(name, "ringside-every") || http::equals_ignore_case(name, "ringside-name");
+  return std::ranges::any_of(send_fields, [name](auto each) { return http::equals_ignore_case(name, each); });
 }
 
 // Reads one of the caller's optional override fields.
@@ -283,7 +288,7 @@ void Metadata::clear() {
   max_forwards.clear();
   response_timeout.reset();
   turn.reset();
-  keyless = false;
+  aborts = keyless = false;
   session.reset();
   check = config::ForwardCheck::key;
   ring = 0;
@@ -299,6 +304,8 @@ void Metadata::clear() {
   callers.clear();
   message.clear();
   sender.clear();
+  attempt.clear();
+  trial.clear();
 }
 
 void Overrides::clear() {

@@ -47,6 +47,11 @@ enum class Direct : std::uint8_t {
   wanted,    // besides, the holder names itself if the request has passed another member
 };
 
+// The fields that only POST /v1/send takes.
+inline constexpr std::array<std::string_view, 6> send_fields{"Ringside-Delay",        "Ringside-Every",
+                                                             "Ringside-Cron",         "Ringside-Name",
+                                                             "Ringside-Max-Attempts", "Ringside-On-Dead"};
+
 // The forwarding metadata that ringsides exchange about a request.
 struct Metadata {
   std::string from;          // name of the entry node
@@ -64,6 +69,7 @@ struct Metadata {
   // Settings of the entry node's route, where they differ from this node's defaults.
   std::optional<Millis> response_timeout;  // how long to wait for the response head; 0: no limit
   std::optional<routes::TurnMode> turn;    // nullopt: reads share the key's turn
+  bool aborts = false;                     // the request ends when its client leaves, even in its turn
   bool keyless = false;                    // the key only serves to choose a node; hidden from the app
   // Instructions of the entry node that override this node's usual behaviour.
   config::ForwardCheck check = config::ForwardCheck::key;
@@ -84,8 +90,9 @@ struct Metadata {
   std::string alarm;                     // Ringside-Alarm of a state call; empty: unchanged
   std::string callers;  // Ringside-Call-Chain: tickets of the requests that led to this one (keys::Access)
   std::string message,
-      sender;  // of a delivery: Ringside-Message-Id, and Ringside-Sender if a key has sent it
-  bool has_send_fields = false;  // the head has kept Ringside-Delay, Ringside-Every or Ringside-Name
+      sender;                  // of a delivery: Ringside-Message-Id, and Ringside-Sender if a key has sent it
+  std::string attempt, trial;  // of a delivery: Ringside-Attempt unless it is 1, and Ringside-Trial
+  bool has_send_fields = false;  // the head has kept one of send_fields
 
   void clear();  // resets all fields; the strings keep their capacity
 };

@@ -51,6 +51,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::not_joined:
     case api::Code::no_owner:
     case api::Code::app_down:
+    case api::Code::app_ended:
     case api::Code::app_error:
     case api::Code::draining:
     case api::Code::name_conflict:

@@ -272,7 +272,9 @@ void api_route(const http::RequestHead& head, Route& out) {
   if (head.target.starts_with(route_prefix)) return by_path(head.target, route_prefix, out);
   if (head.target.starts_with(nodes_prefix)) return by_node(head.target, out);
   if (head.target.starts_with(state_prefix)) return by_state(head.target, out);
-  if (page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page) {
+  std::string_view paused = page_of(head);
+  if ((take_prefix(paused, pauses_prefix) && (paused.empty() || paused.starts_with('/'))) ||
+      page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page) {
     out.of_state = true;
     out.target = head.target;
     out.kind = Route::Kind::local;

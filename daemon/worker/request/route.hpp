@@ -81,6 +81,8 @@ struct Route {
 
 // The calls for messages. A key follows as the next segment.
 inline constexpr std::string_view send_prefix = "/v1/send", messages_prefix = "/v1/messages";
+// A path of the app follows the first of these. Only members call the second.
+inline constexpr std::string_view pauses_prefix = "/v1/pauses", deliveries_prefix = "/v1/deliveries/";
 inline constexpr std::string_view streams_page = "/v1/streams";
 
 // The routing functions below overwrite `out` and reuse its memory, because they run for every request.

@@ -89,6 +89,7 @@ class AffinityStage final : public Stage {
         .is_awaited_by_drain =
             metadata.of_state ||
             ((!metadata.callers.empty() || (request_.from_member && context_.view->has_turns)) && app_is_up),
+        .needs_no_app = metadata.of_state && request_.is_message_call() && context_.store != nullptr,
         .started = exchange_.started(),
         .offered = metadata.stays ? std::string_view() : offers_.to,
         .holder = metadata.holder == context_.view->name ? std::string_view() : metadata.holder};
@@ -221,7 +222,7 @@ class AffinityStage final : public Stage {
     if (metadata.of_state) return true;
     // OpenEndedStage ends such a guest with the release.
     if (metadata.awaits_news) return context_.config.forward.upgrade_on_move == config::UpgradeOnMove::close;
-    return request_.is_call();
+    return request_.is_call() || request_.observes();
   }
 
   // Whether the member that has sent the request can send it again.

@@ -43,8 +43,8 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     if (needs_share() && !context_.app_queue->enter_share(*this, wants_events())) return wait();
     const auto& config = context_.config;
     // The turn queue limits a key's requests, except calls from the app, which may run in their caller's turn.
-    const bool has_queued =
-        request_.has_key() && context_.key_service->gives_turns() && request_.metadata.callers.empty();
+    const bool has_queued = request_.has_key() && context_.key_service->gives_turns() &&
+                            request_.metadata.callers.empty() && !request_.observes();
     // The new sessions of a connection share a key, and behind a load balancer they are many clients.
     const bool is_new_session =
         request_.metadata.session && !request_.metadata.stays && !request_.is_of_session_here();

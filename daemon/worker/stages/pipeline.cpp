@@ -3,6 +3,7 @@
 #include "daemon/worker/stages/pipeline.hpp"
 
 #include "daemon/worker/stages/admission.hpp"
+#include "daemon/worker/stages/delivery.hpp"
 #include "daemon/worker/stages/learn.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/sessions.hpp"
@@ -18,10 +19,15 @@ namespace {
 // The stages for keys with turns. Allocated on first use, because most stateless services never need them.
 struct TurnStages {
   TurnStages(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing)
-      : turn(exchange, affinity, waits, timing), small_body(exchange, turn.turn(), timing) {}
+      : turn(exchange, affinity, waits, timing),
+        small_body(exchange, turn.turn(), timing),
+        delivery(exchange, turn.turn()),
+        trial(exchange) {}
 
   TurnStage turn;
   SmallBodyStage small_body;
+  DeliveryStage delivery;
+  TrialStage trial;
   AdapterStages adapter;  // null until the adapter gets a request
 };
 
@@ -38,6 +44,7 @@ class Stages {
         context.adapter != nullptr && (request.for_other_app || context.adapter->owns(request.key));
     const bool is_for_app = !request.metadata.of_state && !request.for_other_app;
     const bool has_turn = is_for_app && context.key_service->gives_turns() && request.has_key();
+    const bool is_delivery = has_turn && request.is_delivery();
     const Metadata& metadata = request.metadata;
     const bool has_offers = request.seeks_room || metadata.stays || metadata.offer || metadata.learns;
     // A body of unknown length may be a dialogue with the app, so only a turn waits for it.
@@ -66,7 +73,9 @@ class Stages {
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
         has_turn || slot_awaits_body ? &turn_stages().small_body : nullptr,
+        is_delivery ? &turn_stages().delivery : nullptr,  // also at the sender
         has_turn ? &turn_stages().turn : nullptr,
+        is_delivery ? &turn_stages().trial : nullptr,
         has_turn && is_adapters ? adapter_stages().in_turn.get() : nullptr,
         is_for_app ? &app_slot_ : nullptr,
     };

@@ -5,6 +5,7 @@
 #include "daemon/worker/stages/affinity.hpp"
 #include "daemon/worker/stages/report.hpp"
 #include "daemon/worker/stages/timing.hpp"
+#include "daemon/worker/state/message_call.hpp"
 #include "daemon/worker/state/state_fields.hpp"
 
 namespace ringside::worker {
@@ -67,8 +68,8 @@ class TurnValue {
     if (calls) keys::merge(*change, std::move(*calls));
     if (fields.ttl && !change->value && seen().value == nullptr)
       warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");
-    for (auto& [id, message] : change->messages)
-      if (!id && !timing_.span().empty()) message->trace = timing_.span();
+    for (keys::MessageChange& sent : change->messages)
+      if (!sent.id && !timing_.span().empty()) continue_trace(*sent.message);
     if (turn_.request().is_own_message)
       change->delivered = turn_.request().message;
     else if (turn_.request().message)
@@ -144,8 +145,21 @@ class TurnValue {
   }
   [[nodiscard]] const keys::Seen& seen() const { return *turn_.seen(); }
 
+  void continue_trace(keys::Message& message) const {
+    message.trace = timing_.span();
+    keys::MessageOptions options = message.options();
+    inherit_trace_context(options, request_.http());
+    message.set_options(std::move(options));
+  }
+
   // Returns the reason to refuse a well-formed change, if there is one.
   [[nodiscard]] std::optional<RefusedField> objection_to(const keys::Change& change) const {
+    if (request_.observes())
+      return RefusedField{change.value   ? "Ringside-State"
+                          : change.alarm ? "Ringside-Alarm"
+                                         : "Ringside-State-TTL",
+                          "changes the key, and the route has turn: none",
+                          "Let the handler send its key a message."};
     const keys::ValuePtr& former = seen().value;
     const bool was_withheld = change.value && former && !former->bytes().empty() &&
                               !fits_header(former->bytes(), is_grpc_call(exchange_));

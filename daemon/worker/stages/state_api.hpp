@@ -1,4 +1,4 @@
-// Serves the calls of /v1/state, /v1/send, /v1/messages and /v1/stream in place of the app.
+// Serves the calls of /v1/state, /v1/send, /v1/messages, /v1/pauses and /v1/stream in place of the app.
 //
 // A call with Ringside-Call-Chain belongs to the turn of the chain's last request. Only the member that runs this turn
 // knows it, and the app calls that member. So the entry decides whether the call joins the turn, is refused because
@@ -7,7 +7,9 @@
 
 #include "daemon/worker/stages/stream.hpp"
 #include "daemon/worker/stages/timing.hpp"
+#include "daemon/worker/state/delivery_call.hpp"
 #include "daemon/worker/state/message_call.hpp"
+#include "daemon/worker/state/message_list.hpp"
 #include "daemon/worker/state/state_call.hpp"
 #include "daemon/worker/state/stream_call.hpp"
 
@@ -29,8 +31,13 @@ class StateApiStage final : public Stage {
     const std::uint64_t ticket = keys::last_ticket(request_.metadata.callers);
     const State state = context_.key_service->with_turn(ticket, [this](keys::Transaction& turn) {
       scope_.key = turn_key_ = turn.key;
-      scope_.is_delivery = turn.is_delivery;
+      scope_.of = turn.of;
     });
+    if (scope_.of == keys::Transaction::Of::observer && scope_.key == request_.key && !request_.is_read() &&
+        !request_.is_message_call() && !request_.is_stream_call())
+      return answer({.code = api::Code::conflict,
+                     .detail = "a request of a route with turn: none cannot change its key's value",
+                     .remedy = "Let the handler send its key a message."});
     if (state == State::aborted || state == State::unknown)
       return request_.is_read() ? Next::go : answer(turn_aborted(state));
     if (state == State::committed || (!request_.is_send() && scope_.key != request_.key)) return Next::go;
@@ -44,10 +51,15 @@ class StateApiStage final : public Stage {
   Next on_app() override {
     enter_step();
     if (scope_.ticket != 0 && !request_.is_read() && await_turn() == Next::stop) return Next::stop;
+    const std::string_view target = request_.http().target;
     if (request_.is_stream_call())
       request_.is_read() ? serve<PageCall>() : serve<StreamCall>();
+    else if (request_.is_message_call())
+      serve<MessageCall>();
+    else if (target.starts_with(messages_prefix) || target.starts_with(pauses_prefix))
+      serve<MessageList>();
     else
-      request_.is_message_call() ? serve<MessageCall>() : serve<StateCall>();
+      target.starts_with(deliveries_prefix) ? serve<DeliveryCall>() : serve<StateCall>();
     return Next::stop;
   }
 
@@ -146,7 +158,7 @@ class StateApiStage final : public Stage {
   std::string turn_key_;    // memory for scope_.key
   // Each is made on first use, because thousands of exchanges may only wait for a page.
   std::tuple<std::unique_ptr<StateCall>, std::unique_ptr<MessageCall>, std::unique_ptr<StreamCall>,
-             std::unique_ptr<PageCall>>
+             std::unique_ptr<PageCall>, std::unique_ptr<MessageList>, std::unique_ptr<DeliveryCall>>
       calls_;
   net::Timer timer_;
 };

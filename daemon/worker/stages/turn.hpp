@@ -17,7 +17,7 @@
 #include "daemon/base/hex.hpp"
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/waits.hpp"
-#include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/delivery_call.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
@@ -77,8 +77,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
         send_stored({OwnedReply(head)});
         break;
       }
-      case refuse_message:
-        return answer({api::Code::state_differs, "the message has been cancelled or replaced"});
+      case refuse_message: return answer(message_is_gone());
     }
     return Next::stop;
   }
@@ -259,11 +258,13 @@ class TurnStage final : public Stage, keys::Lease::Listener {
         .ticket = rules.chain_ticket != 0 ? rules.chain_ticket : transaction_.new_ticket(),
         .is_own_message = is_own_message_,
         .is_read = request_.is_read(),
-        .awaits_news = metadata.awaits_news};
+        .awaits_news = metadata.awaits_news,
+        .observes = request_.observes()};
     // Reads do not share if the operator has set a limit for a key's requests.
     asked.runs_alone =
         !request_.http().upgrade.empty() || metadata.turn || context_.config.app.key_concurrency != 0;
-    if (has_store && rules.has_state_fields && context_.config.state.answer_ttl > Millis::zero())
+    if (has_store && rules.has_state_fields && !asked.observes &&
+        context_.config.state.answer_ttl > Millis::zero())
       asked.repeat = repeat_id(request_.http(), request_.key);
     if (has_store) asked.message = keys::parse_repeat_id(metadata.message).value_or(keys::RepeatId());
     keys::Seen seen;
@@ -339,15 +340,18 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   // Gives the app the ticket by which its calls join the transaction (keys/transaction.hpp).
   void open_transaction(UpstreamHead& head) {
     // Each attempt has its own ticket, or the calls of a handler that has lost its connection would count twice.
-    if (transaction_.is_active()) {
+    if (transaction_.is_active() && !request_.observes()) {
       turn_.renew_ticket(transaction_.new_ticket());
       lease_.set_ticket(turn_.request().ticket);
       waits_.watch(turn_.request().ticket);
     }
+    using Of = keys::Transaction::Of;
     if (turn_.has_state())
       transaction_.open(turn_.request().ticket, request_.key, *turn_.seen(),
-                        static_cast<bool>(turn_.request().message));
-    if (request_.metadata.awaits_news)
+                        request_.observes()       ? Of::observer
+                        : turn_.request().message ? Of::delivery
+                                                  : Of::request);
+    if (!turn_.request().takes_turn())
       transaction_.confirm();  // it has no turn, so its calls are stored on their own
     chain_ = request_.metadata.callers;
     if (!chain_.empty()) chain_ += ' ';

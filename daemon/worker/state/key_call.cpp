@@ -7,6 +7,23 @@
 
 namespace ringside::worker {
 
+Result<api::Query, api::Problem> query_of(std::string_view target) {
+  take_until(target, '?');
+  auto query = api::Query::parse(target);
+  if (!query) return api::Problem{api::Code::bad_request, query.error()};
+  return std::move(*query);
+}
+
+Result<int, api::Problem> page_limit(const api::Query& query) {
+  const auto limit = query.get("limit");
+  if (!limit) return limits::state_list;
+  if (const auto most = parse_integer(*limit); most && *most >= 1 && *most <= limits::state_list)
+    return static_cast<int>(*most);
+  return api::Problem{
+      api::Code::bad_request,
+      "limit is a number from 1 to " + std::to_string(limits::state_list) + ", not " + quote(*limit)};
+}
+
 api::Problem no_store() {
   return {.code = api::Code::not_found,
           .detail = "no state is kept (state.store is not set)",
@@ -75,6 +92,13 @@ void KeyCall::reply(http::ResponseHead head, std::string body, http::Trailers tr
   }
   exchange()->reply(head, false);
   more_reply();
+}
+
+void KeyCall::reply_text(int status, std::string body, std::string_view type) {
+  http::ResponseHead head;
+  head.status = status;
+  if (!body.empty()) head.fields.push_back({"Content-Type", type, http::Name::content_type});
+  reply(std::move(head), std::move(body));
 }
 
 void KeyCall::more_reply() {

@@ -5,8 +5,10 @@
 #include <cstddef>
 #include <string>
 
+#include "daemon/api/query.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 #include "daemon/worker/state/row_edit.hpp"
+#include "daemon/worker/state/store_query.hpp"
 
 namespace ringside::worker {
 
@@ -14,8 +16,8 @@ namespace ringside::worker {
 struct CallScope {
   std::uint64_t ticket = 0;  // of the turn whose transaction the call joins; 0: the call is stored on its own
   std::string_view key{};    // of that turn
-  bool is_delivery = false;  // that turn handles a message
-  std::string_view span{};   // the call's span at this node, as a traceparent; empty: it has none
+  keys::Transaction::Of of{};  // what that turn handles
+  std::string_view span{};     // the call's span at this node, as a traceparent; empty: it has none
 };
 
 // The id for the present attempt of a call; none if the call has not left its entry, or is a read.
@@ -42,8 +44,9 @@ class KeyCall : public Upstream {
   [[nodiscard]] bool is_replying() const { return replying_; }
   // Sends the response and ends the call. `head` has all fields except the framing.
   void reply(http::ResponseHead head, std::string body, http::Trailers = {});
+  void reply_text(int status, std::string body = {}, std::string_view type = "application/json");
   void refuse(api::Problem);
-  void respond(Result<api::Response, api::Problem>);  // by one of the two
+  void respond(Result<api::Response, api::Problem>);  // by reply() or refuse()
   [[nodiscard]] const IncomingRequest& request() const { return owner_.request(); }
   // StateApiStage lets it keep all of a body that a change accepts.
   [[nodiscard]] const RequestBody& request_body() const { return owner_.request_body(); }
@@ -51,6 +54,7 @@ class KeyCall : public Upstream {
 
   Context& context_;
   CallScope scope_;
+  StoreQuery query_{context_, [this](api::Problem problem) { refuse(std::move(problem)); }};
 
  private:
   [[nodiscard]] bool may_come_from_turn() const;
@@ -62,6 +66,9 @@ class KeyCall : public Upstream {
   http::Trailers trailers_;  // views of literals
   std::size_t sent_ = 0;
 };
+
+[[nodiscard]] Result<api::Query, api::Problem> query_of(std::string_view target);
+[[nodiscard]] Result<int, api::Problem> page_limit(const api::Query&);  // the parameter `limit` of a list
 
 [[nodiscard]] api::Problem no_store();  // the error for a call that needs state.store
 // Returns the error for a request whose key is too long for the store.

@@ -32,9 +32,17 @@ keys::Member serving(const api::View& view, const keys::Holder& holder) {
 }
 
 // Whether this node serves keys although the ring is empty. The last member to drain has no successor, and
-// the drain waits for handlers in the app, which may still use state and call other keys.
+// the drain waits for handlers in the app, which may still use state and call other keys. Without any app there is
+// no turn to disturb, and the row's version decides between two members that change an outbox.
 bool stands_in(const api::View& view, const PlaceWish& wish) {
-  if (!wish.may_stand_in || view.drain.state == api::DrainState::none) return false;
+  if (!wish.may_stand_in) return false;
+  if (view.drain.state == api::DrainState::none) {
+    const auto may_drain = [](const api::MemberView& member) {
+      return api::may_use_keys(member) && member.app == api::MemberApp::unknown;
+    };
+    return wish.needs_no_app && view.ring->servers().empty() && !view.store_differs && !view.gives_way &&
+           std::ranges::none_of(view.members, may_drain);
+  }
   const bool awaits_app = api::awaits_app(view.drain);
   if (awaits_app && wish.is_awaited_by_drain) return true;
   if (view.drain.overdue && view.has_turns) return false;  // the app may still run the turns that were cut

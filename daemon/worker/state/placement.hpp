@@ -17,6 +17,7 @@ struct PlaceWish {
   bool may_stand_in = false;                 // a draining node may serve the key if the ring is empty
   // The request may come from a handler, which a drain awaits, or from a member for which this node stands in.
   bool is_awaited_by_drain = false;
+  bool needs_no_app = false;   // any member may stand in while no app is up
   Instant started{};           // when the request came to this node
   std::string_view offered{};  // as in keys::Knowledge
   std::string_view holder{};   // the name of the key's holder, if only the request knows it

@@ -79,7 +79,7 @@ Result<std::optional<keys::Change>, api::Problem> RowEdit::change_for(const keys
   if (auto refusal = change && change->response ? refuse_new_response(context_, seen) : std::nullopt)
     return std::move(*refusal);
   // The first attempt may still be on its way. It must not change the key after this one has been answered.
-  if (!change && found.is == fresh && call.is_repeat) change.emplace();
+  if (!change && call && found.is == fresh && call.is_repeat) change.emplace();
   if (change) change->call = call;
   return change;
 }

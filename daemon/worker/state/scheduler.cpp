@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <boost/asio/post.hpp>
 
+#include "daemon/api/messages.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/calendar/cron.hpp"
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/state/adapter.hpp"
+#include "daemon/worker/state/delivery_call.hpp"
 #include "daemon/worker/state/placement.hpp"
 
 namespace ringside::worker {
@@ -15,49 +18,6 @@ namespace {
 
 using keys::DueEnd;
 using keys::Lane;
-
-// Converts the grpc-status of a complete response to a result. An empty `status`: the response has none. The final
-// ones are those that google.rpc.Code maps to a status of HTTP below 500, except ABORTED, which asks for a retry.
-OwnResult result_of_grpc(std::string_view status) {
-  constexpr std::array<std::string_view, 7> finals{"3", "5", "6", "7", "9", "11", "16"};
-  if (status == "0") return {.end = OwnResult::End::done, .cause = {}};
-  return {.cause = status.empty() ? "no grpc-status" : "grpc-status " + std::string(status),
-          .is_final = std::ranges::count(finals, status) > 0};
-}
-
-OwnResult result_of(const http::ResponseHead& head) {
-  const auto error = http::find(head.fields, "ringside-error");
-  const api::CodeRow* const problem = error ? api::find_row(*error) : nullptr;
-  if (problem != nullptr && problem->code == api::Code::state_differs)
-    return {.end = OwnResult::End::stale, .cause = std::string(*error)};
-  if (problem != nullptr && problem->code == api::Code::not_owner)
-    return {.end = OwnResult::End::moved, .cause = std::string(*error)};
-  if (error)
-    return {.cause = std::string(*error),
-            .remedy = problem != nullptr && problem->code == api::Code::state_changed
-                          ? "if this repeats, the handler changes the value both by a call and by its "
-                            "response; do only one"
-                          : "config/reference.md explains this error of ringside",
-            .was_not_run = problem != nullptr && !problem->executed_maybe,
-            .found_no_room = problem != nullptr && problem->code == api::Code::overloaded};
-  if (head.status / 100 == 2) return result_of_grpc(http::find(head.fields, "grpc-status").value_or("0"));
-
-  OwnResult failure{.cause = "status " + std::to_string(head.status),
-                    .is_final = head.status < 500 && head.status != 408 && head.status != 429};
-  if (const auto location = http::find(head.fields, http::Name::location);
-      location && head.status / 100 == 3) {
-    failure.cause.append(", a redirect to ").append(location->substr(0, location->find('?')));
-    failure.remedy =
-        "ringside calls this path by plain HTTP and follows no redirect; exempt it from the redirect";
-  } else if (head.status == 401 || head.status == 403) {
-    failure.remedy =
-        "ringside calls this path without a login or a CSRF token; exempt it, and check Ringside-App-Token "
-        "instead";
-  } else if (head.status == 404 || head.status == 405 || head.status == 415) {
-    failure.remedy = "let the app serve this path, or correct it in the configuration";
-  }
-  return failure;
-}
 
 // More than the app takes would only wait in its queue, in front of its clients.
 std::size_t deliveries_at_once(const config::Config& config) {
@@ -84,6 +44,29 @@ std::size_t awaited_moves_at_once(const config::Config& config) {
   return static_cast<std::size_t>(std::max(1, config.forward.in_flight / 2));
 }
 
+// The value of Ringside-Trial; empty: the attempt is no trial.
+std::string trial_of(const keys::Due& due) {
+  const keys::Attempts& attempts = due.message->attempts;
+  if (attempts.suspicion == keys::Suspicion::none) return {};
+  const auto kind = attempts.suspicion == keys::Suspicion::on_trial ? lost_trial
+                    : attempts.crashes > 0                          ? later_trial
+                                                                    : first_trial;
+  return std::string(kind) + " " + http::percent_encode(due.key);
+}
+
+// The message by which the key of an outbox hears that one of its messages has died.
+keys::Message notice_of_death(const std::string& key, const keys::Message& dead, Rng& rng) {
+  const std::string body = api::whole_message({key, std::make_shared<const keys::Message>(dead)}, {});
+  keys::Message notice{.id = keys::message_id(dead.attempts.last, key, rng),
+                       .receiver = key,
+                       .target = dead.options().on_dead,
+                       .body = keys::Value::make(body, "application/json"),
+                       .trace = dead.trace,
+                       .due = dead.attempts.last};
+  notice.set_options({.baggage = dead.options().baggage});
+  return notice;
+}
+
 }  // namespace
 
 // --- Delivery: sends the request for one due timer
@@ -92,8 +75,13 @@ void Delivery::send(OwnRequest request, std::function<void(const OwnResult&)> th
   request.key = due.key;
   request.ends_move = lane_ == Lane::moved || lane_ == Lane::awaited;
   const std::string id = due.message ? to_string(due.message->id) : "";
+  const std::int64_t runs = due.message ? due.message->attempts.runs : 0;
+  const std::string attempt = runs > 0 ? std::to_string(runs + 1) : std::string(),
+                    trial = due.message ? trial_of(due) : std::string();
   if (due.message) {
     request.message = id;
+    request.attempt = attempt;
+    request.trial = trial;
     request.receiver = due.message->receiver;
     request.link = due.message->trace;
     if (due.message->has_sender) request.sender = due.key;
@@ -115,7 +103,7 @@ void Delivery::app_is_done() {
 }
 
 void Delivery::send_reply(const http::ResponseHead& head, bool end) {
-  result_ = result_of(head);
+  result_ = result_of(head, [this] { return scheduler_.service_.now().wall; });
   awaits_status_ = result_.end == OwnResult::End::done && is_grpc(head.fields);
   if (awaits_status_) result_ = end ? result_of_grpc(grpc_status_of(head, {})) : OwnResult{};
   if (!field_.empty()) result_.field = http::find(head.fields, field_).value_or("");
@@ -139,6 +127,10 @@ void Delivery::finish(DueEnd end) {
         due.key, [&](keys::Table& table) { table.end_due(due, end, scheduler_.service_.now()); });
   scheduler_.destinations_.release(due);
   release();
+}
+
+void Delivery::finish(const OwnResult& result) {
+  scheduler_.message_ended(*this, result);
 }
 
 void Delivery::leave_window() {
@@ -167,16 +159,25 @@ Scheduler::Scheduler(Context& context)
       next_poll_(context.timers, [this] { poll(); }),
       next_due_(context.timers, [this] { run(); }) {
   service_.on_sooner([this] { boost::asio::post(context_.io, [this] { run_soon(); }); });
+  context_.leases->deliveries.on_cancelled = std::bind_front(&Scheduler::on_cancelled, this);
 }
 
-// Removes the callback, because other threads may use the service after this worker has ended.
+// Removes the callbacks, because other threads may use the service after this worker has ended.
 Scheduler::~Scheduler() {
   service_.on_sooner(nullptr);
+  context_.leases->deliveries.on_cancelled = nullptr;
 }
 
 void Scheduler::start() {
   if (context_.store != nullptr) poll();
   run_soon();
+}
+
+void Scheduler::on_ring() {
+  if (context_.store == nullptr) return;
+  ring_changed_ = service_.now().wall;
+  gained_ =
+      gained_.after(*context_.view->ring, context_.self_address, ring_changed_.time_since_epoch().count(), 0);
 }
 
 void Scheduler::cut(Cut what) {
@@ -209,6 +210,8 @@ void Scheduler::poll() {
     }
     for (const auto& [server, its] : slices)
       for (const bool of_messages : {false, true}) polls_.try_emplace({server, of_messages});
+    if (const auto paused = service_.paused(); !polls_.empty() && std::exchange(paused_, paused) != paused)
+      for (auto& [id, polls] : polls_) polls.set_slow(id.second && !paused->patterns.empty());
     const Now now = service_.now();
     for (auto& [id, polls] : polls_) polls.tick(now, slices[id.first], service_.peek_due(Lane::stored));
   }
@@ -276,7 +279,7 @@ void Scheduler::run() {
   for (const Lane lane : keys::lanes) {
     const keys::SendWindow& window = windows_.of(lane);
     while (auto due = window.opens_at() <= now.steady ? take_next(lane, now) : std::nullopt)
-      deliver(lane, std::move(*due), now.steady);
+      deliver(lane, std::move(*due), now);
     const Instant next =
         lane == Lane::stored && destinations_.can_resume() ? now.steady : service_.next_due(lane);
     wake_at = std::min(wake_at, std::max(next, window.opens_at()));
@@ -294,13 +297,15 @@ void Scheduler::run() {
           "let the handler answer sooner; if the app takes few requests at once, set app.max_concurrency"}});
 }
 
-void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
+void Scheduler::deliver(Lane lane, keys::Due due, Now now) {
   if (spare_.empty()) spare_.push_back(&deliveries_.emplace_back(*this, context_));
   Delivery& delivery = *spare_.back();
   spare_.pop_back();
   delivery.due = std::move(due);
   delivery.lane_ = lane;
-  delivery.slot_ = windows_.of(lane).begin(now);
+  delivery.slot_ = windows_.of(lane).begin(now.steady);
+  delivery.began_ = now.wall;
+  delivery.is_marked_ = delivery.is_gone_ = false;
   if (lane != Lane::stored) return context_.adapter->deliver(delivery);
   const keys::ServerId server = service_.store.server_of(ring::fingerprint32(delivery.due.key));
   if (serves(delivery.due.key) && service_.member_lease.is_valid(server)) return look(delivery);
@@ -310,8 +315,8 @@ void Scheduler::deliver(Lane lane, keys::Due due, Instant now) {
 
 // --- messages
 
-// Reads the key's row, and sends its next message. One that has waited for a permit may be cancelled by now. The row
-// is opened for a change, so that nothing is sent while the store could not record the result.
+// Reads the key's row, and sends its next message. One that has waited for a permit may be cancelled or paused by now.
+// The row is opened for a change, so that nothing is sent while the store could not record the result.
 void Scheduler::look(Delivery& delivery) {
   keys::Due& due = delivery.due;
   const auto claim = [this, &delivery, &due](const keys::Seen& seen) {
@@ -324,17 +329,10 @@ void Scheduler::look(Delivery& delivery) {
   const auto then = [this, &delivery, &due](const RowEdit::End& end) {
     if (!end) return delivery.finish(DueEnd::failed);
     if (!due.message) return delivery.release();
-    if (!due.permits.empty() && !delivery.seen.has_message(due.message->id)) return delivery.finish();
-    if (context_.adapter != nullptr && context_.adapter->owns(due.key))
-      return context_.adapter->deliver(delivery);
-    if (!due.message->is_alarm() && due.message->target.empty()) {
-      report(
-          due,
-          {.cause = "it is the reminder of an actor", .remedy = "enable actors at this member, or cancel it"},
-          false);
-      return delivery.finish(DueEnd::failed);
-    }
-    due.message->receiver == due.key ? send_message(delivery) : take_permits(delivery);
+    if (!due.permits.empty() &&
+        (!delivery.seen.has_message(due.message->id) || service_.paused()->has(*due.message)))
+      return delivery.finish();
+    due.message->receiver == due.key ? begin_attempt(delivery) : take_permits(delivery);
   };
   delivery.row.start(due.key, RowEdit::Kind::change, claim, then, {.awaits_store = false, .rereads = false});
 }
@@ -344,34 +342,69 @@ void Scheduler::take_permits(Delivery& delivery) {
   const std::string& receiver = delivery.due.message->receiver;
   const std::string member(place_of(context_, receiver).member.address);
   const bool is_local = member == context_.self_address;
-  const keys::Destinations::Limit permits[] = {
-      {"k" + receiver, limits::receiver_in_flight, limits::receiver_waiting},
-      {"m" + member, limits::member_in_flight, limits::deliveries_waiting},
-      {"", limits::members_in_flight, limits::deliveries_waiting}};
+  const keys::Destinations::Limit permits[] = {{"k" + receiver, limits::receiver_in_flight},
+                                               {"m" + member, limits::member_in_flight},
+                                               {"", limits::members_in_flight}};
   using enum keys::Destinations::Taken;
   const auto taken = destinations_.take(delivery.due, std::span(permits).first(is_local ? 1 : 3));
   if (taken == waits) return delivery.release();
-  if (taken == too_many_wait)
-    return message_ended(delivery, {.cause = "too many messages wait for this or other receivers"});
+  if (taken == too_many_wait) return message_ended(delivery, {.outcome = OwnResult::Outcome::busy});
   if (!is_local) delivery.leave_window();
-  send_message(delivery);
+  begin_attempt(delivery);
+}
+
+// Whether the message was due before its key came to this member. It may then have ended the former one.
+bool Scheduler::is_inherited(const keys::Due& due) const {
+  if (due.message->due >= ring_changed_) return false;
+  const std::int64_t since = gained_.since(ring::fingerprint32(due.key));  // 0: a stay, or an actor's type
+  return since == 0 || due.message->due < WallTime(Millis(since));
+}
+
+void Scheduler::begin_attempt(Delivery& delivery) {
+  const keys::Due& due = delivery.due;
+  const bool is_suspect = due.message->attempts.suspicion != keys::Suspicion::none;
+  delivery.is_marked_ = is_suspect || is_inherited(due);
+  if (is_suspect || !delivery.is_marked_) return send_message(delivery);
+  delivery.row.start(due.key, RowEdit::Kind::change,
+                     mark_message(due.key, due.message->id, keys::Suspicion::watched, delivery.is_gone_),
+                     [this, &delivery](const RowEdit::End& end) {
+                       if (!end) return delivery.finish(DueEnd::failed);
+                       delivery.is_gone_ ? delivery.finish() : send_message(delivery);
+                     });
 }
 
 // A message without a delay continues its sender's trace. Any other begins a trace that links to it.
 void Scheduler::send_message(Delivery& delivery) {
+  if (context_.adapter != nullptr && context_.adapter->owns(delivery.due.key))
+    return context_.adapter->deliver(delivery);
   const keys::Message& message = *delivery.due.message;
+  const keys::MessageOptions& options = message.options();
+  const auto give_up = [&](std::string cause, std::string_view remedy) {
+    message_ended(delivery,
+                  {.cause = std::move(cause), .remedy = remedy, .outcome = OwnResult::Outcome::unavailable});
+  };
+  if (!message.is_alarm() && message.target.empty())
+    return give_up("it is the reminder of an actor", "enable actors at this member, or cancel it");
+  if (!options.cron.empty())
+    if (const auto next = calendar::next_time(options.cron, delivery.began_); !next)
+      return give_up(next.error(), "give all members the same tzdata");
+
   OwnRequest request{.method = "POST", .target = message.target};
-  const std::string time = message.is_alarm() ? rfc3339(message.due) : "";
+  if (options.timeout != Millis::zero()) request.timeout = options.timeout;
+  const std::string time = message.is_alarm() ? rfc3339(keys::time_of(message.id)) : "";
   if (message.is_alarm()) {
     const auto& app = context_.view->app_settings;
     request.target = app.alarm_path;
-    request.field = {"Ringside-Alarm", time, http::Name::ringside_alarm};
+    request.fields[0] = {"Ringside-Alarm", time, http::Name::ringside_alarm};
     if (app.protocol == config::AppProtocol::h2c && is_grpc_method(app.alarm_path))
       std::tie(request.body, request.type) = std::pair(empty_grpc_message, "application/grpc");
   } else {
     std::tie(request.body, request.type) = std::pair(message.body->bytes(), message.body->type());
-    if (message.keeps_order && !message.trace.empty())
-      request.field = {"traceparent", message.trace, http::Name::traceparent};
+    request.fields[0] = {"baggage", options.baggage};
+    if (message.keeps_order && !message.trace.empty()) {
+      request.fields[1] = {"traceparent", message.trace, http::Name::traceparent};
+      request.fields[2] = {"tracestate", options.tracestate, http::Name::tracestate};
+    }
   }
   delivery.seen = {};
   delivery.send(
@@ -382,55 +415,77 @@ void Scheduler::send_message(Delivery& delivery) {
 // Records the result in the outbox. The next message need not wait until a success is stored, because the receipt
 // covers its loss.
 void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
-  const keys::Due& due = delivery.due;
-  const bool is_done = result.end == OwnResult::End::done;
-  keys::Change change;
-  switch (end_of_delivery(due.key, *due.message, result, [&] { return serves(due.key); })) {
+  keys::Due& due = delivery.due;
+  const keys::Message& message = *due.message;
+  switch (end_of_delivery(due.key, message, result, delivery.is_marked_, [&] { return serves(due.key); })) {
     case DeliveryEnd::cancelled: return delivery.finish();
     case DeliveryEnd::cancelled_after_attempt:
-      report(due,
-             {.cause = "an attempt stored nothing, and the message was cancelled or erased meanwhile",
-              .remedy = "a handler that erases its own key must set neither a value nor an alarm"},
-             false);
+      log_.failed(due.key, message, message,
+                  {.cause = "an attempt stored nothing, and the message was cancelled or erased meanwhile",
+                   .remedy = "a handler that erases its own key must set neither a value nor an alarm"});
       return delivery.finish();
     case DeliveryEnd::elsewhere: return delivery.finish(DueEnd::elsewhere);
-    case DeliveryEnd::removed_by_turn: report(due, result, false); return delivery.finish();
-    case DeliveryEnd::alarm_failed: report(due, result, false); return delivery.finish(DueEnd::failed);
-    case DeliveryEnd::remove: change.delivered = due.message->id; break;
-    case DeliveryEnd::record_failure: {
-      const keys::Message next = after_failure(*due.message, result, service_.now().wall, context_.rng);
-      change.messages = {{next.id, next}};
-    }
+    case DeliveryEnd::removed_by_turn: log_.delivered(message); return delivery.finish();
+    case DeliveryEnd::alarm_failed:
+      log_.failed(due.key, message, message, result);
+      due.pause = after_attempt(delivery, message, result).due - service_.now().wall;
+      return delivery.finish(DueEnd::failed);
+    case DeliveryEnd::record_failure: return record_failure(delivery, result);
+    case DeliveryEnd::remove: log_.delivered(message);
   }
-  report(due, result, !is_done && change.messages.front().message->is_dead());
   delivery.row.start(
-      due.key, RowEdit::Kind::change, [change](const keys::Seen&) { return change; },
+      due.key, RowEdit::Kind::change,
+      [id = message.id](const keys::Seen&) { return keys::Change{.delivered = id}; },
       [&delivery](const RowEdit::End& end) { delivery.finish(end ? DueEnd::goes_on : DueEnd::failed); },
-      {.awaits_store = !is_done});
+      {.awaits_store = false});
 }
 
-void Scheduler::report(const keys::Due& due, const OwnResult& result, bool is_dead) {
-  auto& metrics = context_.metrics;
-  const keys::Message& message = *due.message;
-  if (result.end == OwnResult::End::done)
-    return (message.is_alarm() ? metrics.alarms_sent : metrics.messages_delivered).add();
-  (message.is_alarm() ? metrics.alarms_failed
-   : is_dead          ? metrics.messages_dead
-                      : metrics.messages_failed)
-      .add();
-  if (!(is_dead ? deaths_ : failures_).due(Clock::now())) return;
-  const std::string_view remedy = result.remedy.empty() ? "see the app's log" : result.remedy;
-  const std::string path = message.is_alarm() ? context_.view->app_settings.alarm_path
-                                              : message.target.substr(0, message.target.find('?'));
-  if (message.is_alarm())
-    return obs::log(obs::Level::warn, "alarm_failed",
-                    {{"key", due.key}, {"path", path}, {"cause", result.cause}, {"remedy", remedy}});
-  obs::log(obs::Level::warn, is_dead ? "message_dead" : "message_failed",
-           {{"key", due.key},
-            {"receiver", message.receiver},
-            {"path", path},
-            {"cause", result.cause},
-            {"remedy", remedy}});
+keys::Message Scheduler::after_attempt(const Delivery& delivery, keys::Message message,
+                                       const OwnResult& result) {
+  return keys::after_attempt(std::move(message),
+                             {result.outcome, result.cause, delivery.began_, service_.now().wall,
+                              result.retry_after, delivery.due.message->attempts.suspicion},
+                             context_.rng);
+}
+
+// The outbox may have a newer form of the message: with a mark, retried, or declared again.
+void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
+  const auto edit = [this, &delivery, result,
+                     is_logged = false](const keys::Seen& seen) mutable -> std::optional<keys::Change> {
+    const keys::Due& due = delivery.due;
+    const auto before = seen.message(due.key, due.message->id);
+    if (!before) return std::nullopt;
+    keys::Message after = after_attempt(delivery, *before, result);
+    keys::Change change{.messages = {{after.id, after}}};
+    if (after.is_dead()) after = after.buried();
+    if (after.is_dead() && !after.options().on_dead.empty())
+      change.messages.push_back({.message = notice_of_death(due.key, after, context_.rng)});
+    if (!std::exchange(is_logged, true)) log_.failed(due.key, *before, after, result);
+    return change;
+  };
+  delivery.row.start(
+      delivery.due.key, RowEdit::Kind::change, edit,
+      [&delivery](const RowEdit::End& end) {
+        delivery.finish(end && !delivery.due.message->is_alarm() ? DueEnd::goes_on : DueEnd::failed);
+      },
+      {.rereads = false});
+}
+
+// A former owner of the outbox may have sent the message. So the receiver is told even if this node has not, unless
+// many messages are being cancelled.
+void Scheduler::on_cancelled(const keys::Cancelled& message) {
+  bool is_in_flight = false;
+  for (Delivery& each : deliveries_)
+    if (each.due.message && each.due.message->id == message.id) is_in_flight = each.is_gone_ = true;
+  if (message.receiver.empty()) return;
+  const auto idle = std::ranges::find_if(aborts_, &OwnCall::is_idle);
+  const std::size_t most = is_in_flight ? 2 * limits::members_in_flight : limits::outbox_in_flight;
+  if (std::cmp_greater_equal(idle - aborts_.begin(), most)) return;
+  const std::string target = std::string(abort_path) + "?id=" + to_string(message.id) +
+                             "&callers=" + http::percent_encode(message.callers);
+  (idle == aborts_.end() ? aborts_.emplace_back(context_) : *idle)
+      .send({.key = message.receiver, .method = "POST", .target = target, .timeout = limits::store_timeout},
+            [](const OwnCall::Answer&) {});
 }
 
 // Asks the holder by HEAD /v1/state whether it still holds the key. If not, this node looks at the key itself.

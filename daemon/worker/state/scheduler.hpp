@@ -12,7 +12,8 @@
 #include <map>
 
 #include "daemon/worker/exchange/exchange_handle.hpp"
-#include "daemon/worker/state/delivery_end.hpp"
+#include "daemon/worker/state/delivery_log.hpp"
+#include "daemon/worker/state/own_call.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
@@ -30,6 +31,7 @@ class Delivery final : Downstream {
   void send(OwnRequest, std::function<void(const OwnResult&)> then, std::string_view field = {});
   // Ends the delivery; call it exactly once. `end` matters only for Lane::stored.
   void finish(keys::DueEnd end = keys::DueEnd::goes_on);
+  void finish(const OwnResult&);  // likewise, by the rules for messages (keys/retry_policy.hpp)
 
   keys::Due due;
   keys::Seen seen;   // with Lane::stored: the key's state, which has `due.message`
@@ -53,6 +55,9 @@ class Delivery final : Downstream {
   std::optional<keys::SendWindow::Slot>
       slot_;  // nullopt: the request is not for this node's app, or not any more
   bool is_committing_ = false;
+  bool is_marked_ = false;  // the attempt may have stored a mark of keys::Suspicion
+  bool is_gone_ = false;    // the message was cancelled or replaced before it was sent
+  WallTime began_{};
   std::string_view unsent_, field_;
   std::function<void(const OwnResult&)> then_;
   OwnResult result_;
@@ -66,6 +71,7 @@ class Scheduler {
   ~Scheduler();
 
   void start();
+  void on_ring();  // call when the view has a new one
   void cut(Cut);
   // Stops starting deliveries. `on_idle` is called when all deliveries in flight have ended.
   void drain(std::function<void()> on_idle) { on_idle_ = std::move(on_idle); }
@@ -81,12 +87,16 @@ class Scheduler {
   void run_soon();
   void run();
   [[nodiscard]] std::optional<keys::Due> take_next(keys::Lane, Now);
-  void deliver(keys::Lane, keys::Due, Instant now);
+  void deliver(keys::Lane, keys::Due, Now);
   void look(Delivery&);
   void take_permits(Delivery&);
+  void begin_attempt(Delivery&);
+  [[nodiscard]] bool is_inherited(const keys::Due&) const;
   void send_message(Delivery&);
   void message_ended(Delivery&, const OwnResult&);
-  void report(const keys::Due&, const OwnResult&, bool is_dead);
+  [[nodiscard]] keys::Message after_attempt(const Delivery&, keys::Message, const OwnResult&);
+  void record_failure(Delivery&, const OwnResult&);
+  void on_cancelled(const keys::Cancelled&);
   void ask_holder(Delivery&);
   [[nodiscard]] bool stays_elsewhere(std::string_view key) const;
   [[nodiscard]] bool serves(std::string_view key) const;
@@ -102,7 +112,12 @@ class Scheduler {
   std::size_t stalled_ = 0;     // Destinations::count_stalled() at the last poll
   bool runs_soon_ = false, has_resumed_ = false;
   std::function<void()> on_idle_;  // null: not draining
-  obs::LogPace failures_, deaths_, slow_;
+  std::deque<OwnCall> aborts_;
+  std::shared_ptr<const keys::PausedPaths> paused_;  // as the polls know them
+  ring::Tenure gained_;                              // like View::tenure, but by the store's clock
+  WallTime ring_changed_{};
+  DeliveryLog log_{context_};
+  obs::LogPace slow_;
   net::Timer next_poll_, next_due_;
 };
 

@@ -1,8 +1,6 @@
 #include "daemon/worker/state/state_call.hpp"
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
-#include <charconv>
 #include <utility>
 
 #include "daemon/api/state_keys.hpp"
@@ -31,11 +29,6 @@ bool names(std::string_view list, const keys::Seen& seen) {
   return false;
 }
 
-Result<api::Query, std::string> query_of(std::string_view target) {
-  const auto mark = target.find('?');
-  return api::Query::parse(mark == target.npos ? std::string_view() : target.substr(mark + 1));
-}
-
 }  // namespace
 
 Result<StateCall::Method, api::Problem> StateCall::method_of(const http::RequestHead& head) {
@@ -43,7 +36,7 @@ Result<StateCall::Method, api::Problem> StateCall::method_of(const http::Request
   if (head.method == "HEAD") return Method::head;
   if (head.method == "PUT") return Method::put;
   const auto query = query_of(head.target);
-  if (!query) return api::Problem{.code = Code::bad_request, .detail = query.error()};
+  if (!query) return query.error();
   if (head.method == "POST" && query->flag("erase")) return Method::erase;
   if (head.method != "DELETE")
     return api::Problem{.code = Code::method_not_allowed,
@@ -67,10 +60,6 @@ void StateCall::start(const IncomingRequest& request, bool end) {
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",
                    .remedy = "Give all members of the cluster the same listeners."});
   if (key_.empty() && (head.method == "GET" || head.method == "HEAD")) return list(head.target);
-  if (head.target.starts_with(messages_prefix))
-    return refuse({.code = Code::bad_request,
-                   .detail = "the path names no message; nothing was changed",
-                   .remedy = "Send DELETE /v1/messages/{key}/{id}, or POST /v1/messages/{key}/{id}/retry."});
   if (head.target.starts_with(streams_page))
     return refuse({Code::method_not_allowed, "the list takes GET; a stream is at /v1/stream/{key}/{name}"});
   if (key_.empty())
@@ -190,7 +179,7 @@ void StateCall::reply_settled(const keys::Seen& seen, Version version) {
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state has the version " + to_string(version)});
   if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
-  if (writes()) return reply_changed(version, std::ssize(keys::messages_of(seen.outbox)));
+  if (writes()) return reply_changed(version, keys::count_messages(seen.outbox));
   if (seen.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});
@@ -214,50 +203,20 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
 
 void StateCall::cancel() {
   seen_ = {};
-  page_.reset();
+  query_.cancel();
   row_.cancel();
 }
 
-// --- pages of keys, alarms, messages and streams
+// --- pages of keys, alarms and streams
 
 // Both functions run on a thread of the store.
 void StateCall::reply_page(auto ask_store, auto render) {
-  page_ = std::make_shared<OnPage>([this](const Page& page) {
-    if (!page) return refuse(page.error());
-    reply_with(200, *page, "application/json", {});
-  });
-  context_.store->query(
-      ask_store, [render, weak = std::weak_ptr(page_), &io = context_.io](const auto& found) {
-        Page page = found ? Page(render(*found)) : api::Problem{Code::store_unreachable, found.error().text};
-        boost::asio::post(io, [weak, page = std::move(page)] {
-          if (const auto waits = weak.lock()) (*waits)(page);
-        });
-      });
-}
-
-// The messages of one key are one page, which includes its alarm.
-void StateCall::list_messages(const api::Query& query, int most) {
-  const bool only_failing = query.flag("failing");
-  if (const auto wanted = query.get("key"))
-    return reply_page([key = std::string(*wanted)](
-                          store::Store& store) { return store.read(std::array{std::string_view(key)}); },
-                      [key = std::string(*wanted), only_failing](const std::vector<keys::Row>& rows) {
-                        std::vector<store::KeyedMessage> all;
-                        if (auto alarm = keys::alarm_of(key, rows.front().alarm, nullptr))
-                          all.push_back({key, alarm});
-                        for (const auto& message : keys::messages_of(rows.front().outbox))
-                          all.push_back({key, message});
-                        return api::state_messages(all, only_failing, -1);
-                      });
-  std::string_view after = query.get("after").value_or("0-");
-  const std::string_view digits = take_until(after, '-');
-  std::int64_t number = 0;
-  if (std::from_chars(digits.data(), digits.data() + digits.size(), number).ec != std::errc())
-    return refuse(
-        {.code = Code::bad_request, .detail = "after is a number and a key, as in `next` of a page"});
-  reply_page([=, key = std::string(after)](
-                 store::Store& store) { return store.list_messages(key, number, only_failing, most); },
-             [=](const auto& found) { return api::state_messages(found, only_failing, most); });
+  const auto ask = [=](store::Store& store) -> store::Answer<api::Response> {
+    const auto found = ask_store(store);
+    if (!found) return found.error();
+    return api::Response{.status = 200, .body = render(*found)};
+  };
+  query_.run({}, ask, [this](api::Response page) { reply_text(page.status, std::move(page.body)); });
 }
 
 // The streams of one key are one page.
@@ -280,16 +239,9 @@ void StateCall::list_streams(const api::Query& query, int most) {
 // Responds with one page. It comes from the store, so any member can serve it.
 void StateCall::list(std::string_view target) {
   const auto query = query_of(target);
-  if (!query) return refuse({.code = Code::bad_request, .detail = query.error()});
-  int most = limits::state_list;
-  if (const auto limit = query->get("limit")) {
-    const auto parsed = std::from_chars(limit->data(), limit->data() + limit->size(), most);
-    if (parsed.ptr != limit->data() + limit->size() || most < 1 || most > limits::state_list)
-      return refuse({.code = Code::bad_request,
-                     .detail = "limit is a number from 1 to " + std::to_string(limits::state_list) +
-                               ", not '" + std::string(*limit) + "'"});
-  }
-  if (target.starts_with(messages_prefix)) return list_messages(*query, most);
+  const auto limit = query ? page_limit(*query) : query.error();
+  if (!limit) return refuse(limit.error());
+  const int most = *limit;
   if (target.starts_with(streams_page)) return list_streams(*query, most);
   const std::string after(query->get("after").value_or(""));
   if (target.starts_with("/v1/alarms")) {

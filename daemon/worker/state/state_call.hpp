@@ -17,7 +17,7 @@ class StateCall final : public KeyCall {
  public:
   explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_, guest_test()) {}
 
-  // Without a key the call lists the keys that have state, alarms, messages or streams.
+  // Without a key the call lists the keys that have state, alarms or streams.
   void start(const IncomingRequest&, bool end) override;
 
   void send_body(std::string_view) override;
@@ -26,8 +26,6 @@ class StateCall final : public KeyCall {
 
  private:
   enum class Method : std::uint8_t { get, head, put, remove, erase };
-  using Page = Result<std::string, api::Problem>;
-  using OnPage = std::function<void(const Page&)>;
 
   [[nodiscard]] static Result<Method, api::Problem> method_of(const http::RequestHead&);
   void run();
@@ -40,7 +38,6 @@ class StateCall final : public KeyCall {
   void reply_settled(const keys::Seen&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);
-  void list_messages(const api::Query&, int most);
   void list_streams(const api::Query&, int most);
   void reply_page(auto ask_store, auto render);
 
@@ -54,7 +51,6 @@ class StateCall final : public KeyCall {
   keys::Seen seen_;         // is cleared when the edit ends, because the call outlives its request
   bool is_unchecked_ = false;
   RowEdit row_;
-  std::shared_ptr<OnPage> page_;
 };
 
 }  // namespace ringside::worker

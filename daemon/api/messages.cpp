@@ -1,0 +1,157 @@
+#include "daemon/api/messages.hpp"
+
+#include "daemon/api/json_body.hpp"
+#include "daemon/base/joined.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::api {
+namespace {
+
+constexpr std::array<std::string_view, 5> message_states{"waiting", "running", "paused", "failing", "dead"};
+constexpr std::array<std::string_view, 10> message_parameters{
+    "limit", "failing", "state", "key", "prefix", "receiver", "receiver_prefix", "path", "cause", "after"};
+
+// The id of an alarm is only its time, which other keys may share.
+std::string_view state_of(const keys::Message& message, const MessageStates& states) {
+  if (message.is_dead()) return "dead";
+  if (!message.is_alarm() && states.running.contains(message.id)) return "running";
+  return states.paused.has(message) ? "paused" : message.failures > 0 ? "failing" : "waiting";
+}
+
+Json message_json(const store::KeyedMessage& keyed, const MessageStates& states) {
+  const keys::Message& message = *keyed.message;
+  const keys::MessageOptions& options = message.options();
+  Json json;
+  put_key(json, keyed.key);
+  json["id"] = to_string(message.handle());
+  const KeyText receiver = key_text(message.receiver);
+  json["receiver"] = receiver.text;
+  if (receiver.percent) json["receiver_encoding"] = "percent";
+  json["state"] = state_of(message, states);
+  if (!message.target.empty()) json["path"] = message.target;
+  if (!message.name.empty()) json["name"] = message.name;
+  if (!message.is_dead()) json["due"] = rfc3339(message.due);
+  if (message.every != Millis::zero()) json["every"] = print_duration(message.every);
+  if (!options.cron.empty()) json["cron"] = options.cron;
+  if (options.timeout != Millis::zero()) json["timeout"] = print_duration(options.timeout);
+  if (options.most_runs > 0) json["max_attempts"] = options.most_runs;
+  if (!options.on_dead.empty()) json["on_dead"] = options.on_dead;
+  if (message.attempts.runs > 0) json["attempts"] = message.attempts.runs;
+  if (message.failures > 0) json["failures"] = message.failures;
+  if (message.attempts.crashes > 0) json["crashes"] = message.attempts.crashes;
+  if (!message.cause.empty()) json["cause"] = message.cause;
+  if (const WallTime last = message.attempts.last; last != WallTime{})
+    json[message.is_dead() ? "died" : "failed"] = rfc3339(last);
+  return json;
+}
+
+// A misspelt filter would select all messages, and a command may go on to cancel them.
+std::optional<Problem> refuse_other_parameters(const Query& query, std::span<const std::string_view> known) {
+  for (const auto& [name, value] : query.parts()) {
+    if (std::ranges::count(known, name) == 0)
+      return Problem{Code::bad_request,
+                     "the parameter " + quote(name) + " is not one of " + joined(known, ", ")};
+    if (query.all(name).size() > 1 || (value.empty() && name != "failing"))
+      return Problem{Code::bad_request, "the parameter " + name + " must be there once, with a value"};
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+Result<MessageQuery, Problem> read_message_query(const Query& query, int most) {
+  if (auto problem = refuse_other_parameters(query, message_parameters)) return std::move(*problem);
+  const auto text = [&query](std::string_view name) { return std::string(query.get(name).value_or("")); };
+  const std::string state = text("state"), receiver = text("receiver"), receivers = text("receiver_prefix"),
+                    path = text("path"), cause = text("cause");
+  if (!state.empty() && std::ranges::count(message_states, state) == 0)
+    return Problem{Code::bad_request,
+                   "state is one of " + joined(message_states, ", ") + ", not " + quote(state)};
+  if (!path.empty() && (!path.starts_with('/') || path.find('?') != path.npos))
+    return Problem{Code::bad_request, "path must begin with a slash, and have no query"};
+  if (query.get("key") && query.get("prefix")) return Problem{Code::bad_request, "key excludes prefix"};
+  std::string_view after = query.get("after").value_or("0-");
+  const auto number = parse_integer(take_until(after, '-'));
+  if (!number) return Problem{Code::bad_request, "after is a number and a key, as in `next` of a page"};
+
+  const auto has = [=](const keys::Message& message) {
+    return (state.empty() || (state == "dead") == message.is_dead()) &&
+           (receiver.empty() || message.receiver == receiver) && message.receiver.starts_with(receivers) &&
+           (path.empty() || keys::matches_path(path, message.path())) &&
+           message.cause.find(cause) != cause.npos;
+  };
+  const bool only_failed = query.flag("failing") || state == "failing" || state == "dead" || !cause.empty();
+  // By default all living messages of one key fit into one page.
+  MessageQuery asked{{text("key"), text("prefix"), std::string(after), *number, only_failed, has},
+                     query.get("key") && !query.get("limit") ? limits::state_list_rows : most,
+                     state};
+  for (const auto& [name, value] : query.parts())
+    if (name != "after") asked.parameters += name + "=" + http::percent_encode(value) + "&";
+  return asked;
+}
+
+Result<store::MessageChoice, Problem> read_message_choice(std::string_view target, std::string_view suffix) {
+  std::string_view path = take_until(target, '?');
+  const auto query = Query::parse(target);
+  if (!query) return Problem{Code::bad_request, query.error()};
+  if (auto problem = refuse_other_parameters(*query, std::array{std::string_view("receiver")}))
+    return std::move(*problem);
+  path.remove_suffix(suffix.size());
+  take_prefix(path, "/v1/messages/");
+  take_until(path, '/');
+  store::MessageChoice choice{.name = http::percent_decode(path).value_or(""),
+                              .receiver = std::string(query->get("receiver").value_or(""))};
+  if (choice.name.empty())
+    return Problem{Code::bad_request, "the path names no message: /v1/messages/{key}/{id or name}"};
+  std::set<keys::RepeatId> handles;
+  for (const std::string& part : split(choice.name, ',')) {
+    const auto id = keys::parse_repeat_id(part);
+    if (!id) return choice;
+    handles.insert(*id);
+  }
+  if (handles.size() > limits::chosen_messages)
+    return Problem{Code::bad_request,
+                   "a call takes at most " + std::to_string(limits::chosen_messages) + " ids"};
+  choice.handles.assign(handles.begin(), handles.end());
+  return choice;
+}
+
+Problem no_such_message(const store::MessageChoice& choice, bool must_have_failed) {
+  return {.code = Code::not_found,
+          .detail = "the key has no " + std::string(must_have_failed ? "failing or dead " : "") + "message " +
+                    quote(choice.name),
+          .remedy = "List its messages with `ringside messages KEY`."};
+}
+
+std::string message_page(const store::Page<store::KeyedMessage>& page, const MessageQuery& asked,
+                         const MessageStates& states) {
+  Json messages = Json::array();
+  for (const store::KeyedMessage& each : page.items)
+    if (asked.state.empty() || asked.state == state_of(*each.message, states))
+      messages.push_back(message_json(each, states));
+  Json body{{"messages", std::move(messages)}};
+  if (page.last)
+    body["next"] = "/v1/messages?" + asked.parameters +
+                   "after=" + std::to_string(page.last->message->number) + "-" +
+                   http::percent_encode(page.last->key);
+  return dump(body) + "\n";
+}
+
+std::string whole_message(const store::KeyedMessage& keyed, const MessageStates& states) {
+  Json json = message_json(keyed, states);
+  if (const keys::ValuePtr& body = keyed.message->body) {
+    const bool is_text = is_utf8(body->bytes());
+    if (!body->type().empty()) json["type"] = body->type();
+    json["body"] = is_text ? std::string(body->bytes()) : encode_padded_base64(body->bytes());
+    if (!is_text) json["body_encoding"] = "base64";
+  }
+  return dump(json) + "\n";
+}
+
+std::string paused_page(const keys::PausedPaths& paused) {
+  return dump(Json{{"paths", paused.patterns}}) + "\n";
+}
+
+}  // namespace ringside::api

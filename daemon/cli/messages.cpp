@@ -1,0 +1,206 @@
+// `ringside messages`: lists, shows, retries, cancels and pauses.
+#include "daemon/cli/messages.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <future>
+#include <istream>
+#include <map>
+
+#include "daemon/base/joined.hpp"
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/cli/http_client.hpp"
+#include "daemon/cli/state.hpp"
+
+namespace ringside::cli {
+namespace {
+
+constexpr std::array message_filters{"--failing", "--state", "--prefix", "--receiver", "--path", "--cause"};
+constexpr std::size_t outboxes_at_once = 16;         // their changes share commits
+constexpr std::chrono::seconds outbox_patience{60};  // for a full outbox to take one more message
+
+enum class Verb : bool { cancel, retry };
+
+HttpRequest request_for_messages(Verb verb, const std::string& key, const std::string& which) {
+  const std::string path = "/v1/messages/" + http::percent_encode(key) + "/" + which;
+  return verb == Verb::cancel ? HttpRequest(path, "DELETE") : HttpRequest(path + "/retry", "POST");
+}
+
+// Retries or cancels listed messages: those of one outbox in the order of their times, and several outboxes at once.
+class BulkChange {
+ public:
+  BulkChange(const Context& cli, Verb verb, const Json& listed)
+      : cli_(cli), verb_(verb), total_(listed.size()) {
+    std::map<std::string, std::vector<std::string>> ids;
+    for (const Json& item : listed) ids[listed_key(item)].push_back(item.at("id"));
+    for (auto& [key, its] : ids) std::ranges::sort(outboxes_.emplace_back(key, std::move(its)).second);
+  }
+
+  void run() {
+    std::vector<std::future<void>> threads;
+    while (threads.size() < std::min(outboxes_.size(), outboxes_at_once))
+      threads.push_back(std::async(std::launch::async, &BulkChange::work, this));
+    Progress progress(cli_);
+    for (auto& thread : threads)
+      while (thread.wait_for(std::chrono::seconds(1)) == std::future_status::timeout)
+        progress.show(so_far(), "");
+    progress.done(so_far() + (gone_ == 0 ? "" : "; " + std::to_string(gone_) + " had changed meanwhile"));
+    try {
+      for (auto& thread : threads) thread.get();
+    } catch (const Stop& stop) {
+      throw Stop(stop.code(), "repeat the command for the rest: " + std::string(stop.what()));
+    }
+  }
+
+ private:
+  [[nodiscard]] std::string so_far() const {
+    return (verb_ == Verb::cancel ? "cancelled " : "retried ") + std::to_string(done_) + " of " +
+           plural(total_, "message");
+  }
+
+  void work() {
+    std::optional<Connection> connection;
+    for (std::size_t i = next_++; i < outboxes_.size(); i = next_++)
+      change(connection, outboxes_[i].first, outboxes_[i].second);
+  }
+
+  // Dead messages return only as fast as their outbox is delivered. Large ones need smaller batches.
+  void change(std::optional<Connection>& connection, const std::string& key,
+              std::span<const std::string> ids) {
+    std::size_t most = limits::chosen_messages;
+    for (Instant moved = cli_.now(); !ids.empty();) {
+      const auto batch = ids.first(std::min(most, ids.size()));
+      HttpRequest request = request_for_messages(verb_, key, joined(batch, ","));
+      request.keep_alive = true;
+      if (!connection || !connection->is_open()) connection.emplace(endpoint_, ask_timeout);
+      connection->set_timeout(ask_timeout);
+      const HttpResponse response = connection->ask(request);
+      if (response.status == 429 && cli_.now() < moved + outbox_patience) {
+        most = (most + 1) / 2;
+        cli_.sleep(Millis(50));
+        continue;
+      }
+      if (response.status != 404) body_of(response);
+      (response.status == 404 ? gone_ : done_) += batch.size();
+      ids = ids.subspan(batch.size());
+      most = std::min(2 * most, limits::chosen_messages);
+      moved = cli_.now();
+    }
+  }
+
+  const Context& cli_;
+  const Endpoint endpoint_ = api_address(cli_);
+  const Verb verb_;
+  const std::size_t total_;
+  std::vector<std::pair<std::string, std::vector<std::string>>> outboxes_;
+  std::atomic<std::size_t> next_ = 0, done_ = 0, gone_ = 0;
+};
+
+std::string message_table(const Json& listed) {
+  return table_of(listed, {{"KEY", "key"},
+                           {"ID", "id"},
+                           {"NAME", "name"},
+                           {"RECEIVER", "receiver"},
+                           {"PATH", "path"},
+                           {"STATE", "state"},
+                           {"DUE", "due"},
+                           {"CAUSE", "cause"}});
+}
+
+Json list_filtered(const Context& cli) {
+  std::string path = "/v1/messages?failing=";
+  path += cli.has("--failing") || cli.has("--retry-all") ? "true" : "false";
+  if (!cli.words.empty()) path += "&key=" + http::percent_encode(cli.words.front());
+  for (const std::string flag : std::span(message_filters).subspan(1))
+    for (const std::string& value : cli.all(flag))
+      path += "&" + flag.substr(2) + "=" + http::percent_encode(value);
+  return fetch_all(cli, path, "messages");
+}
+
+void confirm_cancellation(const Context& cli, std::size_t count) {
+  if (count == 1 || cli.has("--yes")) return;
+  cli.err << "Cancel " << plural(count, "message") << "? That cannot be undone. [y/N] " << std::flush;
+  std::string reply;
+  if (!std::getline(cli.in, reply)) cli.err << "\n";
+  if (reply != "y" && reply != "yes") throw Stop(failed, "nothing was cancelled; --yes skips the question");
+}
+
+void act_on_one(const Context& cli, const std::string& flag) {
+  if (cli.words.empty())
+    throw Stop(usage, "name the key that has the message: ringside messages KEY --cancel|--retry|--show ID");
+  HttpRequest request = request_for_messages(flag == "--retry" ? Verb::retry : Verb::cancel,
+                                             cli.words.front(), http::percent_encode(*cli.get(flag)));
+  if (const auto receiver = cli.get("--receiver"))
+    request.target += "?receiver=" + http::percent_encode(*receiver);
+  if (flag != "--show") return void(body_of(fetch(api_address(cli), request)));
+  show(cli, {request.target}, "", [](const Json& message) {
+    std::vector<std::vector<std::string>> rows;
+    for (const auto& item : message.items())
+      rows.push_back({item.key(), text_at(message, item.key().c_str())});
+    return table(rows);
+  });
+}
+
+void pause_or_resume(const Context& cli, const std::string& flag) {
+  const std::string path = *cli.get(flag);
+  if (!cli.words.empty()) throw Stop(usage, flag + " is for the messages of all keys; leave out the key");
+  if (!path.starts_with('/') || printable(path) != path || path.find(' ') != path.npos)
+    throw Stop(usage, "the path must begin with a slash, and be percent-encoded");
+  body_of(fetch(api_address(cli), {"/v1/pauses" + path, flag == "--pause" ? "PUT" : "DELETE"}));
+}
+
+}  // namespace
+
+void messages(const Context& cli) {
+  cli.allow_one_of({"--show", "--cancel", "--retry", "--cancel-all", "--retry-all", "--pause", "--resume"});
+  if (!cli.words.empty() && cli.words.front().empty()) throw Stop(usage, "the key is empty");
+  const bool changes_all = cli.has("--cancel-all") || cli.has("--retry-all");
+  if (!changes_all && (cli.has("--dry-run") || cli.has("--yes")))
+    throw Stop(usage, "--dry-run and --yes are for --cancel-all and --retry-all");
+  for (const std::string flag : {"--show", "--cancel", "--retry", "--pause", "--resume"}) {
+    if (!cli.has(flag)) continue;
+    if (cli.all(flag).size() > 1) throw Stop(usage, flag + " is there more than once");
+    const bool is_for_path = flag == "--pause" || flag == "--resume";
+    for (const std::string_view filter : message_filters)
+      if (is_for_path || filter != "--receiver") cli.allow_one_of({filter, flag});
+    return is_for_path ? pause_or_resume(cli, flag) : act_on_one(cli, flag);
+  }
+
+  const Json listed = list_filtered(cli);
+  if (changes_all && listed.empty()) throw Stop(not_found, "no message matches");
+  if (!changes_all || cli.has("--dry-run"))
+    print(cli, Json{{"messages", listed}}.dump(), "messages", [&] { return message_table(listed); });
+  if (!changes_all) return;
+  const Verb verb = cli.has("--cancel-all") ? Verb::cancel : Verb::retry;
+  if (cli.has("--dry-run")) {
+    cli.err << (verb == Verb::cancel ? "would cancel " : "would retry ") << plural(listed.size(), "message")
+            << "\n";
+    return;
+  }
+  if (verb == Verb::cancel) confirm_cancellation(cli, listed.size());
+  BulkChange(cli, verb, listed).run();
+}
+
+bool cancel_incoming(const Context& cli, const std::string& filter) {
+  const Json listed = fetch_all(cli, "/v1/messages?" + filter, "messages");
+  if (!listed.empty()) BulkChange(cli, Verb::cancel, listed).run();
+  return !listed.empty();
+}
+
+// The list needs all servers of the store, and the erasure has needed only one.
+void warn_of_incoming(const Context& cli, const std::string& filter) {
+  constexpr std::ptrdiff_t shown = 20;
+  const auto listed =
+      attempt([&] { return fetch_all(cli, "/v1/messages?" + filter, "messages").get<std::vector<Json>>(); });
+  if (!listed)
+    cli.err << "other keys may have messages that bring the state back: " << listed.error().what() << "\n";
+  if (!listed || listed->empty()) return;
+  cli.err << plural(listed->size(), "message")
+          << " of other keys can bring the state back; repeat the command with "
+          << "--cancel-incoming to prevent that\n"
+          << message_table(
+                 std::vector(listed->begin(), listed->begin() + std::min(shown, std::ssize(*listed))));
+}
+
+}  // namespace ringside::cli

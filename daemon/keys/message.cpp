@@ -1,0 +1,160 @@
+#include "daemon/keys/message.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/calendar/cron.hpp"
+
+namespace ringside::keys {
+namespace {
+
+constexpr int time_shift = 16;
+
+RepeatId with_time(RepeatId id, WallTime time) {
+  const auto millis = static_cast<std::uint64_t>(time.time_since_epoch().count());
+  return {millis << time_shift | (id.high & 0xffff), id.low};
+}
+
+std::int64_t take_figure(std::string_view& text) {
+  const auto number = parse_integer(take_until(text, ','));
+  return number ? *number : 0;
+}
+
+}  // namespace
+
+RepeatId message_id(WallTime time, std::string_view outbox_key, Rng& rng) {
+  return with_time({static_cast<std::uint64_t>(slice_of(outbox_key)), rng.next() | 1}, time);
+}
+
+WallTime time_of(RepeatId message) {
+  return WallTime(Millis(message.high >> time_shift));
+}
+
+Slice slice_of(RepeatId message) {
+  return static_cast<Slice>(message.high % slice_count);
+}
+
+// The other half of the receipt's time allows for differences between clocks.
+bool is_late(RepeatId message, WallTime now) {
+  return now >= time_of(message) + limits::receipt_time / 2;
+}
+
+StoredResponsePtr receipt_of(RepeatId message, WallTime now) {
+  return erased({.id = message, .expires = std::max(now, time_of(message)) + limits::receipt_time});
+}
+
+std::string to_string(const Attempts& attempts) {
+  std::string text = std::to_string(static_cast<int>(attempts.suspicion));
+  for (const std::int64_t number : {attempts.runs, attempts.crashes, attempts.without_handler.count(),
+                                    attempts.last.time_since_epoch().count()})
+    text.append(",").append(std::to_string(number));
+  return text;
+}
+
+Attempts parse_attempts(std::string_view text) {
+  return {static_cast<Suspicion>(take_figure(text)), take_figure(text), take_figure(text),
+          Millis(take_figure(text)), WallTime(Millis(take_figure(text)))};
+}
+
+const MessageOptions& Message::options() const {
+  static const MessageOptions none;
+  return own_options ? *own_options : none;
+}
+
+void Message::set_options(MessageOptions given) {
+  own_options =
+      given == MessageOptions() ? nullptr : std::make_shared<const MessageOptions>(std::move(given));
+}
+
+std::size_t Message::bytes() const {
+  std::size_t sum = sizeof(Message) + receiver.size() + name.size() + target.size() + trace.size() +
+                    body->bytes().size() + body->type().size();
+  if (const MessageOptions* const own = own_options.get())
+    sum +=
+        sizeof(*own) + own->cron.size() + own->on_dead.size() + own->tracestate.size() + own->baggage.size();
+  return sum;
+}
+
+bool Message::replaces(const Message& former) const {
+  return !name.empty() && name == former.name && receiver == former.receiver && !former.is_detached;
+}
+
+bool Message::has_schedule_of(const Message& former) const {
+  return replaces(former) && repeats() && every == former.every && options().cron == former.options().cron;
+}
+
+Message Message::buried() const {
+  Message dead = *this;
+  dead.is_detached = is_detached || repeats();
+  dead.every = {};
+  MessageOptions rest = options();
+  rest.cron.clear();
+  dead.set_options(std::move(rest));
+  return dead;
+}
+
+// The id stays, because an attempt whose response was lost may have had its effect. A suspect stays one.
+Message Message::retried(WallTime now) const {
+  Message next = *this;
+  next.keeps_order = keeps_order && !is_dead();
+  next.failures = 0;
+  next.failing_since = {};
+  next.cause.clear();
+  next.attempts = {attempts.suspicion};
+  next.due = now;
+  return next;
+}
+
+// This repetition has made up for all times that were missed. The scheduler sends no message whose zone this host lacks.
+std::optional<Message> Message::next_repetition(WallTime now) const {
+  if (!repeats()) return std::nullopt;
+  const WallTime last = time_of(id), from = std::max(now, last);
+  const auto time = every != Millis::zero() ? last + ((from - last) / every + 1) * every
+                                            : calendar::next_time(options().cron, from);
+  Message next = retried(time ? *time : from + limits::timeout_max);
+  next.id = with_time(id, next.due);
+  if (!is_dead()) next.attempts = {};
+  return next;
+}
+
+// --- alarms. Once an alarm has been under suspicion, a line with its `due` and its attempts follows its trace.
+
+RepeatId alarm_id(WallTime time) {
+  return with_time({}, time);
+}
+
+Message alarm_of(std::string_view key, WallTime time, const ValuePtr& alarm_trace) {
+  std::string_view rest = alarm_trace ? alarm_trace->bytes() : "";
+  Message alarm{.id = alarm_id(time),
+                .receiver = std::string(key),
+                .name = std::string(alarm_name),
+                .trace = std::string(take_until(rest, '\n')),
+                .due = time};
+  if (rest.empty()) return alarm;
+  alarm.due = std::max(time, WallTime(Millis(take_figure(rest))));
+  alarm.attempts = parse_attempts(rest);
+  return alarm;
+}
+
+ValuePtr alarm_trace_of(const Message& alarm) {
+  return Value::make(alarm.trace + "\n" + std::to_string(alarm.due.time_since_epoch().count()) + "," +
+                     to_string(alarm.attempts));
+}
+
+WallTime alarm_due(const Row& row) {
+  return row.alarm_trace && row.alarm != WallTime{} ? alarm_of({}, row.alarm, row.alarm_trace).due
+                                                    : row.alarm;
+}
+
+// --- paths
+
+bool matches_path(std::string_view pattern, std::string_view path) {
+  return pattern.ends_with('*') ? path.starts_with(pattern.substr(0, pattern.size() - 1)) : path == pattern;
+}
+
+bool PausedPaths::has(const Message& message) const {
+  return std::ranges::any_of(patterns, [&](const auto& each) { return matches_path(each, message.path()); });
+}
+
+}  // namespace ringside::keys

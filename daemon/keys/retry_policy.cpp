@@ -1,0 +1,70 @@
+#include "daemon/keys/retry_policy.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/base/retry_after.hpp"
+
+namespace ringside::keys {
+namespace {
+
+// Each crash takes the app from all its keys, so these pauses grow faster, and further: 2 s, 8 s ... 34 minutes.
+Millis pause_after_crashes(std::int64_t crashes) {
+  return std::chrono::seconds(2 << 2 * std::min<std::int64_t>(crashes - 1, 5));
+}
+
+// `message` includes the attempt.
+bool is_last_attempt(const Message& message, const FailedAttempt& attempt) {
+  using enum FailedAttempt::Outcome;
+  const Attempts& attempts = message.attempts;
+  if (message.target.empty() || attempt.outcome == unavailable) return false;
+  if (attempt.outcome == refused || attempts.crashes >= limits::message_crashes) return true;
+  if (attempt.outcome == no_handler && attempts.without_handler >= limits::message_rollout_time) return true;
+  if (const std::int64_t most = message.options().most_runs; most > 0) return attempts.runs >= most;
+  return attempt.ended - message.failing_since >= limits::message_retry_time;
+}
+
+}  // namespace
+
+Millis pause_after(std::int64_t failures) {
+  return std::min<Millis>(std::chrono::seconds(1 << std::clamp<std::int64_t>(failures - 1, 0, 10)),
+                          limits::message_pause_max);
+}
+
+Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
+  using enum FailedAttempt::Outcome;
+  Attempts& attempts = message.attempts;
+  const auto outcome = attempt.outcome;
+  const bool has_run = outcome != busy && outcome != unavailable;
+  const bool is_crash = outcome == app_ended && attempts.suspicion == Suspicion::on_trial;
+  const bool is_failure = outcome == app_ended ? is_crash : outcome != busy;
+
+  attempts.suspicion = !has_run               ? attempt.before
+                       : outcome == app_ended ? Suspicion::suspect
+                                              : Suspicion::none;
+  attempts.runs += has_run;
+  attempts.crashes += is_crash;
+  if (message.failures > 0) message.failing_since += std::max(attempt.began - message.due, Millis::zero());
+  if (is_failure) {
+    if (message.failures++ == 0) message.failing_since = has_run ? attempt.ended : attempt.began;
+    message.cause = attempt.cause.substr(0, limits::message_field_bytes);
+    attempts.last = attempt.ended;
+  }
+  if (is_failure && is_last_attempt(message, attempt)) {
+    message.due = {};
+    return message;
+  }
+
+  // With growing pauses a busy app would be idle between bursts of attempts.
+  const Millis usual = is_crash          ? pause_after_crashes(attempts.crashes)
+                       : is_failure      ? pause_after(message.failures)
+                       : outcome == busy ? pause_after(1) + Millis(rng.below(600))
+                                         : Millis::zero();
+  const Millis pause = with_jitter(std::max(usual, attempt.retry_after), rng);
+  message.due = attempt.ended + pause;
+  if (outcome == no_handler) attempts.without_handler += pause;
+  if (!has_run && message.failures > 0) message.failing_since += message.due - attempt.began;
+  return message;
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,34 @@
+// Decides what follows an attempt that has not delivered its message, alarm or reminder (decisions/0114). Pure.
+#pragma once
+
+#include "daemon/keys/message.hpp"
+
+namespace ringside::keys {
+
+struct FailedAttempt {
+  enum class Outcome : std::uint8_t {
+    // --- no app has got the request
+    busy,         // the receiver, its app or its member had no room
+    unavailable,  // one of them, or the store, could not be reached
+    // --- an app may have run it
+    failed,      // another attempt may succeed
+    no_handler,  // the app lacks the path, as an old version does during a rollout
+    refused,     // the app would refuse it again
+    app_ended,   // the app or its member has ended before the response
+  };
+
+  Outcome outcome;
+  std::string_view cause{};
+  WallTime began{}, ended{};
+  Millis retry_after{};                // the pause that the app has asked for
+  Suspicion before = Suspicion::none;  // of the message, before the attempt has stored its mark
+};
+
+// Returns the message with the time of its next attempt, or dead. `message` is as the outbox has it now. Alarms and
+// reminders never die.
+[[nodiscard]] Message after_attempt(Message message, const FailedAttempt&, Rng&);
+
+// The pause after this many failures in a row, without its jitter: 1, 2, 4 ... 240 seconds.
+[[nodiscard]] Millis pause_after(std::int64_t failures);
+
+}  // namespace ringside::keys

@@ -1,0 +1,190 @@
+// The two stages of a request that delivers a message, an alarm or a reminder (decisions/0114). One comes before the
+// turn, and one after it.
+#pragma once
+
+#include "daemon/worker/stages/app.hpp"
+#include "daemon/worker/stages/turn.hpp"
+#include "daemon/worker/state/delivery_call.hpp"
+#include "daemon/worker/state/own_call.hpp"
+
+namespace ringside::worker {
+
+[[nodiscard]] inline api::Problem app_has_ended() {
+  return {api::Code::app_ended, "the app or its member has ended with the message in flight"};
+}
+
+// Waits at the member's gate. Ends the request if its message is cancelled, or if its app ends: the message may be the
+// cause, so it must not go on to the next app.
+class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
+ public:
+  DeliveryStage(HttpExchange& exchange, const keys::Turn& turn) : Stage(exchange), turn_(turn) {}
+
+  Next on_start() override {
+    lease_.begin(keys::parse_repeat_id(request_.metadata.message).value_or(keys::RepeatId()));
+    return Next::go;
+  }
+
+  Next on_app() override {
+    if (enter()) return Next::go;
+    forwarding_.key_awaited(Clock::now());
+    exchange_.set_timer();
+    return Next::stop;
+  }
+
+  void on_send(UpstreamHead& head) override {
+    sent_ = Sent::to_app;
+    lease_.note_sent();
+    const std::string& attempt = request_.metadata.attempt;
+    head.add("Ringside-Attempt", attempt.empty() ? std::string_view("1") : attempt);
+  }
+
+  void on_forward(UpstreamHead& head) override {
+    sent_ = Sent::to_member;
+    const Metadata& metadata = request_.metadata;
+    if (!metadata.attempt.empty()) head.add("Ringside-Attempt", metadata.attempt);
+    if (!metadata.trial.empty()) head.add("Ringside-Trial", metadata.trial);
+  }
+
+  Next on_timeout(const forward::Facts& facts) override {
+    if (!forwarding_.is<forward::Attempting>() || facts.now < forwarding_.deadline() ||
+        !exchange_.attempt().sent())
+      return Next::go;
+    // Other turns last for forward.timeout, however soon their clients give up.
+    if (forwarding_.at_app() && request_.response_time(context_) < context_.config.forward.timeout)
+      return answer({api::Code::timeout, "no answer within the message's Ringside-Timeout"});
+    // The other member allows the whole time for the wait, and again for the turn.
+    if (forwarding_.at_app() || std::exchange(has_renewed_, true)) return Next::go;
+    forwarding_.renew_deadline(facts.now);
+    exchange_.set_timer();
+    return Next::stop;
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (forwarding_.routing().executed_maybe() && !turn_.has_had_conflict() && shows_end(action)) {
+      if (sent_ == Sent::to_app) lease_.note_end_of_app();
+      return answer(app_has_ended());
+    }
+    // A trial stays alone while it pauses before it tries the same app again.
+    if (leaves_app(action) && (sent_ != Sent::to_app || !std::holds_alternative<forward::Wait>(action)))
+      leave();
+    return Next::go;
+  }
+
+  Next on_response(Response&) override {
+    on_end();
+    return Next::go;
+  }
+
+  void on_end() override {
+    timer_.cancel();
+    lease_.end();
+    sent_ = Sent::nowhere;
+    has_renewed_ = false;
+  }
+
+ private:
+  enum class Sent : std::uint8_t { nowhere, to_app, to_member };  // the last attempt
+
+  // Call after an attempt was lost. A handler may close its connection without a response, as Go's server does after a
+  // panic. So the app has ended only if it cannot take the request again.
+  [[nodiscard]] bool shows_end(const forward::Action& action) const {
+    using enum forward::Failure;
+    const auto* const end = std::get_if<forward::GiveUp>(&action);
+    const bool is_lost = std::holds_alternative<forward::Wait>(action) ||
+                         std::holds_alternative<forward::SendToApp>(action) ||
+                         (end != nullptr && end->why == maybe_executed);
+    if (is_lost) return sent_ == Sent::to_member || context_.view->app.state != api::AppState::up;
+    if (end == nullptr) return leaves_app(action);
+    return std::ranges::count(std::array{app_down, unreachable, kept_here, not_owner, no_owner}, end->why) >
+           0;
+  }
+
+  [[nodiscard]] bool enter() {
+    using enum keys::DeliveryGate::Kind;
+    const std::string& asked = request_.metadata.trial;
+    const auto kind = asked.starts_with(first_trial)   ? trial
+                      : asked.starts_with(later_trial) ? strict_trial
+                                                       : usual;
+    // A longer wait would end with the request's time, and begin again for ever.
+    Duration patience = std::min(request_.response_time(context_), context_.config.forward.timeout) / 2;
+    if (kind == trial) patience = std::min<Duration>(patience, limits::trial_time);
+    const Instant now = Clock::now(), opens = lease_.enter(kind, patience, now);
+    if (opens > now && opens != never) timer_.at(opens);
+    return opens == now;
+  }
+
+  void leave() {
+    timer_.cancel();
+    lease_.leave();
+  }
+
+  void on_gate() override {
+    if (!lease_.is_waiting()) return;
+    const forward::Facts facts = exchange_.facts();
+    if (!forwarding_.routing().is_ours(facts.cluster))
+      leave();
+    else if (!enter())
+      return;
+    act(forwarding_.key_free(facts));
+  }
+
+  void on_cancelled(const keys::Cancelled& message) override {
+    if (!turn_.is(keys::Turn::State::committing) && !keys::is_caller(turn_.request().ticket, message.callers))
+      answer(message_is_gone());
+  }
+
+  const keys::Turn& turn_;
+  keys::DeliveryLease lease_{context_.leases->deliveries, *this};
+  Sent sent_ = Sent::nowhere;
+  bool has_renewed_ = false;
+  net::Timer timer_{context_.timers, [this] { on_gate(); }};
+};
+
+// Begins the time of the attempt. Before a trial it lets the outbox store the mark, which outlasts this member. The
+// message has the gate and the turn by now, and no receipt. So the mark blames none that has waited or has succeeded.
+class TrialStage final : public Stage {
+ public:
+  using Stage::Stage;
+
+  Next on_app() override {
+    forwarding_.renew_deadline(Clock::now());
+    exchange_.set_timer();
+    std::string_view trial = request_.metadata.trial;
+    if (trial.empty() || std::exchange(is_marked_, true)) return Next::go;
+    if (take_until(trial, ' ') == lost_trial) return answer(app_has_ended());
+
+    forwarding_.slots_taken(never);
+    exchange_.set_timer();
+    if (!call_) call_ = std::make_unique<OwnCall>(context_);
+    const std::string outbox = http::percent_decode(trial).value_or(""),
+                      target = std::string(trial_path) + "?id=" + request_.metadata.message;
+    call_->send({.key = outbox, .method = "POST", .target = target, .timeout = limits::store_timeout},
+                [this](const OwnCall::Answer& marked) { on_marked(marked.status); });
+    return Next::stop;
+  }
+
+  // The sender has to clear the mark of a trial that has not run.
+  Next on_action(const forward::Action& action) override {
+    return is_marked_ && !forwarding_.routing().executed_maybe() && leaves_app(action) ? postpone()
+                                                                                       : Next::go;
+  }
+
+  void on_end() override {
+    if (std::exchange(is_marked_, false) && call_) call_->cancel();
+  }
+
+ private:
+  Next postpone() { return answer({api::Code::overloaded, "the trial of the message cannot begin now"}); }
+
+  void on_marked(int status) {
+    if (status == 412) return void(answer(message_is_gone()));
+    if (status != 204 || !forwarding_.routing().is_ours(exchange_.facts().cluster)) return void(postpone());
+    forwarding_.slot_free(exchange_.facts());
+    act(forward::Proceed{forward::Proceed::From::limits});
+  }
+
+  bool is_marked_ = false;  // or the mark has been asked for
+  std::unique_ptr<OwnCall> call_;
+};
+
+}  // namespace ringside::worker

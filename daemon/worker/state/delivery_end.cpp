@@ -1,0 +1,78 @@
+#include "daemon/worker/state/delivery_end.hpp"
+
+#include <algorithm>
+
+#include "daemon/api/problem.hpp"
+#include "daemon/base/retry_after.hpp"
+
+namespace ringside::worker {
+namespace {
+
+OwnResult result_of_error(std::string_view name) {
+  using enum OwnResult::Outcome;
+  using api::Code;
+  OwnResult result{.cause = std::string(name),
+                   .remedy = "config/reference.md explains this error of ringside"};
+  const api::CodeRow* const row = api::find_row(name);
+  if (row == nullptr) return result;
+  switch (row->code) {
+    case Code::state_differs: result.end = OwnResult::End::stale; break;
+    case Code::not_owner: result.end = OwnResult::End::moved; [[fallthrough]];
+    case Code::overloaded:
+    case Code::key_queue_full: result.outcome = busy; break;
+    case Code::app_ended:
+      result.outcome = app_ended;
+      result.remedy = "see the app's log, and the message's body with `ringside messages KEY --show ID`";
+      break;
+    case Code::state_changed:
+      result.remedy =
+          "if this repeats, the handler changes the value both by a call and by its response; do only one";
+      break;
+    default: result.outcome = row->executed_maybe ? failed : unavailable;
+  }
+  return result;
+}
+
+OwnResult::Outcome outcome_of_status(int status) {
+  using enum OwnResult::Outcome;
+  return status == 404 || status == 405                    ? no_handler
+         : status >= 500 || status == 408 || status == 429 ? failed
+                                                           : refused;
+}
+
+}  // namespace
+
+// The refusals are the statuses that google.rpc.Code maps to a status of HTTP below 500, except ABORTED,
+// which asks for a retry.
+OwnResult result_of_grpc(std::string_view status) {
+  constexpr std::array<std::string_view, 7> finals{"3", "5", "6", "7", "9", "11", "16"};
+  if (status == "0") return {.end = OwnResult::End::done, .cause = {}};
+  return {.cause = status.empty() ? "no grpc-status" : "grpc-status " + std::string(status),
+          .outcome = std::ranges::count(finals, status) > 0 ? OwnResult::Outcome::refused
+                                                            : OwnResult::Outcome::failed};
+}
+
+OwnResult result_of(const http::ResponseHead& head, const std::function<WallTime()>& now) {
+  if (const auto error = http::find(head.fields, "ringside-error")) return result_of_error(*error);
+  if (head.status / 100 == 2) return result_of_grpc(http::find(head.fields, "grpc-status").value_or("0"));
+
+  OwnResult failure{.cause = "status " + std::to_string(head.status),
+                    .outcome = outcome_of_status(head.status)};
+  if (const auto pause = http::find(head.fields, http::Name::retry_after))
+    failure.retry_after = parse_retry_after(*pause, now());
+  if (const auto location = http::find(head.fields, http::Name::location);
+      location && head.status / 100 == 3) {
+    failure.cause.append(", a redirect to ").append(location->substr(0, location->find('?')));
+    failure.remedy =
+        "ringside calls this path by plain HTTP and follows no redirect; exempt it from the redirect";
+  } else if (head.status == 401 || head.status == 403) {
+    failure.remedy =
+        "ringside calls this path without a login or a CSRF token; exempt it, and check Ringside-App-Token "
+        "instead";
+  } else if (head.status == 404 || head.status == 405 || head.status == 415) {
+    failure.remedy = "let the app serve this path, or correct it in the configuration";
+  }
+  return failure;
+}
+
+}  // namespace ringside::worker

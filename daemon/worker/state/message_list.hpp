@@ -1,0 +1,38 @@
+// Serves the calls about messages that any member can answer from the store:
+//
+//   GET          /v1/messages              a page of the list
+//   GET          /v1/messages/{key}/{id}   one message, with its body
+//   GET          /v1/pauses                the paused paths
+//   PUT, DELETE  /v1/pauses/{path}         pauses or resumes the deliveries to a path
+#pragma once
+
+#include <deque>
+
+#include "daemon/api/messages.hpp"
+#include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/own_call.hpp"
+
+namespace ringside::worker {
+
+class MessageList final : public KeyCall {
+ public:
+  explicit MessageList(HttpExchange& owner) : KeyCall(owner) {}
+
+  void start(const IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override {}
+  void send_end(const http::Trailers&) override {}
+  void cancel() override;
+
+ private:
+  void list(const api::Query&);
+  void show();
+  void serve_pauses(std::string pattern);
+  void reply_with_states(std::span<const store::KeyedMessage>,
+                         std::function<std::string(const api::MessageStates&)> render);
+  // `then` gets the bodies of the members that have answered in time, one after the other.
+  void ask_members(std::string_view target, std::function<void(const std::string&)> then);
+
+  std::deque<OwnCall> calls_;
+};
+
+}  // namespace ringside::worker

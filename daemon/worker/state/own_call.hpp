@@ -1,0 +1,56 @@
+// A call of this node to the member that serves a key, or to a named one (delivery_call.hpp).
+#pragma once
+
+#include <boost/asio/post.hpp>
+
+#include "daemon/worker/exchange/exchange_handle.hpp"
+
+namespace ringside::worker {
+
+class OwnCall final : Downstream {
+ public:
+  struct Answer {
+    int status = 0;  // 0: the response broke off
+    std::string body{};
+  };
+  using Then = std::function<void(const Answer&)>;
+
+  explicit OwnCall(Context& context) : context_(context), exchange_(context, *this) {}
+
+  // Requires is_idle(). `then` is called after this has returned, unless the call is cancelled or destroyed.
+  void send(OwnRequest request, Then then) {
+    request.of_state = true;
+    answer_ = {};
+    then_ = std::make_shared<Then>(std::move(then));
+    exchange_->start_from_node(request);
+  }
+  void cancel() {
+    then_.reset();
+    exchange_.leave();
+  }
+  [[nodiscard]] bool is_idle() const { return !then_; }
+
+ private:
+  void send_reply(const http::ResponseHead& head, bool end) override {
+    answer_.status = head.status;
+    if (end) report();
+  }
+  void send_reply_body(std::string_view data) override { answer_.body += data; }
+  void send_reply_end(const http::Trailers&) override { report(); }
+  void abort_reply() override {
+    answer_ = {};
+    report();
+  }
+  void report() {
+    boost::asio::post(context_.io, [this, weak = std::weak_ptr(then_)] {
+      if (!weak.expired()) (*std::exchange(then_, nullptr))(std::exchange(answer_, {}));
+    });
+  }
+
+  Context& context_;
+  Answer answer_;
+  std::shared_ptr<Then> then_;
+  ExchangeHandle exchange_;
+};
+
+}  // namespace ringside::worker

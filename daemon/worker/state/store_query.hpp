@@ -1,0 +1,38 @@
+// Runs a query on a thread of the store, and brings its result back to a worker.
+#pragma once
+
+#include <boost/asio/post.hpp>
+
+#include "daemon/key_service/store_threads.hpp"
+#include "daemon/worker/exchange/context.hpp"
+
+namespace ringside::worker {
+
+class StoreQuery {
+ public:
+  StoreQuery(Context& context, std::function<void(api::Problem)> on_failure)
+      : context_(context), on_failure_(std::move(on_failure)) {}
+
+  // `ask` gets the store::Store of the key's server, or of server 0 for an empty key. It may outlive this object.
+  // `then` gets the value of its result. A later run() cancels this one.
+  void run(std::string_view key, auto ask, auto then) {
+    waits_ = std::make_shared<bool>();
+    context_.store->query(
+        std::move(ask),
+        [this, then, weak = std::weak_ptr(waits_), &io = context_.io](auto result) {
+          boost::asio::post(io, [this, then, weak, found = std::move(result)]() mutable {
+            if (weak.expired()) return;
+            found ? then(std::move(*found)) : on_failure_({api::Code::store_unreachable, found.error().text});
+          });
+        },
+        key);
+  }
+  void cancel() { waits_.reset(); }
+
+ private:
+  Context& context_;
+  std::function<void(api::Problem)> on_failure_;
+  std::shared_ptr<bool> waits_;
+};
+
+}  // namespace ringside::worker
