@@ -286,18 +286,22 @@ paths:
       summary: Send a message to a key
       description: >-
         The app of the key later gets POST {path} with the query, the body (at most 256 KiB) and the Content-Type. That request
-        has Ringside-Message-Id, and Ringside-Sender if a turn has sent it. A status of 2xx ends the message, and the key's state
-        changes once. After 408, 429, 5xx or a failure it is sent again. Another status, or 24 hours of failures, makes it dead.
+        has Ringside-Message-Id, Ringside-Attempt, and Ringside-Sender if a turn has sent it. A status of 2xx ends the message, and
+        the key's state changes once. After 408, 429, 5xx or a failure it is sent again for 24 hours, and after 404 or 405 for
+        15 minutes. Then it is dead. Another status makes it dead at once. The send needs the store, but no app.
         With the Ringside-Call-Chain of a running request, the message is stored with that request's response, under that request's
         key. Otherwise it is stored at once, under its receiver.
       parameters:
         - {$ref: "#/components/parameters/key_path"}
         - {$ref: "#/components/parameters/path"}
-        - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/call_chain"}
+        - {name: Ringside-Timeout, in: header, schema: {type: string, example: 10m}, description: "the time limit of the send and of each attempt; replaces forward.timeout"}
+        - {name: Ringside-Max-Attempts, in: header, schema: {type: integer, minimum: 1}, description: "the message is dead after so many attempts; replaces the 24 hours"}
+        - {name: Ringside-On-Dead, in: header, schema: {type: string, maxLength: 256, example: /refund}, description: the key of the outbox gets a message at this path when this one dies}
         - {name: Ringside-Delay, in: header, schema: {type: string, example: 30s}, description: "not before this time has passed, or before an RFC 3339 time"}
         - {name: Ringside-Every, in: header, schema: {type: string, example: 24h}, description: "repeat with this period, at least 100ms; one delivery makes up for all missed times"}
-        - {name: Ringside-Name, in: header, schema: {type: string, minLength: 1, maxLength: 256}, description: "replace the message of this name in the same outbox; `alarm` is reserved"}
+        - {name: Ringside-Cron, in: header, schema: {type: string, maxLength: 256, example: "0 2 * * * Europe/Berlin"}, description: "repeat at these times: five fields and an optional IANA zone; excludes Ringside-Every"}
+        - {name: Ringside-Name, in: header, schema: {type: string, minLength: 1, maxLength: 256}, description: "replace the message of this name and receiver in the same outbox; an equal schedule keeps its time; `alarm` is reserved"}
         - {name: Idempotency-Key, in: header, schema: {type: string}, description: "a repeat gets the id of the first message, and sends no second one"}
       requestBody: {$ref: "#/components/requestBodies/any"}
       responses:
@@ -317,9 +321,16 @@ paths:
     get:
       tags: [messages]
       summary: List the messages that are not delivered yet
+      description: An unknown, repeated or empty filter gets 400. A page that has `next` may be short or empty.
       parameters:
-        - {name: key, in: query, schema: {type: string}, description: "only the outbox of this key, as one page, with its alarm as the message `alarm`"}
+        - {name: key, in: query, schema: {type: string}, description: "only the outbox of this key, with its alarm as the message `alarm`"}
         - {name: failing, in: query, schema: {type: boolean}, description: only failing and dead messages}
+        - {name: state, in: query, schema: {type: string, enum: [waiting, running, paused, failing, dead]}}
+        - {name: prefix, in: query, schema: {type: string}, description: "the beginning of the outbox's key; excludes `key`"}
+        - {name: receiver, in: query, schema: {type: string}}
+        - {name: receiver_prefix, in: query, schema: {type: string}}
+        - {name: path, in: query, schema: {type: string, example: "/reports/*"}, description: "without a query; a * at its end stands for any rest"}
+        - {name: cause, in: query, schema: {type: string}, description: a part of the last failure's cause}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: as in `next` of a page}
       responses:
@@ -332,13 +343,24 @@ paths:
   /v1/messages/{key}/{id}:
     parameters: &message_parameters
       - {$ref: "#/components/parameters/key_path"}
-      - {name: id, in: path, required: true, description: "Id or name of a message in the key's outbox, percent-encoded", schema: {type: string, minLength: 1}}
+      - {name: id, in: path, required: true, description: "Id or name of a message in the key's outbox, percent-encoded. A cancellation or retry takes up to 100 ids with commas between them", schema: {type: string, minLength: 1}}
+      - {name: receiver, in: query, schema: {type: string}, description: only messages for this key}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/call_chain"}
+    get:
+      tags: [messages]
+      summary: Show a message with its body
+      responses:
+        "200":
+          description: The message as it is stored
+          content: {application/json: {schema: {$ref: "#/components/schemas/Message"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
     delete:
       tags: [messages]
       summary: Cancel a message
-      description: A message that is being delivered may still arrive. The name `alarm` cancels the key's alarm.
+      description: The turn of a running delivery is aborted, unless its response has come. The name `alarm` cancels the key's alarm.
       responses: &message_changed
         "202": *in_turn
         "204": {description: Stored}
@@ -354,6 +376,38 @@ paths:
       summary: Send a failing or dead message now
       description: Any other message gets 404. A dead message may arrive after messages that were sent later.
       responses: *message_changed
+  /v1/pauses:
+    get:
+      tags: [messages]
+      summary: List the paths to which deliveries are paused
+      responses:
+        "200":
+          description: The paths
+          content: {application/json: {schema: {$ref: "#/components/schemas/Pauses"}}}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/pauses/{pattern}:
+    parameters:
+      - {name: pattern, in: path, required: true, description: "A path without its first slash and its query; a * at its end stands for any rest", schema: {type: string, maxLength: 255}}
+    put:
+      tags: [messages]
+      summary: Pause the deliveries to a path in the whole cluster
+      description: Running deliveries go on. A pause is no failure. At most 100 paths can be paused.
+      responses:
+        "204": {description: Stored}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    delete:
+      tags: [messages]
+      summary: Resume the deliveries to a path
+      description: A path that is not paused gets 404.
+      responses:
+        "204": {description: Stored}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
 
   /v1/stream/{key}/{name}:
     parameters:
@@ -1944,30 +1998,46 @@ components:
         key: {type: string, description: the key whose outbox has the message}
         key_encoding: {type: string, enum: [percent]}
         id: {type: string, pattern: "^[0-9a-f]{32}$"}
+    Message:
+      type: object
+      additionalProperties: false
+      required: [key, id, receiver, state]
+      properties:
+        key: {type: string, description: the key whose outbox has the message}
+        key_encoding: {type: string, enum: [percent]}
+        id: {type: string, pattern: "^[0-9a-f]{32}$"}
+        receiver: {type: string}
+        receiver_encoding: {type: string, enum: [percent]}
+        state: {type: string, enum: [waiting, running, paused, failing, dead]}
+        path: {type: string, description: "with its query; missing for an alarm and a reminder of Dapr"}
+        name: {type: string}
+        due: {type: string, format: date-time, description: "of the next attempt; missing if the message is dead"}
+        every: {type: string, example: 24h}
+        cron: {type: string, example: "0 2 * * * Europe/Berlin"}
+        timeout: {type: string, example: 10m}
+        max_attempts: {type: integer, minimum: 1}
+        on_dead: {type: string, example: /refund}
+        attempts: {type: integer, minimum: 1, description: those that have reached the app and have ended}
+        crashes: {type: integer, minimum: 1, description: the trials during which the app has ended}
+        failures: {type: integer, minimum: 1}
+        cause: {type: string, description: of the last failure}
+        failed: {type: string, format: date-time, description: the time of the last failure of a living message}
+        died: {type: string, format: date-time}
+        type: {type: string, description: "the Content-Type; not in a list"}
+        body: {type: string, description: not in a list}
+        body_encoding: {type: string, enum: [base64], description: the body is not UTF-8}
+    Pauses:
+      type: object
+      additionalProperties: false
+      required: [paths]
+      properties:
+        paths: {type: array, items: {type: string, example: "/reports/*"}}
     Messages:
       type: object
       additionalProperties: false
       required: [messages]
       properties:
-        messages:
-          type: array
-          items:
-            type: object
-            additionalProperties: false
-            required: [key, id, receiver, state]
-            properties:
-              key: {type: string, description: the key whose outbox has the message}
-              key_encoding: {type: string, enum: [percent]}
-              id: {type: string, pattern: "^[0-9a-f]{32}$"}
-              receiver: {type: string}
-              receiver_encoding: {type: string, enum: [percent]}
-              state: {type: string, enum: [waiting, failing, dead]}
-              path: {type: string, description: "with its query; missing for an alarm and a reminder of Dapr"}
-              name: {type: string}
-              due: {type: string, format: date-time, description: "of the next attempt; missing if the message is dead"}
-              every: {type: string, example: 24h}
-              failures: {type: integer, minimum: 1}
-              cause: {type: string, description: of the last failure}
+        messages: {type: array, items: {$ref: "#/components/schemas/Message"}}
         next: {type: string, example: "/v1/messages?limit=1000&after=1735787045678000-user%3A42"}
     Streams:
       type: object
@@ -2386,6 +2456,7 @@ components:
         - no_owner
         - app_down
         - app_error
+        - app_ended
         - draining
         - name_conflict
         - not_owner

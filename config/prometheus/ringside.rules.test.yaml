@@ -115,27 +115,45 @@ tests:
             exp_annotations:
               summary: Requests at c wait more than a second for the turn of their key
               runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."
-  # At a, one message fails every five minutes. At b, some fail for a moment, and one dies later.
+  # Two members count the same messages, so each alert comes once. All is repaired after 100 minutes.
+  # The messages of another cluster fail only for a while.
   - interval: 1m
     input_series:
-      - {series: 'ringside_messages_total{job="ringside", instance="a", result="failed"}', values: "0 1x4 2x4 3x4 4x4 5x4 6x4 7x4 8x4"}
-      - {series: 'ringside_messages_total{job="ringside", instance="a", result="dead"}', values: "0x40"}
-      - {series: 'ringside_messages_total{job="ringside", instance="b", result="failed"}', values: "0 50x39"}
-      - {series: 'ringside_messages_total{job="ringside", instance="b", result="dead"}', values: "0x25 1x14"}
+      - {series: 'ringside_messages_dead{job="ringside", instance="a"}', values: "0x29 1x70 0x5"}
+      - {series: 'ringside_messages_dead{job="ringside", instance="b"}', values: "0x29 1x70 0x5"}
+      - {series: 'ringside_messages_failing{job="ringside", instance="a"}', values: "0 2x99 0x5"}
+      - {series: 'ringside_messages_failing{job="ringside", instance="b"}', values: "0 2x99 0x5"}
+      - {series: 'ringside_messages_oldest_due_seconds{job="ringside", instance="a"}', values: "0x14 0+60x85 0x5"}
+      - {series: 'ringside_messages_oldest_due_seconds{job="ringside", instance="b"}', values: "0x14 0+60x85 0x5"}
+      - {series: 'ringside_messages_failing{job="other", instance="c"}', values: "0x79 50x20 0x5"}
     alert_rule_test:
-      - {eval_time: 20m, alertname: RingsideMessagesFailing}
-      - {eval_time: 20m, alertname: RingsideMessagesDead}
-      - eval_time: 35m
-        alertname: RingsideMessagesFailing
-        exp_alerts:
-          - exp_labels: {severity: ticket, job: ringside, instance: a}
-            exp_annotations:
-              summary: Messages of a keep failing
-              runbook: The log line message_failed has the cause, and `ringside messages --failing` lists the messages. They are dead after 24 hours.
-      - eval_time: 35m
+      - {eval_time: 29m, alertname: RingsideMessagesDead}
+      - eval_time: 32m
         alertname: RingsideMessagesDead
-        exp_alerts:
-          - exp_labels: {severity: ticket, job: ringside, instance: b}
+        exp_alerts: &dead
+          - exp_labels: {severity: ticket, job: ringside}
             exp_annotations:
-              summary: b has given up on a message
-              runbook: The log line message_dead has the cause. `ringside messages --failing` lists dead messages. Retry or cancel each of them.
+              summary: ringside has dead messages
+              runbook: The log line message_dead has the cause. `ringside messages --state dead` lists the messages. Retry or cancel them.
+      - {eval_time: 100m, alertname: RingsideMessagesDead, exp_alerts: *dead}
+      - {eval_time: 102m, alertname: RingsideMessagesDead}
+      - {eval_time: 29m, alertname: RingsideMessagesFailing}
+      - eval_time: 32m
+        alertname: RingsideMessagesFailing
+        exp_alerts: &failing
+          - exp_labels: {severity: ticket, job: ringside}
+            exp_annotations:
+              summary: ringside has messages that keep failing
+              runbook: The log line message_failed has the cause, and `ringside messages --state failing` lists the messages. By default they are dead after 24 hours.
+      - {eval_time: 100m, alertname: RingsideMessagesFailing, exp_alerts: *failing}
+      - {eval_time: 102m, alertname: RingsideMessagesFailing}
+      - {eval_time: 29m, alertname: RingsideMessagesLate}
+      - eval_time: 32m
+        alertname: RingsideMessagesLate
+        exp_alerts: &late
+          - exp_labels: {severity: ticket, job: ringside}
+            exp_annotations:
+              summary: ringside has a message that has been due for 15 minutes
+              runbook: An app is down or too slow, a job is long, or a path is paused. See `ringside status` and `ringside messages --state running`.
+      - {eval_time: 100m, alertname: RingsideMessagesLate, exp_alerts: *late}
+      - {eval_time: 102m, alertname: RingsideMessagesLate}

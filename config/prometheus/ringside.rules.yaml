@@ -69,21 +69,28 @@ groups:
           summary: "The clocks of {{ $labels.instance }} and its store differ"
           runbook: Lifetimes and alarms follow the store's clock. Synchronize both.
 
+      # Each member counts the messages of the whole store.
       - alert: RingsideMessagesDead
-        expr: sum by (job, instance) (increase(ringside_messages_total{result="dead"}[1h])) > 0
+        expr: max by (job) (ringside_messages_dead) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has given up on a message"
-          runbook: The log line message_dead has the cause. `ringside messages --failing` lists dead messages. Retry or cancel each of them.
+          summary: "{{ $labels.job }} has dead messages"
+          runbook: The log line message_dead has the cause. `ringside messages --state dead` lists the messages. Retry or cancel them.
 
-      # The attempts of one message are up to five minutes apart, so the range must be longer than that.
       - alert: RingsideMessagesFailing
-        expr: sum by (job, instance) (increase(ringside_messages_total{result="failed"}[10m])) > 0
+        expr: max by (job) (ringside_messages_failing) > 0
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: Messages of {{ $labels.instance }} keep failing
-          runbook: The log line message_failed has the cause, and `ringside messages --failing` lists the messages. They are dead after 24 hours.
+          summary: "{{ $labels.job }} has messages that keep failing"
+          runbook: The log line message_failed has the cause, and `ringside messages --state failing` lists the messages. By default they are dead after 24 hours.
+
+      - alert: RingsideMessagesLate
+        expr: max by (job) (ringside_messages_oldest_due_seconds) >= 900
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }} has a message that has been due for 15 minutes"
+          runbook: An app is down or too slow, a job is long, or a path is paused. See `ringside status` and `ringside messages --state running`.
 
       - alert: RingsideErrors
         expr: ringside:errors:ratio5m > 0.01

@@ -467,6 +467,7 @@ inline constexpr auto message_pause_max = 4min;      // between two attempts, wi
 inline constexpr auto message_retry_time = 24h;      // a message that has failed this long is dead
 inline constexpr auto message_rollout_time = 15min;  // the same if the app has no handler for it
 inline constexpr int message_crashes = 3;   // a message is dead when the app has ended in so many trials
+inline constexpr int delivery_repeats = 2;  // within one attempt; they show whether the app has ended
 inline constexpr auto trial_time = 2s;      // the first trial of a message runs alone for this long
 inline constexpr auto trial_pause = 500ms;  // no trial begins so soon after the end of the app
 inline constexpr std::size_t chosen_messages =

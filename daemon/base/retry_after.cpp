@@ -26,7 +26,9 @@ Millis with_jitter(Millis pause, Rng& rng) {
 
 Millis parse_retry_after(std::string_view text, WallTime now) {
   const auto seconds = parse_time_left(std::string(text) + "s");
-  const Millis pause = seconds ? *seconds : parse_http_date(text).value_or(now) - now;
+  const Millis pause = seconds && text.find_first_not_of("0123456789.") == text.npos
+                           ? *seconds
+                           : parse_http_date(text).value_or(now) - now;
   return std::clamp<Millis>(pause, Millis::zero(), limits::timeout_max);
 }
 

@@ -312,7 +312,11 @@ void KeyService::on_sooner(std::function<void()> sooner) {
 // Reads each shard's due time only once, because other threads may change it between two reads.
 std::pair<Instant, std::size_t> KeyService::earliest(Lane lane) const {
   std::pair<Instant, std::size_t> found{never, 0};
-  for (std::size_t i = 0; i < shards_.size(); ++i) found = std::min(found, {shards_[i]->due.of(lane), i});
+  std::size_t index = 0;
+  for (const auto& shard : shards_) {
+    if (const Instant due = shard->due.of(lane); due < found.first) found = {due, index};
+    ++index;
+  }
   return found;
 }
 

@@ -109,7 +109,7 @@ struct Change {
   // responses that running requests have yet to store (decisions/0080).
   bool erases = false;
   std::string_view span{};                // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
-  std::vector<MessageChange> messages{};  // one with the alarm's id sets its attempts
+  std::vector<MessageChange> messages{};  // one with the alarm's id sets its attempts, or aborts it
   std::vector<StreamChange> streams{};
   StreamsPtr* streams_after = nullptr;  // if set, commit() puts the result of `streams` there
   OwnCallId

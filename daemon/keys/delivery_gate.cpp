@@ -7,13 +7,23 @@
 
 namespace ringside::keys {
 
-Instant DeliveryGate::opens_at(const Entry& entry) const {
+Instant DeliveryGate::after_earlier_trials(const Entry& trial) const {
+  Instant at{};
+  for (auto earlier = entries_.begin(); &*earlier != &trial; ++earlier) {
+    if (earlier->kind == Kind::usual) continue;
+    if (earlier->began == never || std::max(earlier->kind, trial.kind) > Kind::first_trial) return never;
+    at = std::max(at, earlier->began + earlier->patience);
+  }
+  return at;
+}
+
+Instant DeliveryGate::after_other_kind(const Entry& entry) const {
   const bool is_usual = entry.kind == Kind::usual;
   Instant at = is_usual ? Instant() : next_trial_;
-  for (auto earlier = entries_.begin(); &*earlier != &entry; ++earlier) {
-    if (is_usual && earlier->kind == Kind::usual) continue;
-    if (earlier->began == never || earlier->kind == Kind::strict_trial) return never;
-    at = std::max(at, earlier->began + (is_usual ? limits::trial_time : entry.patience));
+  for (const Entry& other : entries_) {
+    if ((other.kind == Kind::usual) == is_usual || other.number == 0 || other.number > entry.number) continue;
+    if (other.began == never || other.kind == Kind::last_trial) return never;
+    at = std::max(at, other.began + (is_usual ? other : entry).patience);
   }
   return at;
 }
@@ -25,15 +35,11 @@ Instant DeliveryGate::enter(Entry& entry, Instant now) {
     trials_ += entry.kind != Kind::usual;
     ++waiting_;
   }
-  if (const Instant at = trials_ == 0 ? now : opens_at(entry); at > now) return at;
+  if (const Instant at = entry.kind == Kind::usual ? now : after_earlier_trials(entry); at > now) return at;
+  if (entry.number == 0) entry.number = ++last_number_;
+  if (const Instant at = trials_ == 0 ? now : after_other_kind(entry); at > now) return at;
   entry.began = now;
   --waiting_;
-  // Trials and the other deliveries alternate.
-  const auto is_next_trial = [](const Entry& each) {
-    return each.kind != Kind::usual && each.began == never;
-  };
-  if (entry.kind != Kind::usual)
-    entries_.sort([&](const Entry& a, const Entry& b) { return !is_next_trial(a) && is_next_trial(b); });
   return now;
 }
 
@@ -42,6 +48,7 @@ void DeliveryGate::leave(Entry& entry) {
   trials_ -= entry.kind != Kind::usual;
   waiting_ -= entry.began == never;
   entry.began = never;
+  entry.number = 0;
 }
 
 void DeliveryGate::app_has_ended(Instant now) {

@@ -1,7 +1,12 @@
 // Lets the trial of a suspect (message.hpp) run alone among the deliveries to this member's app. A pure value.
 //
-// An ordinary crash makes suspects of many jobs, which may each take minutes. So the first trial of a message is alone
-// only for limits::trial_time. Once it has been blamed for a crash, its trials are *strict*: alone until their end.
+// An ordinary crash makes suspects of many jobs, which may each take minutes. So a message is kept apart the more
+// strictly, the more crashes it has been blamed for:
+//
+//   trial    other trials wait     other deliveries wait
+//   first    for its `patience`    for its `patience`
+//   second   until its end         for its `patience`
+//   last     until its end         until its end
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -12,11 +17,13 @@ namespace ringside::keys {
 
 class DeliveryGate {
  public:
-  enum class Kind : std::uint8_t { usual, trial, strict_trial };
+  enum class Kind : std::uint8_t { usual, first_trial, second_trial, last_trial };
   struct Entry : boost::intrusive::list_base_hook<> {
     Kind kind = Kind::usual;
-    Duration patience{};    // a trial waits for a running delivery until that has run for so long
+    Duration patience{};    // a trial also waits for a running delivery until that has run for so long
     Instant began = never;  // never: it waits
+    // The order between trials and other deliveries. A trial has 0 while it waits for another, so the two alternate.
+    std::uint64_t number = 0;
   };
 
   // Queues the entry unless it is queued, and lets it begin if it may. Returns `now` if it has begun. Otherwise call
@@ -30,10 +37,12 @@ class DeliveryGate {
   [[nodiscard]] const boost::intrusive::list<Entry>& entries() const { return entries_; }
 
  private:
-  [[nodiscard]] Instant opens_at(const Entry&) const;
+  [[nodiscard]] Instant after_earlier_trials(const Entry& trial) const;
+  [[nodiscard]] Instant after_other_kind(const Entry&) const;
 
-  boost::intrusive::list<Entry> entries_;  // an entry waits only for those before it
+  boost::intrusive::list<Entry> entries_;  // by their arrival
   std::size_t trials_ = 0, waiting_ = 0;
+  std::uint64_t last_number_ = 0;
   Instant next_trial_{};
 };
 

@@ -207,11 +207,13 @@ void Key::apply_to_messages(const Change& change, const TurnQueue::Running& run,
     if (each.message && each.id && each.id == alarm_id(row.alarm))
       row.alarm_trace = alarm_trace_of(*each.message);
     if (!each.aborts) continue;
+    const std::string callers = std::string(change.callers) + " " + hex(run.ticket, 16);
+    auto& cancelled = traffic->writes.cancelled;
+    if (each.id == alarm_id(row.alarm)) cancelled.push_back({row.version, {each.id, "", callers, name}});
     for (const MessagePtr& message : messages_of(row.outbox))
       if (message->has_handle(each.id) && message->due <= now)
-        traffic->writes.cancelled.push_back({row.version,
-                                             {message->id, message->receiver == name ? "" : message->receiver,
-                                              std::string(change.callers) + " " + hex(run.ticket, 16)}});
+        cancelled.push_back(
+            {row.version, {message->id, message->receiver == name ? "" : message->receiver, callers}});
   }
   if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now, row.version);
   if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {

@@ -111,8 +111,11 @@ struct PausedPaths {
 // A message whose cancellation is stored. Its delivery is aborted.
 struct Cancelled {
   RepeatId id;
-  std::string receiver{};  // the key whose member has yet to be told; empty: none
-  std::string callers{};   // Access::callers of the call. A handler that cancels its own message goes on
+  std::string receiver{};   // the key whose member has yet to be told; empty: none
+  std::string callers{};    // Access::callers of the call. A handler that cancels its own message goes on
+  std::string alarm_key{};  // of an alarm, whose id other keys may share
+
+  [[nodiscard]] bool is_for(std::string_view key) const { return alarm_key.empty() || alarm_key == key; }
 };
 
 }  // namespace ringside::keys

@@ -152,6 +152,7 @@ bool has_room(const OutboxPtr& outbox, std::span<const MessageChange> changes, s
 
 bool has_all_removed(const OutboxPtr& outbox, std::span<const MessageChange> changes) {
   return std::ranges::all_of(changes, [&](const MessageChange& change) {
+    if (change.id == alarm_id(time_of(change.id))) return true;
     if (change.dead_since) return outbox && outbox->keeps_dead_since <= *change.dead_since;
     const auto is_it = [&change](const auto& message) { return message && message->has_handle(change.id); };
     return change.message || std::ranges::any_of(messages_of(outbox), is_it) ||

@@ -18,7 +18,8 @@ bool is_last_attempt(const Message& message, const FailedAttempt& attempt) {
   using enum FailedAttempt::Outcome;
   const Attempts& attempts = message.attempts;
   if (message.target.empty() || attempt.outcome == unavailable) return false;
-  if (attempt.outcome == refused || attempts.crashes >= limits::message_crashes) return true;
+  if (attempt.outcome == app_ended) return attempts.crashes >= limits::message_crashes;
+  if (attempt.outcome == refused) return true;
   if (attempt.outcome == no_handler && attempts.without_handler >= limits::message_rollout_time) return true;
   if (const std::int64_t most = message.options().most_runs; most > 0) return attempts.runs >= most;
   return attempt.ended - message.failing_since >= limits::message_retry_time;
@@ -39,9 +40,8 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
   const bool is_crash = outcome == app_ended && attempts.suspicion == Suspicion::on_trial;
   const bool is_failure = outcome == app_ended ? is_crash : outcome != busy;
 
-  attempts.suspicion = !has_run               ? attempt.before
-                       : outcome == app_ended ? Suspicion::suspect
-                                              : Suspicion::none;
+  const bool is_suspect = outcome == app_ended || (outcome == timed_out && attempt.before != Suspicion::none);
+  attempts.suspicion = !has_run ? attempt.before : is_suspect ? Suspicion::suspect : Suspicion::none;
   attempts.runs += has_run;
   attempts.crashes += is_crash;
   if (message.failures > 0) message.failing_since += std::max(attempt.began - message.due, Millis::zero());

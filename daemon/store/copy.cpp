@@ -149,13 +149,20 @@ Answer<std::unique_ptr<Tables>> open_tables(const Options& options, Tables::Use 
   auto tables = path ? file_tables(*path, use) : postgres_tables(options, use);
   if (tables && use != Tables::Use::replace && !(*tables)->has.identity)
     return without_tables((*tables)->where);
+  if (!tables || !(*tables)->has.identity) return tables;
+  auto done = (*tables)->run("SELECT paused FROM ringside_store", [&](const ResultRow& row) {
+    (*tables)->has.identity->paused = row.text(0);
+    return Answer<void>();
+  });
+  if (!done) return std::move(done).error();
   return tables;
 }
 
 Answer<void> write_identity(Tables& to, const Identity& identity) {
-  const std::array<Parameter, 4> cells{identity.id, identity.format, identity.app, identity.generation};
+  const std::array<Parameter, 5> cells{identity.id, identity.format, identity.app, identity.generation,
+                                       identity.paused};
   const auto done = to.run("DELETE FROM ringside_store");
-  return done ? to.insert("ringside_store (id, format, app, generation)", cells, cells.size()) : done;
+  return done ? to.insert("ringside_store (id, format, app, generation, paused)", cells, cells.size()) : done;
 }
 
 // Creates what the target lacks. A target without keys has nothing to fall back on, so it is marked.
@@ -238,6 +245,7 @@ Answer<Copied> copy(const Options& from, const Options& to, bool replaces,
   if (!copied) return copied;
   const Identity& original = *(*source)->has.identity;
   if (identity.app.empty()) identity.app = original.app;
+  identity.paused += original.paused;
   identity.generation = std::max(identity.generation, original.generation);
   const auto done = commit_generation(**target, identity, (*source)->now);
   return done ? copied : done.error();

@@ -89,7 +89,7 @@ Answer<DeadMessages> SqlStore::find_dead(std::string_view key, const MessageChoi
     if (done) done = select(messages + " AND number = $3", {encoded, slice, keys::dead_number(handle)}, add);
   if (done && found.messages.empty() && choice.handles.size() <= 1)
     done = select(messages + " AND " + is_dead_sql + " AND name = $3 AND ($4 = '' OR receiver = $4) LIMIT " +
-                      std::to_string(limits::chosen_messages),
+                      std::to_string(limits::chosen_messages + 1),
                   {encoded, slice, key_text(choice.name), key_text(choice.receiver)}, add);
   if (!done) return std::move(done).error();
   return found;
@@ -132,7 +132,8 @@ Answer<keys::PausedPaths> SqlStore::paused_paths() {
   keys::PausedPaths paused;
   auto done = select("SELECT paused FROM ringside_store", {}, [&](const ResultRow& row) {
     for (const std::string& word : split(row.text(0), ' '))
-      if (!word.empty()) paused.patterns.push_back(key_of(word));
+      if (!word.empty() && std::ranges::count(paused.patterns, key_of(word)) == 0)
+        paused.patterns.push_back(key_of(word));
   });
   if (!done) return std::move(done).error();
   return paused;

@@ -48,6 +48,7 @@ struct Identity {
   std::int64_t format = plain_format;
   std::string app;
   keys::Generation generation = 0;
+  std::string paused{};  // as its column; only copies read it
 };
 
 // What a store has now.

@@ -146,7 +146,7 @@ class Store {
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
   // Returns up to `most` messages. Their bodies and baggage may be cut.
   virtual Answer<Page<KeyedMessage>> list_messages(const MessageScan&, int most) = 0;
-  // Returns up to limits::chosen_messages dead messages of the key.
+  // Returns dead messages of the key: at most one more than limits::chosen_messages.
   virtual Answer<DeadMessages> find_dead(std::string_view key, const MessageChoice&) = 0;
   // With several servers, only the shards of these slices are counted.
   virtual Answer<MessageCounts> count_messages(const keys::Slices&, WallTime now) = 0;

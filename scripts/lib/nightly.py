@@ -12,7 +12,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 # The tests that take their store from tests/cluster/stores.py.
 OF_STATE = ("state", "state_faults", "state_grpc", "state_rolling", "state_rows", "alarms", "repeats", "stored_responses", "turns", "shared_turns",
             "response_fields", "computed_times", "stay", "dapr", "dapr_faults", "sends", "transactions", "stream_calls", "stream_faults",
-            "stream_stores", "moves")
+            "stream_stores", "moves", "jobs", "job_tools")
 
 
 @dataclass
@@ -80,6 +80,12 @@ PARTS = {
     "transfers": Part("a million transfers by messages while apps and hosts are killed 200 times, for each store: each is credited once",
                       ["scripts/dev", "test", "tests/cluster/test_transfers.py", "-sv"],
                       {"RINGSIDE_TRANSFERS": "1000000", "RINGSIDE_ACCOUNTS": "1000", "RINGSIDE_KILLS": "200"}),
+    "poison": Part("10,000 good messages have one effect each, beside three that kill their app, or their app and ringside",
+                   ["scripts/dev", "test", "tests/cluster/test_poison.py", "-sv", "-k", "among_many"], {"RINGSIDE_GOOD_MESSAGES": "10000"}),
+    "dead-messages": Part("100,000 dead messages, for each store: the gauges, and one command that retries those of a path",
+                          ["scripts/dev", "test", "tests/cluster/test_dead_messages.py", "-sv"], {"RINGSIDE_DEAD_MESSAGES": "100000"}),
+    "cancels": Part("how soon a cancellation at each member closes the app's connection",
+                    ["scripts/dev", "test", "tests/cluster/test_job_stops.py", "-sv", "-k", "any_member"], {"RINGSIDE_CANCELS": "200"}),
     "stream-clients": Part("real clients follow a stream of 10,000 messages while its owner is killed 20 times, for each store",
                            ["scripts/dev", "test", "tests/interop/test_stream_clients.py", "-sv"], {"RINGSIDE_STREAM_KILLS": "20"}),
     "citus": Part("the tests of Citus, and those of keyed state with Citus as their store; skipped without RINGSIDE_CITUS",

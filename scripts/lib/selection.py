@@ -24,6 +24,7 @@ class Group(NamedTuple):
 GROUPS = {
     "slow": Group("*", rotates=False, files="""
         cluster/test_app_health cluster/test_backups cluster/test_dapr_* cluster/test_dev cluster/test_faults cluster/test_hostile_peers
+        cluster/test_dead_messages cluster/test_job_tools cluster/test_poison
         cluster/test_moves* cluster/test_remembered_members cluster/test_replacement cluster/test_rolling* cluster/test_run cluster/test_sessions
         cluster/test_slow_* cluster/test_state_* cluster/test_stay cluster/test_store_* cluster/test_stream_faults
         cluster/test_stream_stores cluster/test_traces cluster/test_transfers interop/test_balancers interop/test_grpc
@@ -41,6 +42,9 @@ GROUPS = {
     "Dapr's SDKs": Group("daemon/dapr/ tests/interop/dapr/", "interop/test_dapr_apps"),
     "stream clients": Group("daemon/keys/stream daemon/worker/state/stream tests/interop/streams/", "interop/test_stream_*"),
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),
+    "cron": Group("daemon/calendar/ tests/interop/cron_ tests/interop/frameworks/packages/cronsim", "interop/test_cron"),
+    "stopped agent": Group("daemon/key_service/delivery_ daemon/worker/stages/delivery daemon/worker/exchange/http_exchange "
+                           "tests/apps/pydantic_ tests/interop/frameworks/packages/pydantic_", "interop/test_stopped_agent"),
     "benchmarks": Group(BUILD + "tests/bench/ daemon/forward/ daemon/net/"),
     "epoll": Group("daemon/net/ daemon/worker/downstream/ daemon/worker/upstream/ tests/unit/net/"),
     "both builds": Group(BUILD + "proto/ daemon/net/ daemon/worker/ tests/cluster/ tests/monkey/"),

@@ -4,25 +4,32 @@
 A request enters at one member and is served by a second one. Both run under callgrind, which counts the instructions of all their
 threads outside the kernel. Unlike a time, the count does not depend on what else the machine does. It does depend on how many requests
 share an iteration of the event loop, so the row with 64 clients differs by about 1 % between runs, and the row `get` by 0.1 %.
-The row `state` has so few requests that the work of each second counts, so it can differ by 2 %. Repeat it: `--only state,state,state`.
+The row `message` counts the send, the delivery and the removal of a message that does not fail. It and `state` have so few requests
+that the work of each second counts, so that of an idle member is subtracted. They can still differ by 2 %. Repeat them: `--only state,state`.
+The row `state` needs a quiet machine. On a busy one the work of the store for each request differs, and the row by up to 15 %.
 """
 import argparse
+import contextlib
+import http.client
+import math
 import pathlib
 import re
 import subprocess
 import sys
 import tempfile
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "scripts" / "lib")]
 import measure  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, fetch  # noqa: E402
 from processes import Process, accepts, free_port, wait_until  # noqa: E402
 from proxies import Scenario  # noqa: E402
 from writes import go_app  # noqa: E402
 
 KEYS = [f"key-{n}" for n in range(200)]
-ROWS = {"get": ("GET", 1, False), "get-64": ("GET", 64, False), "state": ("POST", 1, True)}  # method, clients, with a store
+ROWS = {"get": ("GET", 1, False), "get-64": ("GET", 64, False), "state": ("POST", 1, True),  # method, clients, with a store
+        "message": ("POST", 1, True)}
 # Under callgrind a member is slow, and it would run its periodic work more often for each request.
 FLAGS = ["--workers", "1", "--net-io", "epoll", "--gossip-period", "5s"]
 
@@ -32,6 +39,22 @@ def dumped(folder, host):
     subprocess.run(["callgrind_control", "--dump", str(host.daemon.pid)], check=True, capture_output=True)
     newest = max(folder.glob(f"{host.name}.out.*"), key=lambda file: int(file.suffix[1:]))
     return int(re.search(r"^totals: (\d+)", newest.read_text(), re.MULTILINE)[1])
+
+
+def send_messages(entry, app_port, keys):
+    """Returns their number. Each waits for the delivery of the former, because a backlog would share its writes."""
+    def delivered():
+        return int(fetch(app_port, "/deposits").body)
+
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", entry.api_port, timeout=60)) as connection:
+        for number, key in enumerate(keys, delivered() + 1):
+            connection.request("POST", f"/v1/send/{key}/deposit", b"5")
+            answer = connection.getresponse()
+            body = answer.read()
+            if answer.status != 202:
+                sys.exit(f"a send got {answer.status}: {body.decode()}")
+            wait_until(lambda: delivered() == number, 60, "the message arrives once", pause=0.002)
+    return len(keys)
 
 
 def count(program, row, app_port, options):
@@ -49,6 +72,8 @@ def count(program, row, app_port, options):
         cluster.wait_agreed(60)
 
         def load(seconds):
+            if row == "message":  # both programs get the same number, because each receipt makes the store larger
+                return send_messages(entry, app_port, KEYS * math.ceil(seconds))
             result = measure.measure(Scenario(row, entry.api_port, KEYS), [options.build / "bench_load", entry.api_port, clients, 0, seconds, method])
             if result["errors"]:
                 sys.exit(f"{result['errors']} requests were not answered well: these figures mean nothing")
@@ -59,8 +84,14 @@ def count(program, row, app_port, options):
             warm += load(1)
         for host in cluster.hosts:
             dumped(folder, host)
+        began = time.monotonic()
         requests = load(options.seconds)
-        return [dumped(folder, host) / requests for host in cluster.hosts]
+        took = time.monotonic() - began
+        totals = [dumped(folder, host) for host in cluster.hosts]
+        if has_store:
+            time.sleep(took)
+            totals = [total - dumped(folder, host) for total, host in zip(totals, cluster.hosts)]
+        return [total / requests for total in totals]
 
 
 def main():

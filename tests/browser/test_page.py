@@ -6,6 +6,7 @@ import base64
 import json
 import os
 import pathlib
+import re
 import shutil
 import sys
 import threading
@@ -34,6 +35,7 @@ COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 MARKUP = "<img src=x>"
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 GONE = 8  # seconds: the promise of the page
+CENSUS = 40  # seconds: the longest time between two counts of the messages
 PICTURE_BYTES = 160_000
 
 
@@ -256,6 +258,34 @@ class Shared(SharedClusterTest):
 
     def test_the_file_is_small(self):
         self.assertLessEqual((ROOT / "daemon" / "api" / "page.html").stat().st_size, 100_000)
+
+
+@unittest.skipIf(MISSING, f"not installed: {', '.join(MISSING)}")
+class Jobs(TwoHosts):
+    def test_the_list_has_each_state_and_the_banner_warns_once_for_all_members(self):
+        over = threading.Event()
+        self.addCleanup(over.set)
+
+        def answer(_, headers, __):
+            if headers["Ringside-Key"] == "running":
+                over.wait()
+            return {}, b"", 400
+
+        a, _ = self.start(answer, "--forward-timeout", "10m")
+        page = Page(self, a)
+        page.shows("#notices", "No problems found")
+        self.assertEqual(a.get("/v1/pauses/paused", method="PUT", timeout=WAIT_SECONDS).status, 204)
+        for host in self.cluster.hosts:
+            self.assert_logs(host.daemon, "messages_paused")
+        states = ["dead", "paused", "running"]
+        for name in states:
+            self.assertEqual(a.get(f"/v1/send/{name}/{name}", method="POST", timeout=WAIT_SECONDS).status, 202)
+        page.shows("#notices", "1 message is dead", CENSUS + WAIT_SECONDS)
+        warnings = re.findall(r"(?m)^(.*?) `.*\((messages_\w+)\)$", page.text("#notices"))
+        self.assertCountEqual(warnings, [("1 message is dead; see", "messages_dead"), ("messages to /paused wait for", "messages_paused")])
+        self.assertNotIn("good", page.banner())
+        wait_until(lambda: page.run("return [...document.querySelectorAll('#messages .pill')].map(pill => pill.innerText)") == states,
+                   WAIT_SECONDS, "the list shows each state")
 
 
 @unittest.skipIf(MISSING, f"not installed: {', '.join(MISSING)}")

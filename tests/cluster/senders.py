@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import http.server
 import itertools
+import select
 import sqlite3
 import threading
 from urllib.parse import quote, unquote
@@ -11,7 +12,7 @@ from urllib.parse import quote, unquote
 from keyed import WAIT_SECONDS, state
 from store_case import needs_postgres
 from stores import ON_CITUS, citus_of_module, new_server, sql, store_of
-from support import ClusterTest, SharedClusterTest, route, serve, wait_until
+from support import ClusterTest, SharedClusterTest, route, run, serve, wait_until
 
 CRASH = "crash"  # as the result of a handler: the app closes the connection without a response
 PATIENT = ["--forward-timeout", "2m"]  # a turn must not end because the test is slow
@@ -49,13 +50,19 @@ def append(request):
 class Request:
     """A request at the app. Its calls go to the app's own ringside, and carry its Ringside-Call-Chain."""
 
-    def __init__(self, host, method, path, headers, body):
-        self.host, self.method, self.path, self.headers, self.body = host, method, path, headers, body
+    def __init__(self, host, method, path, headers, body, connection):
+        self.host, self.method, self.path, self.headers, self.body, self.connection = host, method, path, headers, body, connection
         self.key, self.value = unquote(headers.get("Ringside-Key", "")), headers.get("Ringside-State", "")
         self.id, self.chain = headers["Ringside-Message-Id"], {"Ringside-Call-Chain": headers["Ringside-Call-Chain"]}
 
     def send(self, *arguments, **headers):
         return send(self.host, *arguments, **headers, **self.chain)
+
+    def is_closed(self, seconds=WAIT_SECONDS):
+        """Whether ringside closes the connection within this time. The handler must not have returned."""
+        poll = select.poll()
+        poll.register(self.connection, select.POLLRDHUP)
+        return bool(poll.poll(seconds * 1000))
 
     def state(self, method="GET", body=None, **headers):
         return state(self.host, self.key, method, body, **headers, **self.chain)
@@ -75,7 +82,7 @@ class Apps:
 
             def do_GET(self):
                 result = apps.handle(Request(host, self.command, self.path, self.headers,
-                                             self.rfile.read(int(self.headers.get("Content-Length", 0)))))
+                                             self.rfile.read(int(self.headers.get("Content-Length", 0))), self.connection))
                 self.close_connection = result == CRASH
                 if result != CRASH:
                     status, fields = result if isinstance(result, tuple) else (result or 200, {})
@@ -172,6 +179,16 @@ class Steps:
         messages = call(self.a, "GET", f"/v1/messages?key={quote(key, safe='')}").json()["messages"]
         return [message.get(field) for message in messages] if field else messages
 
+    def wait_failures(self, key, count=1):
+        """Returns the key's first message."""
+        return self.wait(lambda: (first := self.listed(key)[0]).get("failures", 0) >= count and first, f"{key} has {count} failures")
+
+    def ringside(self, *words, code=0, **options):
+        """Returns all that the command has printed."""
+        result = run(*words, "--addr", self.a.api_address, timeout=WAIT_SECONDS, **options)
+        self.assertEqual(result[0], code, result)
+        return result[1] + result[2]
+
     def wait_states(self, key, *states):
         self.wait(lambda: self.listed(key, "state") == list(states), f"the messages of {key} are {states}")
 
@@ -214,6 +231,7 @@ class OwnMembers(Steps, ClusterTest):
 
 class SharedMembers(Steps, SharedClusterTest):
     """The tests of a class share the members a and b, which have several workers."""
+    flags = ()
 
     @classmethod
     def store(cls):
@@ -225,7 +243,8 @@ class SharedMembers(Steps, SharedClusterTest):
             addCleanup = cls.addClassCleanup
 
         cls.apps, store = Apps(), cls.store()
-        cls.a, cls.b = (cls.apps.add(Cleaner, cluster, name, "--state-store", store, "--workers", "3", *PATIENT, *ROOMY) for name in "ab")
+        cls.a, cls.b = (cls.apps.add(Cleaner, cluster, name, "--state-store", store, "--workers", "3", *PATIENT, *ROOMY, *cls.flags)
+                        for name in "ab")
 
     def sql(self, statement):
         return sql(self.shared_folder, statement)

@@ -20,10 +20,10 @@ ECHO = [sys.executable, ROOT / "tests" / "apps" / "echo.py"]
 ACTORS = [sys.executable, ROOT / "tests" / "apps" / "actors.py"]
 
 
-def run(*arguments, timeout=10, env=None):
+def run(*arguments, timeout=10, env=None, typed=None):
     """Runs the command line like an operator: exit code, standard output, standard error."""
     done = subprocess.run([BINARY, *map(str, arguments)], capture_output=True, text=True, timeout=timeout, check=False,
-                          stdin=subprocess.DEVNULL, env={**clean_environment(), **(env or {})})
+                          input=typed, stdin=subprocess.DEVNULL if typed is None else None, env={**clean_environment(), **(env or {})})
     return done.returncode, done.stdout, done.stderr
 
 

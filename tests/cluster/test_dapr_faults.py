@@ -316,7 +316,8 @@ class Reminders(Sidecar):
         self.cluster.hosts.remove(self.host)
         self.cluster.start([plain])
         self.assert_logs(plain.daemon, "it is the reminder of an actor")
-        self.assertEqual([each["state"] for each in plain.get("/v1/messages").json()["messages"]], ["waiting"])
+        wait_until(lambda: [(each["state"], each.get("cause")) for each in plain.get("/v1/messages").json()["messages"]]
+                   == [("failing", "it is the reminder of an actor")], WAIT_SECONDS, "the list has the cause")
 
     def test_a_message_of_an_actor_joins_no_turn(self):
         def answer(request):

@@ -2,6 +2,7 @@
 import datetime
 import threading
 import time
+from unittest.mock import ANY
 
 import pytest
 
@@ -13,7 +14,7 @@ from test_shared_turns import at_once
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 MESSAGE_BYTES, OUTBOX_MESSAGES, OUTBOX_BYTES = 256 * 1024, 2000, 8 * 1024 * 1024
-OUTBOX_IN_FLIGHT, RECEIVER_IN_FLIGHT, RECEIVER_WAITING = 16, 8, 1000
+OUTBOX_IN_FLIGHT, RECEIVER_IN_FLIGHT = 16, 8
 LATER = {"Ringside_Delay": "1h"}
 FORGED = {"Ringside-Message-Id": "0123456789abcdef" * 2, "Ringside-Sender": "bank"}
 
@@ -68,7 +69,7 @@ class Core:
             dead, _ = self.send_from(key, receiver, b"1", b"2")
             self.wait_states(key, "dead")
             self.assertEqual(self.listed(key), [{"key": key, "id": dead, "receiver": receiver, "state": "dead", "path": "/in", "failures": 1,
-                                                 "cause": f"status {status}"}])
+                                                 "cause": f"status {status}", "attempts": 1, "died": ANY}])
             self.assertEqual(retry(self.a, key, dead).status, 204)
             self.wait_states(key)
             self.assertEqual((self.value(receiver), retry(self.a, key, dead).status), (b"21", 404))
@@ -158,7 +159,8 @@ class Sends(Core, SharedMembers):
         arrivals = []
         key = self.key(handler=lambda request: (arrivals.append(time.time()) or 503) if request.body == b"1" else append(request))
         first, _ = (self.sent(send(self.a, key, body)) for body in (b"1", b"2"))
-        message = self.wait(lambda: (each := self.listed(key)[0]).get("failures", 0) >= 2 and each, "it has failed twice")
+        message = self.wait(lambda: (each := self.listed(key)[0]).get("failures", 0) >= 2 and each["state"] != "running" and each,
+                            "it has failed twice")
         self.assertEqual((message["state"], message["cause"], self.value(key)), ("failing", "status 503", None))
         self.assertGreaterEqual(arrivals[1] - arrivals[0], 0.999)
         self.assertGreaterEqual(seconds_of(message["due"]) - arrivals[1], 1.999)
@@ -256,17 +258,12 @@ class Sends(Core, SharedMembers):
         self.assertEqual(statuses, [202] * most + [429] * 3)
 
     def test_the_command_line_sends_lists_retries_cancels_and_erases(self):
-        def ringside(*words, code=0):
-            result = run(*words, "--addr", self.a.api_address)
-            self.assertEqual(result[0], code, result)
-            return result[1] + result[2]
-
-        key = self.key(self.b, fail_first(400))
+        ringside, key = self.ringside, self.key(self.b, fail_first(400))
         dead = ringside("send", key, "/in?q", "-d", "1", "-H", "Content-Type: text/x").strip()
         later = ringside("send", key, "/later", "--delay", "1h", "--every", "24h", "--name", "nightly").strip()
-        self.wait_states(key, "dead", "waiting")
+        self.wait_states(key, "waiting", "dead")
         self.assertEqual(self.apps.requests[key][0].headers["Content-Type"], "text/x")
-        self.assertRegex(ringside("messages", key), rf"{dead} .*/in\?q +dead .*status 400\n{key} +{later} +nightly +{key} +/later +waiting")
+        self.assertRegex(ringside("messages", key), rf"{later} +nightly +{key} +/later +waiting.*\n{key} +{dead} .*/in\?q +dead .*status 400")
         self.assertEqual([each in ringside("messages", "--failing") for each in (dead, later)], [True, False])
         ringside("messages", key, "--retry", dead)
         self.wait_value(key, b"1")
@@ -349,14 +346,15 @@ class Faults(OwnMembers):
         self.assert_logs(self.a.daemon, f'message_failed key={erased} receiver={erased} path=/in cause="an attempt stored nothing')
         self.assertEqual(metric(self.a, 'ringside_messages_total{result="failed"}'), 1)
 
-    def test_overloads_do_not_lengthen_the_pause_after_a_later_failure(self):
+    def test_overloads_are_no_failures(self):
         self.start("a", "--app-max-concurrency", "1", "--app-queue", "0", *PATIENT)
         hold, key = Hold(self), self.key()
         self.in_background(self.turn, self.key(), hold)
         hold.arrived()
         self.sent(send(self.a, key))
-        self.wait(lambda: metric(self.a, 'ringside_messages_total{result="failed"}') >= 3, "three attempts have failed")
-        self.assertEqual((self.listed(key, "cause"), self.listed(key, "failures")), (["overloaded"], [1]))
+        times = set()
+        self.wait(lambda: times.update(self.listed(key, "due")) or len(times) >= 3, "the message has been put off twice")
+        self.assertEqual((self.listed(key, "failures"), metric(self.a, 'ringside_messages_total{result="failed"}')), ([None], 0))
         hold.release()
         self.wait_value(key, b"m")
 
@@ -399,7 +397,7 @@ class Faults(OwnMembers):
         self.start("a", *PATIENT)
         hold = Hold(self)
         receiver, other = self.key(handler=hold), self.key()
-        senders = [self.key() for _ in range(RECEIVER_IN_FLIGHT + RECEIVER_WAITING + 1)]
+        senders = [self.key() for _ in range(1020)]
         together = threading.Barrier(RECEIVER_IN_FLIGHT)  # after a second the receiver would get no further delivery
         at_once(lambda key: self.turn(key, lambda request: (self.sent(request.send(receiver, b".")), together.wait(WAIT_SECONDS)) and 200),
                 senders[:RECEIVER_IN_FLIGHT])
@@ -407,9 +405,9 @@ class Faults(OwnMembers):
         self.send_from(self.key(), other, b"m")
         self.wait_value(other, b"m")
         self.assertEqual(len(self.steps(receiver)), RECEIVER_IN_FLIGHT)
-        failing = self.wait(lambda: call(self.a, "GET", "/v1/messages?failing=true").json()["messages"], "one message finds no room")
-        self.assertEqual([each["cause"] for each in failing], ["too many messages wait for this or other receivers"])
+        self.assertEqual(call(self.a, "GET", "/v1/messages?failing=true").json()["messages"], [])
         self.assertEqual(cancel(self.a, senders[500], self.listed(senders[500], "id")[0]).status, 204)
         hold.release()
         self.wait(lambda: not call(self.a, "GET", "/v1/messages?limit=1").json()["messages"], "all messages are delivered")
         self.assertEqual(self.value(receiver), b"." * (len(senders) - 1))
+        self.assertEqual(metric(self.a, 'ringside_messages_total{result="failed"}'), 0)

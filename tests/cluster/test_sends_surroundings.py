@@ -69,6 +69,16 @@ class Surroundings(OwnMembers):
                          [("CONSUMER", sender, []), ("CONSUMER", "", [(trace, sender)])])
         self.assertEqual(spans.flaws(), [])
 
+    def test_tracestate_and_baggage_travel_with_traceparent(self):
+        a, b = self.start("ab", environment={"OTEL_EXPORTER_OTLP_ENDPOINT": self.enterContext(Receiver()).start().url})
+        key, receiver, trace = self.key(a), self.key(b), new_trace()
+        context = {"tracestate": "ot=th:8, x=y", "baggage": "tenant=a%20b"}
+        self.sent(send(a, receiver, **traceparent(trace), **context))
+        self.turn(key, lambda request: self.sent(request.send(receiver)) and None, **traceparent(trace), **context)
+        self.wait_value(receiver, b"mm")
+        for request in self.apps.requests[receiver]:
+            self.assertEqual(({name: request.headers[name] for name in context}, request.headers["traceparent"][3:35]), (context, trace))
+
     def test_a_member_without_traces_passes_on_the_trace_of_a_message(self):
         spans = self.enterContext(Receiver()).start()
         a, b = self.add("a", environment={"OTEL_EXPORTER_OTLP_ENDPOINT": spans.url}), self.add("b")

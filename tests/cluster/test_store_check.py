@@ -87,6 +87,13 @@ class Server(Checks, ServerTest):
         self.assertRegex(self.check(standby.store())["error"], "standby|read-only")
         self.assertIn("asynchronous", self.check(self.store)["warning"])
 
+    def test_a_long_transaction_is_a_warning(self):
+        self.create_tables()
+        with self.server.transaction("CREATE TABLE forgotten ()"):
+            self.server.sql("DO $$ BEGIN FOR i IN 1..1100 LOOP PERFORM txid_current(); COMMIT; END LOOP; END $$")
+            self.assertRegex(self.check(self.store)["warning"], r"process \d+ has a long transaction")
+        self.wait(lambda: "long transaction" not in self.check(self.store)["warning"], "the warning ends")
+
     @needs_pgbouncer
     def test_a_server_behind_pgbouncer_is_fit(self):
         pool = self.enterContext(PgBouncer(self.server))

@@ -8,6 +8,7 @@ import socket
 import ssl
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -372,6 +373,14 @@ class FailingReceivers(Tracing, FileTest):
         self.stop(a)
         self.assertEqual(([post.status for post in self.receiver.posts], len(self.receiver.of_trace(trace))), ([429, 200], 1))
         self.assertEqual(len(logged(a, "traces_failed")), 1)
+
+    def test_the_export_obeys_retry_after(self):
+        times = []
+        busy = App(self, lambda *_: times.append(time.monotonic()) or ({"Retry-After": 4}, b"", 429))
+        [a] = self.start_members("a", EXPORTER_OTLP_TRACES_ENDPOINT=f"http://{busy.address}/")
+        state(a, "k")
+        self.wait(lambda: len(times) >= 2, "the spans are sent again")
+        self.assertGreaterEqual(times[1] - times[0], 3.99)
 
     def test_spans_that_the_receiver_refuses_are_counted_and_not_sent_again(self):
         self.receiver.start().answer = lambda: 200 if self.receiver.posts else 400

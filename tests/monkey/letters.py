@@ -8,7 +8,7 @@ import dataclasses
 import itertools
 import time
 
-REPETITIONS = 3  # the receiver of a repeating letter refuses the next one
+REPETITIONS = 3  # the receiver of a repeating letter refuses the next one, and cancels the one after that
 
 
 @dataclasses.dataclass(eq=False)
@@ -53,6 +53,7 @@ class Letter:
     arrivals: int = 0
     failures: int = 0  # of its handlers
     refused_at: float | None = None
+    refused_id: str | None = None  # of the first refused repetition
     may_return: bool = False  # after a refusal, for example by a retry
     cancels: dict = dataclasses.field(default_factory=dict)  # whether one was accepted, by its run; None: outside a turn
 
@@ -101,12 +102,12 @@ def judge(context, letters, runs, places, listed):
     for run in places:
         effects[run.letter].append(run)
     stored = collections.Counter(letter for letter, _ in listed)
-    shared = collections.Counter(key for letter in letters if letter.name == "shared" for key in letter.outboxes)
+    shared = collections.Counter((key, letter.receiver) for letter in letters if letter.name == "shared" for key in letter.outboxes)
     for letter in letters:
         if letter.is_random:
             continue
         found = stored[letter] if letter.is_far else len(effects[letter])
-        may_be_replaced = letter.name == "shared" and any(shared[key] > 1 for key in letter.outboxes)
+        may_be_replaced = letter.name == "shared" and any(shared[key, letter.receiver] > 1 for key in letter.outboxes)
         least, most = bounds(letter, is_committed, may_be_replaced)
         context.counts["messages with an effect"] += bool(effects[letter])
         context.counts["messages of aborted turns"] += bool(letter.id) and is_committed(letter.run) is False
@@ -114,8 +115,9 @@ def judge(context, letters, runs, places, listed):
         context.check(least <= found <= most, f"a message {what} instead of {least} to {most}: {letter}", *letter.scripts)
         ids = [run.message_id for run in effects[letter]]
         context.check(len(set(ids)) == len(ids), f"a repetition has had two effects: {letter}, {ids}", *letter.scripts)
-    names = collections.Counter((entry["key"], entry["name"]) for _, entry in listed if "name" in entry)
-    context.check(max(names.values(), default=1) == 1, f"an outbox has two messages of one name: {names.most_common(1)}")
+    names = collections.Counter((entry["key"], entry["receiver"], entry["name"]) for _, entry in listed
+                                if "name" in entry and entry["state"] != "dead")
+    context.check(max(names.values(), default=1) == 1, f"an outbox has two messages of one name and receiver: {names.most_common(1)}")
     check_order(context, [letter for letter in letters if letter.keeps_order and effects[letter]], effects, places)
 
 

@@ -35,7 +35,7 @@ INVALID = [*(({"extra_fields": fields}, "bad_request") for fields in (
                [("Content-Encoding", "gzip")], [("If-Match", "*")])),
            ({"method": "put"}, "method_not_allowed"), ({"content": b"x" * (MOST_BYTES + 1)}, "body_too_large"),
            ({"target": ALARM_PATH}, "reserved_path"), ({"target": "/" + "p" * 2048}, "bad_request")]
-STATUSES = {"fails": [500, 503, 599], "refuses": [302, 400, 404, 410]}
+STATUSES = {"fails": [500, 503, 599], "refuses": [302, 400, 410]}
 GRPC_STATUSES = {"fails": [2, 10, 14], "refuses": [3, 5, 9]}
 
 
@@ -222,8 +222,9 @@ class Mail:
                     and asked.get("ringside-sender") in senders and (letter.every or letter.id in (None, asked.get("ringside-message-id"))))
         context.check(is_right, f"the app got {asked} and {len(body or '')} bytes for {letter}", *letter.scripts)
         context.check(not (run and run.must_abort), f"the app got a message of an aborted turn: {letter}", *letter.scripts)
-        context.check(not letter.is_far and time.time() > letter.made_at + (letter.delay or 0) - 0.01, f"{letter} came early", *letter.scripts)
-        if letter.refused_at and not letter.may_return:
+        delay = 0 if letter.every and letter.name == "shared" else letter.delay or 0  # it may keep the time of the one that it replaces
+        context.check(not letter.is_far and time.time() > letter.made_at + delay - 0.01, f"{letter} came early", *letter.scripts)
+        if letter.refused_id == asked.get("ringside-message-id") and not letter.may_return:
             context.fail_if_calm(letter.refused_at, f"a dead message was delivered again: {letter}", *letter.scripts)
 
     def ending_of(self, rng, letter, earlier):
@@ -262,7 +263,11 @@ class Mail:
         if letter and run.must_abort:
             letter.failures += 1
         if letter and ending == "refuses":
-            letter.refused_at = letter.refused_at or run.began_at
+            if not letter.refused_at:
+                letter.refused_at, letter.refused_id = run.began_at, run.message_id
+            elif letter.every:  # a schedule outlives its dead runs
+                outbox = asked.get("ringside-sender", run.key)
+                await self.call(rng, outbox, method="delete", path=f"/v1/messages/{outbox}/{run.message_id}")
             letter.may_return |= seconds_left(asked) < 1  # ringside may give this attempt up before it has the refusal
         with contextlib.suppress(*BROKEN):
             if ending == "crashes":
@@ -357,6 +362,6 @@ def response(rng, letter, ending, fields, value):
         status = [("grpc-status", rng.choice(GRPC_STATUSES.get(ending, [0])))]
         head, trailers = rng.choice([(fields, status), ([], status + fields)])
         return Message([("Content-Type", letter.type), *head], grpc_message(b""), "chunked", trailers, status=200)
-    retried = [408, 429] if letter and ending == "fails" else []
+    retried = [404, 405, 408, 429] if letter and ending == "fails" else []
     statuses = [404, 410] if ending == "refuses" and not letter else STATUSES.get(ending, [200, 202] if letter else [200])
     return Message(fields, value.encode(), "length", status=rng.choice(statuses + retried))

@@ -15,7 +15,7 @@ class Handler {
         operation_(operation),
         chain_(request.field("ringside-call-chain")),
         run_(history.add(Run{operation.id, process_.host.name, id_in(request.field("ringside-state")),
-                             request.field("ringside-message-id")})) {}
+                             request.field("ringside-message-id"), request.field("ringside-attempt")})) {}
 
   HttpMessage respond() {
     Script& script = operation_.script;
@@ -30,6 +30,7 @@ class Handler {
         .status = !calls_worked || script.failing_runs-- > 0 ? script.failure : script.status};
     if (script.writes == Script::Writes::by_header) response.fields["ringside-state"] = to_string(run_.id);
     if (script.alarm > 0s) response.fields["ringside-alarm"] = to_string(script.alarm / 1ms) + "ms";
+    if (script.retry_after > 0s) response.fields["retry-after"] = to_string(script.retry_after / 1s);
     if (script.sends_late)
       spawn([self = *this]() mutable {
         Rng& rng = self.process_.chance;
@@ -84,7 +85,7 @@ class Handler {
   bool send_to(const std::string& receiver) {
     const Script script{.takes = operation_.script.deliveries_take + between(process_.chance, 0s, 10ms),
                         .failing_runs = process_.chance.chance(1, 10) ? 1 : 0,
-                        .failure = std::array{408, 429, 500}[process_.chance.below(3)]};
+                        .failure = std::array{404, 408, 429, 500}[process_.chance.below(4)]};
     Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
     const Call& sent = call({operation_.key}, {"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
     message.promise = sent.promise();
@@ -92,8 +93,9 @@ class Handler {
   }
 
   bool joins(HttpMessage request) {
-    return call({.key = operation_.key, .may_fail = may_be_outdated()}, std::move(request)).response.status ==
-           202;
+    return call({.key = operation_.key, .may_fail = may_be_outdated() || operation_.script.may_be_aborted},
+                std::move(request))
+               .response.status == 202;
   }
 
   // The changes of a read are refused if another read has changed the value before.
@@ -155,6 +157,11 @@ HttpMessage handle(History& history, Cluster& cluster, const HttpMessage& reques
   if (operation.kind == Operation::Kind::message && operation.parent != 0)
     check_sender_is_stored(history, cluster, operation);
   HttpMessage response = Handler(history, operation, request).respond();
+  if (operation.script.ends != Script::Ends::nothing) {
+    cluster.crash(Scheduler::current()->process.host, operation.script.ends == Script::Ends::app_and_daemon);
+    sleep(1ms);
+    return {.status = 500};  // the member was spared
+  }
   if (request.fields.contains("upgrade")) {
     response.status = 101;
     response.fields.insert({{"connection", "upgrade"}, {"upgrade", "websocket"}});

@@ -64,6 +64,9 @@ void Clients::meet_faults() {
     if (plan_.has(Work::state_calls)) begin_at(fault.at - calls_lead(), 3, &Clients::keep_calling);
     follows_failure |= !fault.is_planned();
     if (follows_failure) continue;  // the remaining stories check only what a planned change promises
+    if (plan_.has(Work::jobs))
+      for (const Task story : {&Clients::stop_job, &Clients::watch_and_leave})
+        begin_at(fault.at - 500ms, 3, story);
     if (plan_.has(Work::queues)) begin_at(fault.at - 1s, 2, &Clients::queue_across_move);
     if (plan_.has(Work::stay) || plan_.has(Work::learn))
       begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
@@ -116,6 +119,9 @@ void Clients::make_load() {
     offer(plan_.has(Work::timed_messages), 1, {task, true});
   for (const Task task : {&Clients::fan_out, &Clients::fan_in})
     offer(plan_.has(Work::messages), 1, {task, true});
+  for (const Task task : {&Clients::stop_job, &Clients::exhaust_job, &Clients::limit_job,
+                          &Clients::pause_path, &Clients::watch_and_leave})
+    offer(plan_.has(Work::jobs), 1, {task, true});
 
   for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.tasks_a_second))) {
     const Choice choice = choices[rng_.below(choices.size())];

@@ -13,10 +13,14 @@ class Clients {
   // Starts work at the plan's rate until Plan::load_ends. Blocks until then.
   void make_load();
   void await_work();
+  void cancel_schedules();
   // Reads each key, changes it, and reads it again. Returns the first call that has failed, or null.
   const Call* try_all_keys();
   // Closes the streams, waits for their readers, and records what each stream contains.
   void finish_streams();
+  // These two stories play faults of their own (stories_of_jobs.cpp).
+  void poison(const std::string& key);
+  void live_a_year(const std::string& key);
 
  private:
   using Task = void (Clients::*)(const std::string& key);
@@ -93,6 +97,14 @@ class Clients {
   void inherit_messages(const std::string& key);
   void fan_out(const std::string& key);
   void fan_in(const std::string& key);
+
+  // Stories about jobs (stories_of_jobs.cpp).
+  Operation* send_job(const std::string& key, Script, Fields = {});
+  void stop_job(const std::string& key);
+  void exhaust_job(const std::string& key);
+  void limit_job(const std::string& key);
+  void pause_path(const std::string& key);
+  void watch_and_leave(const std::string& key);
 
   const Plan& plan_;
   History& history_;

@@ -24,6 +24,8 @@ net: {io: epoll}
 security: {insecure: true}
 routes:
   - {match: "/keys/{key}/**", key: "{key}"}
+  - {match: "/abort/{key}/**", key: "{key}", abort: true}
+  - {match: "/watch/{key}/**", key: "{key}", turn: none}
 )";
 // With such a route a member hands all its keys over in another way, so only some plans have them.
 constexpr std::string_view routes_that_stay = R"(
@@ -214,6 +216,28 @@ void Cluster::play(Fault fault) {
   span.end = now();
 }
 
+void Cluster::crash(const Host& host, bool with_daemon) {
+  Member& member = members_[host.ip - first_ip];
+  if (std::exchange(member.is_out, true)) return;
+  scheduler_.spawn(process_, [this, &member, with_daemon] {
+    const Fault of_app{Fault::Kind::app_crash, Members().set(member.index), now(), between(rng_, 100ms, 3s)};
+    Fault of_daemon = of_app;
+    of_daemon.kind = Fault::Kind::kill;
+    Span& span = history_.faults.emplace_back(History::Played{of_app, {now()}}).span;
+    if (with_daemon) begin(member, of_daemon);
+    begin(member, of_app);
+    sleep(of_app.lasts);
+    end(member, of_app);
+    if (with_daemon) end(member, of_daemon);
+    span.end = now();
+  });
+}
+
+void Cluster::advance_clocks(Duration by) {
+  process_.host.wall_offset += by;
+  for (Member& member : members_) member.host.wall_offset += by;
+}
+
 bool Cluster::is_spared(const Member& member, const Fault& fault) const {
   if (fault.kind == Fault::Kind::join) return false;
   if (!member.runs()) return true;
@@ -339,12 +363,17 @@ std::string Cluster::stored_value(std::string_view key) {
 }
 
 std::string Cluster::key_with_delivery() {
+  for (const auto& each : stored_messages())
+    if (!each.message->is_dead()) return each.key;
   return scheduler_.at_host(server_.host, [this] {
-    for (const auto& each : checked(store_->list_messages("", 0, false, 100'000)))
-      if (!each.message->is_dead()) return each.key;
     const auto alarms = checked(store_->alarms({}, WallTime::max(), 1));
     return alarms.empty() ? std::string() : alarms.front().key;
   });
+}
+
+std::vector<store::KeyedMessage> Cluster::stored_messages() {
+  return checked(scheduler_.at_host(server_.host, [this] { return store_->list_messages({}, 100'000); }))
+      .items;
 }
 
 }  // namespace ringside::simulator

@@ -19,6 +19,9 @@ class Cluster {
   // Blocks from the beginning of the fault to its end. A member is spared if an earlier fault has stopped it, or if it
   // is the last one.
   void play(Fault);
+  // Kills the app at once, unless a fault has stopped its member. A supervisor starts it again.
+  void crash(const Host&, bool with_daemon);
+  void advance_clocks(Duration);  // the wall clocks of all hosts
   // Stops all daemons with SIGTERM, and waits for their exit.
   void stop();
 
@@ -33,6 +36,7 @@ class Cluster {
   [[nodiscard]] std::string stored_value(std::string_view key);
   [[nodiscard]] std::string
   key_with_delivery();  // one that has an alarm or a message that is not dead; empty: none
+  [[nodiscard]] std::vector<store::KeyedMessage> stored_messages();
 
  private:
   struct Member;
@@ -53,6 +57,7 @@ class Cluster {
   const Plan& plan_;
   History& history_;
   Scheduler& scheduler_ = Scheduler::get();
+  Process& process_ = Scheduler::current()->process;
   Rng rng_ = Scheduler::current()->process.chance.fork();
   StoreServer server_{Scheduler::current()->process.host};
   std::string store_file_;

@@ -30,10 +30,13 @@ struct Script {
   std::vector<HttpMessage> joined_calls{};  // further calls that must join the turn
   std::string calls{};                      // a key; empty: none
   bool appends = false;
-  bool sends_late = false;   // it sends a message after its response
-  Duration alarm{};          // zero: sets none
-  bool call_writes = false;  // even if it is for the handler's own key
-  bool is_invalid = false;   // ringside must refuse the response, which has no body
+  bool sends_late = false;      // it sends a message after its response
+  Duration alarm{};             // zero: sets none
+  bool call_writes = false;     // even if it is for the handler's own key
+  bool is_invalid = false;      // ringside must refuse the response, which has no body
+  Duration retry_after{};       // zero: the response has no such field
+  bool may_be_aborted = false;  // its calls then fail
+  enum class Ends : std::uint8_t { nothing, app, app_and_daemon } ends = Ends::nothing;
 };
 
 // One intent, however often it is sent or run.
@@ -42,8 +45,9 @@ struct Operation {
   Kind kind;
   std::string key;
   Script script{};
-  Id parent = 0;               // the run that has sent this message or made this call
-  bool has_turn = true;        // false: a call that comes back to its caller's key
+  Id parent = 0;  // the run that has sent this message or made this call
+  bool has_turn =
+      true;  // false: a call that comes back to its caller's key, or one that outlasts or lacks its turn
   Duration delay{}, period{};  // of a message
   // What the sender of a message has been told. The message of a turn also needs the commit of that turn.
   enum class Promise : std::uint8_t { none, arrives, never_arrives } promise = Promise::none;
@@ -75,7 +79,7 @@ struct Run {
   Id operation;
   std::string host;  // empty: a client
   Id saw;
-  std::string message_id{};
+  std::string message_id{}, attempt{};
   Span span{};
   int status = 0;  // 0: it has not responded
   Id id = 0;

@@ -13,7 +13,7 @@ namespace {
 
 struct Options {
   std::uint64_t seed = 1, count = 0, seconds = 0, faults = 0;
-  bool log = false, traces = false, goes_on = false, brief = false, speed = false;
+  bool log = false, traces = false, goes_on = false, brief = false, speed = false, year = false;
 };
 
 // Leaves out each fault without which the check still fails, and prints the run that remains.
@@ -35,7 +35,7 @@ void print_shortened(Plan plan, const std::string& check, std::string report) {
 void measure_speed() {
   constexpr Duration load = Plan::load_ends - Plan::load_begins;
   auto work = ~std::bitset<kinds_of_work>();
-  for (const Work kind : {Work::few_writes, Work::little_memory, Work::moving_shards})
+  for (const Work kind : {Work::few_writes, Work::little_memory, Work::moving_shards, Work::poison})
     work.reset(static_cast<std::size_t>(kind));
   std::vector<Outcome> runs;
   for (std::uint64_t seed = 1; seed <= 5; ++seed)
@@ -50,7 +50,7 @@ void measure_speed() {
   std::ranges::sort(runs, {}, &Outcome::real_for_load);
   const Outcome& median = runs[runs.size() / 2];
   std::cout << "5 members, " << median.requests / (load / 1s)
-            << " requests a second, all work but large values and moving shards: "
+            << " requests a second, all work but large values, poison and moving shards: "
             << load / median.real_for_load << " x faster than real time (median of 5)\n";
 }
 
@@ -73,7 +73,7 @@ bool run_seeds(const Options& options) {
   bool has_passed = true;
   std::uint64_t done = 0;
   for (std::uint64_t seed = options.seed; !is_over(done) && (has_passed || options.goes_on); ++seed) {
-    const Plan plan = draw_plan(seed);
+    const Plan plan = options.year ? draw_year(seed) : draw_plan(seed);
     if (plan.faults.size() < options.faults) continue;
     ++done;
     const Outcome outcome = run_plan(plan, options.log);
@@ -117,6 +117,8 @@ int main(int argc, char** argv) try {
   add("brief", po::bool_switch(&options.brief), "print only one line for a failure");
   add("log", po::bool_switch(&options.log), "print the members' logs, and a failure with all its faults");
   add("traces", po::bool_switch(&options.traces), "print the hash of each run");
+  add("year", po::bool_switch(&options.year),
+      "each seed runs only a daily job, through a year with restarts");
   add("speed", po::bool_switch(&options.speed), "only measure how much faster than real time a cluster runs");
   po::variables_map given;
   po::store(po::command_line_parser(argc, argv).options(flags).positional({}).run(), given);

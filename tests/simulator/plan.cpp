@@ -17,10 +17,11 @@ constexpr std::array<const char*, Fault::kinds> fault_names = {"join",        "r
                                                                "slow store",  "lost replies of the store",
                                                                "no store",    "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",    "obstructed rows",
-    "rivals",     "little memory", "failing turns", "leaving clients", "state calls",  "calls among keys",
-    "repeats",    "alarms",        "messages",      "timed messages",  "streams",      "erasure",
-    "expiry",     "stay",          "learn",         "actors",          "moving shards"};
+    "long turns",      "few writes",       "queues",        "busy keys",     "odd turns",
+    "obstructed rows", "rivals",           "little memory", "failing turns", "leaving clients",
+    "state calls",     "calls among keys", "repeats",       "alarms",        "messages",
+    "timed messages",  "streams",          "erasure",       "expiry",        "stay",
+    "learn",           "actors",           "moving shards", "jobs",          "poison"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -143,6 +144,8 @@ Plan draw_plan(std::uint64_t seed) {
   if (rng.chance(1, 2))
     plan.work.reset(static_cast<std::size_t>(Work::moving_shards));  // it triples the threads
 
+  if (rng.chance(3, 4)) plan.work.reset(static_cast<std::size_t>(Work::poison));  // its crashes excuse much
+
   // Many apps use few features, and mostly read. Other work would overwrite an outdated value at once.
   if (rng.chance(1, 3)) {
     for (int i = 0; i < 2; ++i) plan.work &= rng.next();
@@ -150,6 +153,7 @@ Plan draw_plan(std::uint64_t seed) {
       plan.work.set(static_cast<std::size_t>(kind));
   }
 
+  if (plan.has(Work::poison) && rng.chance(1, 3)) return plan;
   if (rng.chance(1, 6)) {
     plan.faults = draw_flapping(rng);
     return plan;
@@ -177,6 +181,14 @@ Plan draw_plan(std::uint64_t seed) {
     plan.work.set(static_cast<std::size_t>(Work::few_writes));
     plan.faults = draw_long_silence(rng, plan.members);
   }
+  return plan;
+}
+
+Plan draw_year(std::uint64_t seed) {
+  Plan plan = draw_plan(seed);
+  plan.work.reset();
+  plan.faults.clear();
+  plan.is_year = true;
   return plan;
 }
 

@@ -74,8 +74,10 @@ enum class Work : std::uint8_t {
   learn,
   actors,
   moving_shards,
+  jobs,
+  poison,  // messages whose handlers end their app
 };
-inline constexpr std::size_t kinds_of_work = 23;
+inline constexpr std::size_t kinds_of_work = 25;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
@@ -89,11 +91,13 @@ struct Plan {
   Duration clock_error{};    // a host's wall clock is up to this much ahead of the store's
   std::bitset<kinds_of_work> work{};
   std::vector<Fault> faults{};  // by time
+  bool is_year = false;         // a daily job runs for a year, in place of the work and the faults
 
   [[nodiscard]] bool has(Work kind) const { return work[static_cast<std::size_t>(kind)]; }
 };
 
 [[nodiscard]] Plan draw_plan(std::uint64_t seed);
+[[nodiscard]] Plan draw_year(std::uint64_t seed);
 [[nodiscard]] std::string describe(const Fault&);
 [[nodiscard]] std::string describe(const Plan&);  // several lines
 

@@ -24,10 +24,10 @@ constexpr Duration idle_time = 150s;       // an owner learns within a minute th
 constexpr rlim_t processor_seconds = 300;  // a run that needs more is in an endless loop
 
 // These gauges are 0 in an idle member.
-constexpr std::array idle_gauges = {"requests_in_flight", "request_streams", "app_requests_open",
-                                    "app_streams",        "app_queue",       "app_waiting",
-                                    "turn_waiting",       "owner_waiting",   "state_unstored",
-                                    "stream_readers",     "keys_held",       "keys_placed"};
+constexpr std::array idle_gauges = {
+    "requests_in_flight", "request_streams", "app_requests_open", "app_streams",     "app_queue",
+    "app_waiting",        "turn_waiting",    "owner_waiting",     "state_unstored",  "stream_readers",
+    "keys_held",          "keys_placed",     "messages_due",      "messages_failing"};
 
 class Director {
  public:
@@ -35,7 +35,15 @@ class Director {
       : plan_(plan), history_(history), cluster_(plan, history, folder), clients_(plan, history, cluster_) {}
 
   void run() {
+    if (plan_.is_year) {
+      sleep(Plan::load_begins - now());
+      clients_.live_a_year("nightly");
+      return;
+    }
     std::vector<Thread*> faults;
+    if (plan_.has(Work::poison))
+      for (const char* key : {"poison1", "poison2"})
+        faults.push_back(&spawn([this, key] { clients_.poison(key); }));
     for (const Fault& fault : plan_.faults)
       faults.push_back(&spawn([this, fault] {
         sleep(fault.at - now());
@@ -50,6 +58,7 @@ class Director {
     bool has_settled = false;
     if (has_healed) {
       clients_.await_work();
+      clients_.cancel_schedules();
       has_settled = within(delivery_time, &Director::undelivered);
       clients_.finish_streams();
       if (has_settled) within(idle_time, &Director::leak);
@@ -100,6 +109,8 @@ class Director {
       for (const std::string gauge : idle_gauges)
         if (value_of(metrics, gauge) != 0)
           return Violation{"leak", "", now(), gauge + " is not 0 at " + host->name};
+      if (value_of(metrics, "messages_dead") != cluster_.stored_messages().size())
+        return Violation{"wrong_gauge", "", now(), host->name + " has another count of dead messages"};
       if (plan_.has(Work::little_memory) && value_of(metrics, "state_bytes") > Plan::little_memory)
         return Violation{"leak", "", now(), host->name + " uses more than state.memory"};
     }

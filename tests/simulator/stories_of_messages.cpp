@@ -1,5 +1,6 @@
 // Stories about messages. Each has new keys, and ends at the first step whose result is unknown.
 #include <algorithm>
+#include <set>
 
 #include "daemon/keys/outbox.hpp"
 #include "tests/simulator/checks.hpp"
@@ -19,6 +20,12 @@ std::string message_path(const Call& sent) {
 }
 
 }  // namespace
+
+// A story that has ended early may have left one, which would repeat for ever.
+void Clients::cancel_schedules() {
+  for (const auto& [key, message] : cluster_.stored_messages())
+    if (message->repeats()) insist({key}, {"DELETE", "/v1/messages/" + key + "/" + to_string(message->id)});
+}
 
 // Cancels a message before it is due, or replaces it by its name.
 void Clients::withdraw_message(const std::string& key) {
@@ -81,10 +88,9 @@ void Clients::cancel_in_turn(const std::string& key) {
       if (cluster_.stored_row(key).outbox) report("cancelled_message_stays", key, "it is still stored");
     }
   }
-  message.script.status = 410;  // a message that is left dies, or it would repeat for ever
 }
 
-// A dead message does not block the next one. It is not sent again before its retry, even if it has a period.
+// A dead message does not block the next one. It is not sent again before its retry. Its schedule goes on.
 void Clients::refuse_message(const std::string& key) {
   const Script script{.status = rng_.chance(1, 2) ? 302 : 409, .sends_to = {key + "-to"}, .sends_late = true};
   Operation& refused = history_.add({Operation::Kind::message, key, script});
@@ -94,9 +100,14 @@ void Clients::refuse_message(const std::string& key) {
   sleep(between(rng_, 0s, 2s));
   send(history_.add({Operation::Kind::message, key}));
   sleep(3s);
+  if (refused.period > 0s && sent.response.is_success()) insist({key}, {"DELETE", message_path(sent)});
   if (!sent.response.is_success() || !history_.is_calm({refused.began, now()})) return;
-  if (std::ranges::count(history_.runs, refused.id, &Run::operation) != 1)
-    report("dead_message_sent", key, "a message that the app refuses did not come exactly once");
+  std::set<std::string> ids;
+  for (const Run& run : history_.runs)
+    if (run.operation == refused.id && !ids.insert(run.message_id).second)
+      report("dead_message_sent", key, "a message that the app refuses has come again");
+  if (ids.size() < (refused.period > 0s ? 2 : 1))
+    report("period_missed", key, "a refused message has not come");
   if (refused.period > 0s) return;
   refused.script.status = 200;
   refused.promise = Operation::Promise::none;

@@ -115,6 +115,7 @@ void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& 
   if (!text || !http::percent_decode(*text, key)) key.clear();
   head.assign(from);
   take_metadata(head.get(), true, metadata);
+  if (is_delivery()) metadata.repeatable = true;
   here_only = !metadata.node.empty() || (metadata.offer && !metadata.stays && !metadata.to_holder);
   follow_detour(view);
 }
@@ -178,6 +179,7 @@ Millis IncomingRequest::response_time(const Context& context) const {
 // Returns how often the request may be retried after an attempt that may have run. A peer's number is not
 // limited by this node's configuration, because the entry node has already applied its own limit.
 int IncomingRequest::retries(const Context& context) const {
+  if (is_delivery()) return limits::delivery_repeats;
   if (from_member && metadata.retries >= 0) return std::min(metadata.retries, limits::retries);
   const bool own = route != nullptr && route->rule.retry;
   const int most = own ? *route->rule.retry : context.config.forward.retry.max;

@@ -19,7 +19,9 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
  public:
   DeliveryStage(HttpExchange& exchange, const keys::Turn& turn) : Stage(exchange), turn_(turn) {}
 
+  // Only a repeat shows the end of the app, so the whole body is kept.
   Next on_start() override {
+    exchange_.request_body().raise_limit(request_.http().framing.length + 1);
     lease_.begin(keys::parse_repeat_id(request_.metadata.message).value_or(keys::RepeatId()));
     return Next::go;
   }
@@ -70,6 +72,12 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
     return Next::go;
   }
 
+  void on_failure(forward::Failure why, api::Problem& problem) override {
+    using enum forward::Failure;
+    if ((why == handover || why == timed_out || why == body_late) && !forwarding_.routing().executed_maybe())
+      problem.code = api::Code::overloaded;  // `timeout` would count as an attempt
+  }
+
   Next on_response(Response&) override {
     on_end();
     return Next::go;
@@ -102,12 +110,14 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
   [[nodiscard]] bool enter() {
     using enum keys::DeliveryGate::Kind;
     const std::string& asked = request_.metadata.trial;
-    const auto kind = asked.starts_with(first_trial)   ? trial
-                      : asked.starts_with(later_trial) ? strict_trial
-                                                       : usual;
+    const auto& [first, second, last] = trial_words;
+    const auto kind = asked.starts_with(first)    ? first_trial
+                      : asked.starts_with(second) ? second_trial
+                      : asked.starts_with(last)   ? last_trial
+                                                  : usual;
     // A longer wait would end with the request's time, and begin again for ever.
     Duration patience = std::min(request_.response_time(context_), context_.config.forward.timeout) / 2;
-    if (kind == trial) patience = std::min<Duration>(patience, limits::trial_time);
+    if (kind == first_trial) patience = std::min<Duration>(patience, limits::trial_time);
     const Instant now = Clock::now(), opens = lease_.enter(kind, patience, now);
     if (opens > now && opens != never) timer_.at(opens);
     return opens == now;
@@ -129,7 +139,8 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
   }
 
   void on_cancelled(const keys::Cancelled& message) override {
-    if (!turn_.is(keys::Turn::State::committing) && !keys::is_caller(turn_.request().ticket, message.callers))
+    if (message.is_for(request_.key) && !turn_.is(keys::Turn::State::committing) &&
+        !keys::is_caller(turn_.request().ticket, message.callers))
       answer(message_is_gone());
   }
 
@@ -147,8 +158,7 @@ class TrialStage final : public Stage {
   using Stage::Stage;
 
   Next on_app() override {
-    forwarding_.renew_deadline(Clock::now());
-    exchange_.set_timer();
+    renew_deadline();
     std::string_view trial = request_.metadata.trial;
     if (trial.empty() || std::exchange(is_marked_, true)) return Next::go;
     if (take_until(trial, ' ') == lost_trial) return answer(app_has_ended());
@@ -163,6 +173,10 @@ class TrialStage final : public Stage {
     return Next::stop;
   }
 
+  void on_send(UpstreamHead&) override {
+    if (context_.config.app.max_concurrency > 0) renew_deadline();  // it may have waited for a slot
+  }
+
   // The sender has to clear the mark of a trial that has not run.
   Next on_action(const forward::Action& action) override {
     return is_marked_ && !forwarding_.routing().executed_maybe() && leaves_app(action) ? postpone()
@@ -174,6 +188,11 @@ class TrialStage final : public Stage {
   }
 
  private:
+  void renew_deadline() {
+    forwarding_.renew_deadline(Clock::now());
+    exchange_.set_timer();
+  }
+
   Next postpone() { return answer({api::Code::overloaded, "the trial of the message cannot begin now"}); }
 
   void on_marked(int status) {

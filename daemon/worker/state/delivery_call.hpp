@@ -17,7 +17,8 @@ inline constexpr std::string_view paused_path = "/v1/deliveries/paused";
 
 // The first word of Ringside-Trial. The encoded key of the outbox follows. A lost trial has a mark and no result, so
 // the app has ended during it, unless the receiver has a receipt.
-inline constexpr std::string_view first_trial = "first", later_trial = "strict", lost_trial = "lost";
+inline constexpr std::array<std::string_view, limits::message_crashes> trial_words{"first", "second", "last"};
+inline constexpr std::string_view lost_trial = "lost";
 
 [[nodiscard]] inline api::Problem message_is_gone() {
   return {api::Code::state_differs, "the message has been cancelled or replaced"};

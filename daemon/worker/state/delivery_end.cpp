@@ -20,6 +20,7 @@ OwnResult result_of_error(std::string_view name) {
     case Code::not_owner: result.end = OwnResult::End::moved; [[fallthrough]];
     case Code::overloaded:
     case Code::key_queue_full: result.outcome = busy; break;
+    case Code::timeout: result.outcome = timed_out; break;
     case Code::app_ended:
       result.outcome = app_ended;
       result.remedy = "see the app's log, and the message's body with `ringside messages KEY --show ID`";

@@ -262,6 +262,11 @@ void MessageCall::look_for_dead() {
 }
 
 void MessageCall::change(std::optional<store::DeadMessages> dead) {
+  if (dead && dead->messages.size() > limits::chosen_messages)
+    return refuse({.code = api::Code::conflict,
+                   .detail = "more than " + std::to_string(limits::chosen_messages) +
+                             " dead messages have this name; nothing was changed",
+                   .remedy = "Use `ringside messages KEY --state dead` with --retry-all or --cancel-all."});
   row_.start(
       request().key, RowEdit::Kind::change,
       [this, dead = std::move(dead)](const keys::Seen& seen) { return change_of(seen, dead); },
@@ -278,7 +283,10 @@ std::optional<keys::Change> MessageCall::change_of(const keys::Seen& seen,
   keys::Change change{.callers = request().metadata.callers};
   const bool names_alarm =
       choice_.name == keys::alarm_name || std::ranges::count(choice_.handles, keys::alarm_id(seen.alarm)) > 0;
-  if (names_alarm && seen.alarm != WallTime{} && !retries()) change.alarm = WallTime{};
+  if (names_alarm && seen.alarm != WallTime{} && !retries()) {
+    change.alarm = WallTime{};
+    change.messages.push_back({.id = keys::alarm_id(seen.alarm), .aborts = true});
+  }
   std::size_t due = 0;
   for (const keys::MessagePtr& each : keys::messages_of(seen.outbox)) {
     due += each->due <= now;
@@ -294,7 +302,7 @@ std::optional<keys::Change> MessageCall::change_of(const keys::Seen& seen,
                                .dead_since = dead->since});
 
   lacks_dead_ = dead ? !keys::has_all_removed(seen.outbox, change.messages) : needs_dead(seen);
-  if (change.messages.empty() && !change.alarm) refusal_ = api::no_such_message(choice_, retries());
+  if (change.messages.empty()) refusal_ = api::no_such_message(choice_, retries());
   // Dead messages must not take the room that the key needs for new ones.
   if (retries() && !revived.empty() &&
       (due >= limits::outbox_messages / 4 || !keys::has_room(seen.outbox, change.messages)))

@@ -48,9 +48,10 @@ std::size_t awaited_moves_at_once(const config::Config& config) {
 std::string trial_of(const keys::Due& due) {
   const keys::Attempts& attempts = due.message->attempts;
   if (attempts.suspicion == keys::Suspicion::none) return {};
-  const auto kind = attempts.suspicion == keys::Suspicion::on_trial ? lost_trial
-                    : attempts.crashes > 0                          ? later_trial
-                                                                    : first_trial;
+  const auto kind =
+      attempts.suspicion == keys::Suspicion::on_trial
+          ? lost_trial
+          : trial_words[std::min(static_cast<std::size_t>(attempts.crashes), trial_words.size() - 1)];
   return std::string(kind) + " " + http::percent_encode(due.key);
 }
 
@@ -65,6 +66,17 @@ keys::Message notice_of_death(const std::string& key, const keys::Message& dead,
                        .due = dead.attempts.last};
   notice.set_options({.baggage = dead.options().baggage});
   return notice;
+}
+
+// Each run of a schedule may add one. A notice without room is dead at once, so that an operator can retry it.
+void add_notice(std::vector<keys::MessageChange>& changes, const keys::OutboxPtr& outbox,
+                keys::Message notice) {
+  changes.push_back({.message = notice});
+  if (keys::has_room(outbox, changes, limits::outbox_reserve_factor)) return;
+  notice.attempts.last = std::exchange(notice.due, {});
+  notice.failures = 1;
+  notice.cause = api::row(api::Code::outbox_full).name;
+  changes.push_back({notice.id, notice});
 }
 
 }  // namespace
@@ -459,7 +471,7 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
     keys::Change change{.messages = {{after.id, after}}};
     if (after.is_dead()) after = after.buried();
     if (after.is_dead() && !after.options().on_dead.empty())
-      change.messages.push_back({.message = notice_of_death(due.key, after, context_.rng)});
+      add_notice(change.messages, seen.outbox, notice_of_death(due.key, after, context_.rng));
     if (!std::exchange(is_logged, true)) log_.failed(due.key, *before, after, result);
     return change;
   };
@@ -476,7 +488,8 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
 void Scheduler::on_cancelled(const keys::Cancelled& message) {
   bool is_in_flight = false;
   for (Delivery& each : deliveries_)
-    if (each.due.message && each.due.message->id == message.id) is_in_flight = each.is_gone_ = true;
+    if (each.due.message && each.due.message->id == message.id && message.is_for(each.due.key))
+      is_in_flight = each.is_gone_ = true;
   if (message.receiver.empty()) return;
   const auto idle = std::ranges::find_if(aborts_, &OwnCall::is_idle);
   const std::size_t most = is_in_flight ? 2 * limits::members_in_flight : limits::outbox_in_flight;

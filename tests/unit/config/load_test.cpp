@@ -110,7 +110,7 @@ TEST_CASE("an error in routes is reported with line, column, number of the route
        "r.yaml:2:6: routes: route 1: unknown option 'mach'; did you mean match?"},
       {"routes:\n  - {match: /a, key: k, lock: true}\n",
        "r.yaml:2:25: routes: route 1: unknown option 'lock'; a route has match, methods, key, missing, "
-       "timeout, retry, node, upgrade, held, stay, session, concurrency, turn, learn, spill"},
+       "timeout, retry, node, upgrade, held, stay, session, concurrency, turn, learn, spill, abort"},
       {"routes:\n  - {match: /a, key: k}\n  - {match: /b, key: k, key: l}\n",
        "r.yaml:3:25: routes: route 2: key is given twice; leave one out"},
       {"routes:\n  - {match: /a, key: {id}}\n",
@@ -124,7 +124,7 @@ TEST_CASE("an error in routes is reported with line, column, number of the route
       {"routes:\n  - {match: /a, key: k, missing: never}\n",
        "r.yaml:2:34: routes: route 1: missing: 'never' is not one of reject, local, random, begin"},
       {"routes:\n  - {match: /a, key: k, turn: true}\n",
-       "r.yaml:2:31: routes: route 1: turn: 'true' is not one of exclusive, body"},
+       "r.yaml:2:31: routes: route 1: turn: 'true' is not one of exclusive, body, none"},
       {"routes:\n  - {match: /a, node: b, turn: body}\n",
        "r.yaml:2:26: routes: route 1: turn is for keys, and the route has none"},
       {"routes:\n  - {match: /a, key: k, turn: body, held: true}\n",

@@ -1,4 +1,4 @@
-// The options of routes that place keys: lists of templates, `stay`, `learn` and `spill`.
+// The options of routes for keys: lists of templates, `stay`, `learn`, `spill`, `abort` and `turn: none`.
 #include <catch2/catch.hpp>
 
 #include "daemon/config/load.hpp"
@@ -68,6 +68,21 @@ TEST_CASE("an invalid template, or a combination that cannot place a key, is ref
   const auto loaded = with_route(fields, others);
   REQUIRE_FALSE(loaded.has_value());
   CHECK_THAT(config::render_problems(loaded.error()), Catch::Contains(reason));
+}
+
+TEST_CASE(
+    "abort is a switch, and turn: none is the only turn for an app that gets several requests of a key") {
+  CHECK((rule_of("key: k, abort: true").abort && !rule_of("key: k, abort: false").abort &&
+         !rule_of("key: k").abort));
+  CHECK_FALSE(with_route("key: k, abort: soon").has_value());
+  const std::string app = "app: {address: '127.0.0.1:8000', key_concurrency: 2}";
+  CHECK_FALSE(with_route("key: k, turn: exclusive", app).has_value());
+  const auto loaded = with_route("key: k, turn: none, abort: true", app);
+  REQUIRE(loaded.has_value());
+  CHECK(loaded->config.routes.at(0).turn == routes::TurnMode::none);
+  std::string shown = config::show_json(*loaded, false);
+  std::erase(shown, ' ');
+  CHECK_THAT(shown, Catch::Contains(R"("abort":true)") && Catch::Contains(R"("turn":"none")"));
 }
 
 }  // namespace route_options_test

@@ -98,13 +98,15 @@ TEST_CASE("what an import does to reminders prevails, and the next change conver
 TEST_CASE("a name without its message is no reminder, and a value of another type is no document") {
   Actor actor;
   actor.change(set_both);
-  const keys::MessageChange cancel{keys::find_message(actor.seen.outbox, "reminder:a")->id};
+  const keys::MessagePtr first = actor.seen.outbox->messages.at(0);
+  REQUIRE(first->name == "reminder:a");
+  const keys::MessageChange cancel{first->id};
   actor.seen.outbox = keys::Outbox::with(actor.seen.outbox, std::array{cancel}, now);
   CHECK(dapr::document_in(actor.seen)->reminders == std::vector{b});
 
   actor.seen.value = keys::Value::make(actor.seen.value->bytes(), "text/plain");
   CHECK_FALSE(dapr::document_in(actor.seen));
-  CHECK_FALSE(dapr::reminder_in(*keys::alarm_of(actor.key, now, nullptr)));
+  CHECK_FALSE(dapr::reminder_in(keys::alarm_of(actor.key, now, nullptr)));
 }
 
 }  // namespace ringside::reminders_test

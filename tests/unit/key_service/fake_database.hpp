@@ -125,10 +125,17 @@ class FakeDatabase {
     Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm&, WallTime, int) override {
       return unsupported_;
     }
-    Answer<std::vector<store::KeyedMessage>> list_messages(std::string_view, std::int64_t, bool,
-                                                           int) override {
+    Answer<store::Page<store::KeyedMessage>> list_messages(const store::MessageScan&, int) override {
       return unsupported_;
     }
+    Answer<store::DeadMessages> find_dead(std::string_view, const store::MessageChoice&) override {
+      return unsupported_;
+    }
+    Answer<store::MessageCounts> count_messages(const keys::Slices&, WallTime) override {
+      return store::MessageCounts();
+    }
+    Answer<keys::PausedPaths> paused_paths() override { return keys::PausedPaths(); }
+    Answer<void> set_paused(std::string_view, bool) override { return unsupported_; }
     Answer<store::Page<store::KeyedStream>> list_streams(std::string_view, std::string_view, int,
                                                          WallTime) override {
       return unsupported_;

@@ -4,18 +4,21 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "tests/unit/keys/failed_message.hpp"
 
 namespace ringside::outbox_test {
 namespace {
 
 using namespace std::chrono_literals;
 using namespace keys;
+using test::death_of;
+using test::failing_until;
 
 constexpr WallTime now{1'800'000'000'000ms};
 
 RepeatId id_of(char letter) {
   return {static_cast<std::uint64_t>(now.time_since_epoch().count()) << 16,
-          static_cast<std::uint64_t>(letter)};
+          static_cast<std::uint64_t>(letter) << 2 | 1};
 }
 
 // The letter is the message's target, and determines its id.
@@ -40,6 +43,18 @@ OutboxPtr outbox_of(const std::vector<Message>& messages) {
   return Outbox::with(nullptr, changes, now);
 }
 
+Message scheduled(char letter, Millis every, const std::string& cron = {}) {
+  Message made = named(letter, "rent");
+  made.keeps_order = false;
+  made.every = every;
+  made.set_options({.cron = cron});
+  return made;
+}
+
+OutboxPtr with(const OutboxPtr& outbox, const std::vector<MessageChange>& changes, std::int64_t version = 0) {
+  return Outbox::with(outbox, changes, now, Version{version});
+}
+
 std::string letters(std::span<const MessagePtr> messages) {
   std::string text;
   for (const MessagePtr& each : messages) text += each->target;
@@ -57,10 +72,10 @@ TEST_CASE("the id of a message has its time and the slice of its outbox, and is 
     CHECK(id != message_id(now, key, rng));
     CHECK_FALSE(Message{id}.is_alarm());
   }
-  const MessagePtr alarm = alarm_of("k", now, Value::make("span"));
-  CHECK((alarm->is_alarm() && alarm->id == alarm_id(now) && alarm->due == now));
-  CHECK((alarm->receiver == "k" && alarm->name == "alarm" && alarm->trace == "span"));
-  CHECK(alarm_of("k", {}, nullptr) == nullptr);
+  const Message alarm = alarm_of("k", now, Value::make("span"));
+  CHECK((alarm.is_alarm() && alarm.id == alarm_id(now) && alarm.due == now));
+  CHECK((alarm.receiver == "k" && alarm.name == "alarm" && alarm.trace == "span"));
+  CHECK(alarm_due(Row()) == WallTime{});
 }
 
 TEST_CASE("a message is late long before its receipt can expire, also at a receiver whose clock is behind") {
@@ -71,35 +86,24 @@ TEST_CASE("a message is late long before its receipt can expire, also at a recei
   CHECK(receipt_of(id, now - 1h)->expires == now + limits::receipt_time);
 }
 
-TEST_CASE("a failed message is due after 1, 2, 4 ... 300 seconds, and dead after a day or a final failure") {
-  Message failing = message('a');
-  for (const auto pause : {1s, 2s, 4s, 8s, 16s, 32s, 64s, 128s, 256s, 300s, 300s, 300s}) {
-    const WallTime at = failing.due;
-    failing = failing.failed("status 500", false, at);
-    CHECK(failing.due == at + pause);
-  }
-  CHECK((failing.failures == 12 && failing.failing_since == now && failing.cause == "status 500"));
-  CHECK_FALSE(failing.failed("", false, now + 24h - 1ms).is_dead());
-  CHECK(failing.failed("", false, now + 24h).is_dead());
-  CHECK(message('a').failed("status 400", true, now).is_dead());
-  CHECK(pause_after(1'000'000) == 300s);
-}
-
-TEST_CASE("a retried message keeps its id, and keeps its order unless it was dead") {
+TEST_CASE("a retried message keeps its id and its suspicion, and keeps its order unless it was dead") {
   const bool is_dead = GENERATE(false, true);
-  const Message next = message('a').failed("no", is_dead, now).retried(now + 1h);
+  Message failed = failing_until(message('a'), is_dead ? WallTime{} : now + 1s);
+  failed.attempts = {Suspicion::suspect, 4, 3, 1s, now};
+  const Message next = failed.retried(now + 1h);
+  CHECK(next.attempts == Attempts{Suspicion::suspect});
   CHECK((next.id == id_of('a') && next.due == now + 1h));
   CHECK((next.failures == 0 && next.failing_since == WallTime{} && next.cause.empty()));
   CHECK(next.keeps_order == !is_dead);
 }
 
 TEST_CASE("a repeated message does not drift, makes up for missed times once, and has a new id each time") {
-  CHECK_FALSE(message('a').delivered(now));
-  const Message first = message('a', [](Message& made) { made.every = 10s; }).failed("no", false, now);
+  CHECK_FALSE(message('a').next_repetition(now));
+  const Message first = failing_until(scheduled('a', 10s), now + 1s);
   for (const auto& [delivered, due] : std::vector<std::pair<Millis, Millis>>{
            {-25s, 10s}, {0s, 10s}, {9999ms, 10s}, {10s, 20s}, {95s, 100s}}) {
     CAPTURE(delivered.count());
-    const Message next = first.delivered(now + delivered).value();
+    const Message next = first.next_repetition(now + delivered).value();
     CHECK((next.due == now + due && time_of(next.id) == next.due && next.failures == 0));
     CHECK(slice_of(next.id) == slice_of(first.id));
     CHECK(Outbox::with(outbox_of({next}), std::array{MessageChange{first.id}}, now) == nullptr);  // a cancel
@@ -108,6 +112,8 @@ TEST_CASE("a repeated message does not drift, makes up for missed times once, an
 
 TEST_CASE("changes append, replace and remove messages, and the difference has only those") {
   const OutboxPtr before = outbox_of({message('a'), named('b', "rent"), message('c')});
+  Message to_other = named('d', "rent");  // each receiver has its own names
+  to_other.receiver = "other";
   struct Case {
     std::vector<MessageChange> changes;
     std::string after, removed, added;
@@ -117,6 +123,8 @@ TEST_CASE("changes append, replace and remove messages, and the difference has o
            {{{{}, message('d')}, {{}, message('e')}}, "abcde", "", "de"},
            {{{{}, named('d', "rent")}}, "acd", "b", "d"},
            {{{{}, named('d', "other")}}, "abcd", "", "d"},
+           {{{{}, to_other}}, "abcd", "", "d"},
+           {{death_of(message('a'))}, "bc", "a", ""},
            {{{id_of('a'), message('d')}}, "dbc", "a", "d"},
            {{{id_of('b')}}, "ac", "b", ""},
            {{{id_of('x')}, {id_of('y'), message('y')}}, "abc", "", ""},
@@ -135,12 +143,11 @@ TEST_CASE("changes append, replace and remove messages, and the difference has o
   }
   CHECK(letters(messages_of(before)) == "abc");
   CHECK(find_message(before, id_of('c'))->target == "c");
-  CHECK(find_message(before, "rent")->target == "b");
-  CHECK((!find_message(before, "") && !find_message(before, id_of('x')) && !find_message(nullptr, "rent")));
+  CHECK((!find_message(before, id_of('x')) && !find_message(nullptr, id_of('a'))));
 }
 
 TEST_CASE("a message is ready unless it is dead, or keeps order behind another one to its receiver") {
-  const Message failing = message('f').failed("no", false, now), dead = message('d').failed("no", true, now);
+  const Message failing = failing_until(message('f'), now + 1s), dead = message('d');
   const Message other = message('o', [](Message& made) { made.receiver = "other"; });
   const Message unordered = message('u', [](Message& made) { made.keeps_order = false; });
   struct Case {
@@ -157,7 +164,7 @@ TEST_CASE("a message is ready unless it is dead, or keeps order behind another o
            {{dead, message('a')}, "a", now},
            {{dead}, "", WallTime::max()},
        }) {
-    const OutboxPtr outbox = outbox_of(messages);
+    const OutboxPtr outbox = with(outbox_of(messages), {death_of(dead)});
     CAPTURE(letters(messages_of(outbox)));
     std::string visited;
     for_each_ready(outbox, [&visited](const MessagePtr& each) { visited += each->target; });
@@ -166,7 +173,7 @@ TEST_CASE("a message is ready unless it is dead, or keeps order behind another o
   }
 }
 
-TEST_CASE("an outbox is limited in messages and bytes, and a replaced message does not count") {
+TEST_CASE("an outbox is limited in messages and bytes, and a replaced or dead message does not count") {
   const auto fits = [](const OutboxPtr& outbox, const Message& one) {
     return has_room(outbox, std::array{MessageChange{.message = one}});
   };
@@ -176,6 +183,7 @@ TEST_CASE("an outbox is limited in messages and bytes, and a replaced message do
   CHECK_FALSE(fits(outbox_of(all), message('b')));
   CHECK_FALSE(fits(outbox_of(all), named('b', "other")));
   CHECK(fits(outbox_of(all), named('b', "rent")));
+  CHECK(fits(with(outbox_of(all), {death_of(all.front())}), message('b')));
 
   const auto of_size = [](std::size_t bytes, const std::string& name) {
     Message made = named('a', name);
@@ -187,6 +195,96 @@ TEST_CASE("an outbox is limited in messages and bytes, and a replaced message do
   CHECK_FALSE(fits(large, of_size(1001, "")));
   CHECK(fits(large, of_size(limits::outbox_bytes, "rent")));
   CHECK(fits(nullptr, message('a')));
+}
+
+TEST_CASE("a dead message is in memory until its death is stored, and is then only counted") {
+  const OutboxPtr died = with(outbox_of({message('a')}), {death_of(message('a')), death_of(message('a'))}, 5);
+  REQUIRE(died->dead_changes.size() == 1);
+  const Message& dead = *died->dead_changes[0].message;
+  CHECK((dead.is_dead() && dead.handle() == id_of('a') && dead.number >= first_dead_number));
+  CHECK(Outbox::trimmed(died, {4})->dead_changes.size() == 1);
+  const OutboxPtr stored = Outbox::trimmed(died, {5});
+  CHECK((count_messages(stored) == 1 && stored->dead_changes.empty() && stored->bytes == 0));
+
+  const OutboxPtr cancelled = with(stored, {{.id = dead.id, .dead_since = Version{5}}}, 6);
+  CHECK((count_messages(cancelled) == 0 && next_due(cancelled) == WallTime{}));
+  CHECK(cancelled->dead_changes.at(0).message == nullptr);
+  CHECK(Outbox::trimmed(cancelled, {6}) == nullptr);
+}
+
+TEST_CASE("a schedule goes on after the death of a run, which gets a handle of its own") {
+  const Message first = GENERATE(scheduled('a', 1min), scheduled('a', {}, "* * * * *"));
+  const OutboxPtr died = with(outbox_of({first}), {death_of(first)});
+  const Message next = *died->messages.at(0), dead = *died->dead_changes.at(0).message;
+  CHECK((next.due == now + 1min && next.repeats() && next.failures == 0 && !next.is_detached));
+  CHECK((dead.id == first.id && dead.is_detached && !dead.repeats()));
+  CHECK((dead.number == dead_number(dead.handle()) && dead.number != dead_number(next.id)));
+  CHECK(with(died, {death_of(next)})->dead == 2);
+
+  const OutboxPtr both = with(died, {{.id = dead.id, .message = dead.retried(now), .dead_since = Version{}}});
+  const auto ids_after = [&both](const MessageChange& change) {
+    std::vector<RepeatId> ids;
+    const OutboxPtr changed = with(both, {change});
+    for (const MessagePtr& each : messages_of(changed)) ids.push_back(each->id);
+    return ids;
+  };
+  CHECK(ids_after({dead.handle()}) == std::vector{next.id});
+  CHECK(ids_after(death_of(dead)) == std::vector{next.id});
+  CHECK(ids_after({first.id}) == std::vector{dead.id});
+  CHECK(ids_after({.message = named('b', "rent")}) == std::vector{dead.id, id_of('b')});
+}
+
+TEST_CASE("a schedule that is declared again keeps its time and its failures, and gets the new request") {
+  for (auto [former, again, is_kept] : std::vector<std::tuple<Message, Message, bool>>{
+           {scheduled('a', 1h), scheduled('b', 1h), true},
+           {scheduled('a', 1h), scheduled('b', 2h), false},
+           {scheduled('a', 1h), scheduled('b', {}, "0 * * * *"), false},
+           {scheduled('a', {}, "0 * * * *"), scheduled('b', {}, "0 * * * *"), true},
+           {scheduled('a', {}, "0 * * * *"), scheduled('b', {}, "1 * * * *"), false},
+           {named('a', "rent"), named('b', "rent"), false},
+       }) {
+    CAPTURE(again.every.count(), again.options().cron, is_kept);
+    former = failing_until(former, now + 1s);
+    again.set_options({.cron = again.options().cron, .timeout = 5s});
+    const OutboxPtr outbox = outbox_of({former, again});
+    REQUIRE(letters(outbox->messages) == "b");
+    const Message &found = *outbox->messages[0], &expected = is_kept ? former : again;
+    CHECK((found.id == expected.id && found.due == expected.due && found.failures == expected.failures));
+    CHECK((found.body == again.body && found.options() == again.options()));
+  }
+}
+
+TEST_CASE("a change of a dead message is valid unless the outbox may have lost one since its lookup") {
+  const MessageChange retry{.id = id_of('d'), .message = message('d'), .dead_since = Version{5}};
+  const auto applies = [&](const OutboxPtr& outbox) { return has_all_removed(outbox, std::array{retry}); };
+  const std::vector<MessageChange> another_death{{.message = message('a')}, death_of(message('a'))};
+  const OutboxPtr read = Outbox::make({}, 2, {5});
+  CHECK(applies(read));
+  CHECK(applies(with(read, another_death, 6)));
+  CHECK_FALSE(applies(Outbox::trimmed(with(read, {retry}, 6), {6})));
+  CHECK_FALSE(applies(Outbox::make({}, 2, {6})));  // another member has written the row
+  CHECK_FALSE(applies(nullptr));
+  CHECK_FALSE(applies(with(nullptr, another_death, 6)));  // after an erasure
+
+  // The calls of one turn are checked together.
+  CHECK(has_all_removed(read, std::array{retry, MessageChange{id_of('d')}}));
+  const OutboxPtr twice = with(read, {retry, retry}, 6);
+  CHECK((letters(twice->messages) == "d" && twice->dead == 1));
+}
+
+TEST_CASE("a pause is for a whole path without its query, or for a prefix") {
+  const PausedPaths paused{{"/a", "/b/*"}};
+  for (const auto& [target, is_paused] : {std::pair{"/a", true},
+                                          {"/a?x=1", true},
+                                          {"/ab", false},
+                                          {"/a/", false},
+                                          {"/b", false},
+                                          {"/b/", true},
+                                          {"/b/c/d", true},
+                                          {"", false}}) {
+    CAPTURE(target);
+    CHECK(paused.has({.id = {}, .target = target}) == is_paused);
+  }
 }
 
 }  // namespace ringside::outbox_test

@@ -191,4 +191,27 @@ TEST_CASE("a batch counts the requests that wait for its keys") {
   CHECK(batch.queued == 2);
 }
 
+TEST_CASE("an exclusive access runs alone although its key has several turns") {
+  SharingNode node({.concurrency = 3});
+  REQUIRE(node.post(1) == Begun::runs);
+  CHECK(node.begin(2, "k", {.ticket = 2, .is_exclusive = true}) == Begun::waits);
+  const bool is_queued = GENERATE(false, true);
+  if (is_queued) CHECK(node.post(3) == Begun::waits);
+  CHECK(node.end(1) == "2 runs");
+  CHECK(node.post(4) == Begun::waits);
+  CHECK(node.begin(5, "k", {.takes_turn = false, .reads_only = true}) == Begun::runs);
+  CHECK(node.begin(6, "k", {.ticket = 6, .callers = hex(2, 16)}) == Begun::runs);
+  CHECK(node.end(6) == "");
+  CHECK(node.end(2) == (is_queued ? "3 runs, 4 runs" : "4 runs"));
+}
+
+TEST_CASE("the heir of an exclusive access keeps the key to itself") {
+  SharingNode node({.concurrency = 3});
+  REQUIRE(node.begin(1, "k", {.ticket = 1, .is_exclusive = true}) == Begun::runs);
+  node.table.add_heir("k", {1}, {11});
+  REQUIRE(node.post(2) == Begun::waits);
+  CHECK(node.end(1) == "");
+  CHECK(node.end(11) == "2 runs");
+}
+
 }  // namespace ringside::shared_turns_test

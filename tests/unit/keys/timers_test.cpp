@@ -5,6 +5,7 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "tests/unit/keys/failed_message.hpp"
 #include "tests/unit/keys/stored_alarms.hpp"
 #include "tests/unit/keys/table_node.hpp"
 
@@ -66,7 +67,10 @@ struct Timers : table_node::Node {
   }
   void refuse(const std::string& name, bool is_final, Millis time) {
     const MessagePtr& message = in_flight.at(name).message;
-    record(name, {.messages = {{message->id, message->failed("no", is_final, wall + time)}}}, time);
+    record(name,
+           {.messages = {{message->id,
+                          test::failing_until(*message, is_final ? WallTime{} : wall + time + 1s)}}},
+           time);
   }
 
   // --- rows
@@ -172,11 +176,11 @@ TEST_CASE("alarms are sent in the order of their time, and none before it") {
   CHECK(alarms.table.find("a") == nullptr);
 }
 
-TEST_CASE("a failed alarm is retried after 1, 2, 4 ... 300 seconds, also if its row is evicted") {
+TEST_CASE("a failed alarm is retried after 1, 2, 4 ... 240 seconds, also if its row is evicted") {
   Timers alarms({.memory = GENERATE(std::size_t{0}, ample_memory)});
   alarms.add("a", 0s);
   Millis at{};
-  for (const auto pause : {1s, 2s, 4s, 8s, 16s, 32s, 64s, 128s, 256s, 300s, 300s, 300s}) {
+  for (const auto pause : {1s, 2s, 4s, 8s, 16s, 32s, 64s, 128s, 240s, 240s, 240s, 240s}) {
     REQUIRE(alarms.fire(at) == Alarm{"a", wall});
     alarms.end("a", DueEnd::failed, at);
     CHECK_FALSE(alarms.fire(at));
@@ -353,11 +357,53 @@ TEST_CASE("an alarm whose handler sets the same time again is not repeated at on
   CHECK(node.next_due() == start + limits::alarm_poll);
 }
 
+TEST_CASE("a failed alarm takes the pause that it is given, and counts its attempts in memory") {
+  Timers node;
+  node.add("k", 0s);
+  REQUIRE(node.fire(0s));
+  node.in_flight["k"].pause = 1min;
+  node.end("k", DueEnd::failed, 0s);
+  CHECK_FALSE(node.fire(1min - 1ms));
+  const MessagePtr again = node.take_due(1min).value().message;
+  CHECK((again->failures == 1 && again->attempts.runs == 1));
+}
+
+TEST_CASE("the suspicion and the pause of an alarm are stored, and the next alarm has neither") {
+  Timers node({.memory = 0});
+  node.add("k", 0s);
+  REQUIRE(node.fire(0s));
+  Message alarm = alarm_of("k", wall, Value::make("span"));
+  alarm.due = wall + 2s;
+  alarm.attempts = {Suspicion::suspect, 2, 1, {}, wall};
+  node.record("k", {.messages = {{alarm.id, alarm}}}, 0s);
+  CHECK_FALSE(node.fire(1999ms));
+  const MessagePtr again = node.take_due(2s).value().message;
+  CHECK((again->id == alarm.id && again->attempts == alarm.attempts && again->trace == "span"));
+  node.record("k", {.alarm = wall + 3s, .delivered = alarm.id}, 2s);
+  CHECK(node.take_due(3s).value().message->attempts == Attempts());
+}
+
+TEST_CASE("a paused message holds up only those that keep order behind it, until a poll after the pause") {
+  Timers node({.memory = GENERATE(std::size_t{0}, ample_memory)});
+  node.table.set_paused({{"a1"}});
+  node.send({node.message("a1"), node.message("a2"), node.message("b1"), node.message("a3", 1min)});
+  REQUIRE(node.fire_all(0s) == "b1");
+  node.succeed("b1", 0s);
+  REQUIRE(node.fire_all(1min) == "a3");  // the paused one hides it from the polls
+  node.succeed("a3", 1min);
+  node.table.add_alarm({"k", wall}, after(1min));
+  CHECK(node.fire_all(1min) == "");
+  CHECK((node.size() == 0 && node.take().empty()));
+  node.table.set_paused({});
+  node.table.add_alarm({"k", wall}, after(2min));
+  CHECK(node.fire_all(2min) == "a1");
+}
+
 TEST_CASE("a receiver that hangs gets no extra delivery until it is fast again") {
   using enum Destinations::Taken;
   Destinations destinations(1);
   const auto take = [&destinations](Due& due) {
-    return destinations.take(due, std::array<Destinations::Limit, 1>{{{due.key, 2, 9}}});
+    return destinations.take(due, std::array<Destinations::Limit, 1>{{{due.key, 2}}});
   };
   std::vector<Due> slow(9, Due{"slow"}), fast(2, Due{"fast"});
   REQUIRE(take(slow[0]) == all);
@@ -385,12 +431,11 @@ TEST_CASE("a delivery takes its permits in order, and keeps them while it waits 
   using enum Destinations::Taken;
   Destinations destinations(0);
   const auto take = [&destinations](Due& due) {
-    return destinations.take(due, std::array<Destinations::Limit, 2>{{{due.key, 1, 1}, {"member", 1, 9}}});
+    return destinations.take(due, std::array<Destinations::Limit, 2>{{{due.key, 1}, {"member", 1}}});
   };
   Due first{"a"}, second{"a"}, third{"a"}, other{"b"};
   CHECK(take(first) == all);
   CHECK(take(second) == waits);
-  CHECK(take(third) == too_many_wait);
   CHECK(take(other) == waits);
   CHECK(destinations.count_stalled() == 2);
   CHECK_FALSE(destinations.can_resume());
@@ -415,7 +460,7 @@ TEST_CASE("receivers share a few extra deliveries, and each can have its first o
   using enum Destinations::Taken;
   Destinations destinations(1);
   const auto take = [&destinations](Due& due) {
-    return destinations.take(due, std::array<Destinations::Limit, 2>{{{due.key, 8, 8}, {"member", 9, 9}}});
+    return destinations.take(due, std::array<Destinations::Limit, 2>{{{due.key, 8}, {"member", 9}}});
   };
   std::vector<Due> a(2, Due{"a"}), b(4, Due{"b"});
   CHECK((take(a[0]) == all && take(a[1]) == all));
@@ -433,7 +478,7 @@ TEST_CASE("the deliveries that wait for all receivers together are limited") {
   std::map<Destinations::Taken, std::size_t> counts;
   for (std::size_t i = 0; i < limits::deliveries_waiting + 3; ++i) {
     Due due{i % 2 == 0 ? "a" : "b"};
-    ++counts[destinations.take(due, std::array{Destinations::Limit{due.key, 1, limits::deliveries_waiting}})];
+    ++counts[destinations.take(due, std::array{Destinations::Limit{due.key, 1}})];
   }
   CHECK(counts[Destinations::Taken::waits] == limits::deliveries_waiting);
   CHECK(counts[Destinations::Taken::too_many_wait] == 1);
@@ -515,6 +560,33 @@ TEST_CASE("30,000 alarms that keep failing do not hide one that is due later") {
     node.read(now);
     CHECK(node.fail_all(now) == (now == 4s));
   }
+}
+
+TEST_CASE("slow sweeps read ten pages a poll on average, and the current scans go on") {
+  AlarmPolls polls;
+  Millis time{};
+  // A sweep has 30 pages.
+  const auto sweeps = [&](const Slices& slices) {
+    polls.tick(after(time += limits::alarm_poll), slices, never);
+    int swept = 0, current = 0;
+    while (const auto scan = polls.next(0)) {
+      AlarmPage page;
+      if (scan->from != WallTime{})
+        ++current;
+      else if (++swept < 30)
+        page.last = {0, Alarm{"k", wall}};
+      polls.read(page);
+    }
+    CHECK(current == 1);
+    return swept > 0;
+  };
+  polls.set_slow(true);
+  for (const bool expected : {true, false, false, true}) CHECK(sweeps(Slices().set(0)) == expected);
+  CHECK(sweeps(all_slices));  // new slices do not wait
+  polls.set_slow(true);       // nor does a path that is resumed beside a paused one
+  CHECK(sweeps(all_slices));
+  polls.set_slow(false);
+  CHECK((sweeps(all_slices) && sweeps(all_slices)));
 }
 
 }  // namespace ringside::timers_test

@@ -31,4 +31,22 @@ TEST_CASE("a turn with an unsure commit runs again only if its response is store
   CHECK(turn.is(Turn::State::idle));
 }
 
+TEST_CASE("a delivery asks for an exclusive turn, unless its key is an adapter's") {
+  CHECK_FALSE(Turn().ask({.repeat = {1, 1}}, {}).is_exclusive);
+  for (const bool is_own : {false, true})
+    CHECK(Turn().ask({.message = {1, 1}, .is_own_message = is_own}, {}).is_exclusive);
+  Turn of_actor;
+  of_actor.set_rules({.has_state_fields = false});
+  CHECK_FALSE(of_actor.ask({.message = {1, 1}}, {}).is_exclusive);
+}
+
+TEST_CASE("an observer takes no turn, and has none to lend to its calls") {
+  Turn turn;
+  const Access access = turn.ask({.ticket = 7, .is_read = GENERATE(false, true), .observes = true}, {});
+  CHECK((!access.takes_turn && !access.may_share && access.reads_only && access.ticket == 0));
+  turn.granted({}, true);
+  CHECK_FALSE(turn.occupies_app(true));
+  CHECK_FALSE(turn.responded(200, true));
+}
+
 }  // namespace turn_test

@@ -195,10 +195,11 @@ const std::vector<Counter StateMetrics::*> state_counters = {
     &StateMetrics::writes_locked, &StateMetrics::writes_rejected, &StateMetrics::store_failures,
     &StateMetrics::lost};
 const std::vector<Gauge StateMetrics::*> state_gauges = {
-    &StateMetrics::store_up,     &StateMetrics::keys,    &StateMetrics::bytes,
-    &StateMetrics::unstored,     &StateMetrics::servers, &StateMetrics::servers_failing,
-    &StateMetrics::clock_offset, &StateMetrics::held,    &StateMetrics::placed,
-    &StateMetrics::cache_trusted};
+    &StateMetrics::store_up,      &StateMetrics::keys,         &StateMetrics::bytes,
+    &StateMetrics::unstored,      &StateMetrics::servers,      &StateMetrics::servers_failing,
+    &StateMetrics::clock_offset,  &StateMetrics::held,         &StateMetrics::placed,
+    &StateMetrics::cache_trusted, &StateMetrics::messages_due, &StateMetrics::messages_failing,
+    &StateMetrics::messages_dead, &StateMetrics::paused_paths, &StateMetrics::oldest_due};
 
 }  // namespace
 

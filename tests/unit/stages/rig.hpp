@@ -192,7 +192,7 @@ class Rig : worker::Dispatcher, worker::Control {
       caller.exchange->start_from_peer(head, length == 0);
     } else {
       worker::Client client;
-      if (config_.routes.empty()) {
+      if (config_.routes.empty() || ask.path.starts_with("/v1/")) {
         worker::api_route(head, context.route);
       } else {
         client.listener = worker::Listener::ingress;

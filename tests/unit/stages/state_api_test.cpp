@@ -7,8 +7,14 @@ using namespace stages_rig;
 
 namespace {
 
+void with_stoppable_runs(Config& config) {
+  with_store(config);
+  config.routes = {{.match = "/run", .key = {"k"}, .abort = true},
+                   {.match = "/stop", .key = {"k"}, .turn = routes::TurnMode::none}};
+}
+
 struct Calls : Rig {
-  Calls() : Rig(with_store) {}
+  explicit Calls(void (*configure)(Config&) = with_store) : Rig(configure) {}
 
   // A call by the handler of this attempt.
   Caller& call(std::size_t attempt, std::string_view method, std::string_view path,
@@ -112,6 +118,38 @@ TEST_CASE("a call whose turn is committed during its upload goes to its key's ow
   upload.exchange->body("gun");
   upload.exchange->body_end({});
   CHECK((rig.at(1).to == "b" && rig.at(1).body == "begun" && rig.at(1).ended));
+}
+
+TEST_CASE("with abort a turn ends when its client leaves, and nothing of it is stored") {
+  Calls rig(with_stoppable_runs);
+  Caller& first = rig.send({.path = "/run"});
+  rig.send({.path = "/run"});
+  CHECK(rig.call(0, "PUT", "/v1/state/k", "1").status == 202);
+  REQUIRE(rig.sent() == "app/run");
+  first.exchange.leave();
+  rig.poll();
+  REQUIRE(rig.sent() == "app/run app/run");
+  CHECK(rig.call(0, "POST", "/v1/send/r/a")["Ringside-Error"] == "turn_aborted");
+  rig.at(1).respond();
+  CHECK(rig.serve_writes() == 0);
+  CHECK(rig.held() == "");
+}
+
+TEST_CASE("with turn: none a request runs beside the turn, and can send messages but not change the value") {
+  Calls rig(with_stoppable_runs);
+  rig.put("k", "1");
+  rig.send({.path = "/run"});
+  Caller& observer = rig.send({.path = "/stop"});
+  REQUIRE(rig.sent() == "app/run app/stop");
+  CHECK(rig.at(1)["Ringside-State"] == "1");
+  CHECK(rig.call(1, "PUT", "/v1/state/k", "2").status == 409);
+  rig.call(1, "POST", "/v1/send/k/a");
+  CHECK((rig.serve_writes() == 1 && rig.outbox() == "/a"));
+  rig.at(1).respond(200, {{"Ringside-State", "2"}});
+  rig.at(0).respond();
+  CHECK(observer["Ringside-Error"] == "app_error");
+  CHECK((rig.serve_writes() == 0 && rig.value() == "1"));
+  CHECK(rig.held() == "");
 }
 
 }  // namespace state_api_test

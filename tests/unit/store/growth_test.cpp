@@ -152,8 +152,9 @@ TEST_CASE("the pages of a list pass a backlog of expired rows in bounded steps")
            &store::KeyedStream::key);
   }
   SECTION("keys with responses") {
-    place.run("INSERT INTO ringside_answers (key, slice, id, answer, expires)" + rows + "'', 'erased', " +
-              lasts + "3 ELSE 2 END FROM s");
+    // A file finds a response by the end of its id, so equal ids would take quadratic time.
+    place.run("INSERT INTO ringside_answers (key, slice, id, answer, expires)" + rows + "'" +
+              std::string(26, '0') + "' || i, 'erased', " + lasts + "3 ELSE 2 END FROM s");
     place.run("UPDATE ringside_answers SET answer = 'content' WHERE expires = 3");
     follow([&](const std::string& after) { return store->list_answered("k", after, 10); }, std::identity());
   }

@@ -1,5 +1,6 @@
 // Messages and receipts in both engines.
 #include "daemon/base/limits.hpp"
+#include "tests/unit/keys/failed_message.hpp"
 #include "tests/unit/store/place.hpp"
 
 namespace ringside::store_messages_test {
@@ -8,12 +9,15 @@ namespace {
 using namespace std::chrono_literals;
 using keys::Message;
 using keys::MessageChange;
+using test::death_of;
+using test::failing_until;
 
 constexpr WallTime now = test::store_now;
 
 auto fields_of(const Message& m) {
   return std::tie(m.id, m.receiver, m.name, m.target, *m.body, m.trace, m.has_sender, m.keeps_order, m.every,
-                  m.due, m.failures, m.failing_since, m.cause, m.number);
+                  m.due, m.failures, m.failing_since, m.cause, m.number, m.is_detached, m.attempts,
+                  m.options());
 }
 
 std::string targets(const keys::OutboxPtr& outbox) {
@@ -46,22 +50,30 @@ struct Outboxes {
   void change(const std::string& key, const std::vector<MessageChange>& changes) {
     const keys::Write write = write_of(key, changes);
     REQUIRE(test::outcomes(store->write(std::array{write}, now)) == "s");
-    rows[key] = write.row;
+    keys::Row& row = rows[key] = write.row;
+    if (row.outbox) row.outbox = keys::Outbox::trimmed(row.outbox, row.version);
   }
   Message send(const std::string& key, const std::string& target, WallTime due = now) {
     const Message sent = message(key, target, due);
     change(key, {{.message = sent}});
     return sent;
   }
+  Message send_dead(const std::string& key, const Message& sent) {
+    change(key, {{.message = sent}});
+    change(key, {death_of(sent)});
+    return sent;
+  }
   keys::Row read(std::string_view key) { return store->read(std::array{key})->front(); }
-  // The targets of a page of all messages.
-  std::string list(std::string_view key = {}, std::int64_t number = 0, bool only_failing = false,
-                   int most = 99) {
-    std::string text;
-    const auto page = store->list_messages(key, number, only_failing, most);
-    REQUIRE(page.has_value());
-    for (const auto& each : *page) text += each.message->target;
-    return text;
+  // The targets of all pages.
+  std::string list(store::MessageScan scan = {}, int most = 99) {
+    for (std::string text;;) {
+      const auto page = store->list_messages(scan, most);
+      REQUIRE((page && std::ssize(page->items) <= most && text.size() < 99));
+      for (const auto& each : page->items) text += each.message->target;
+      if (!page->last) return text;
+      scan.after = page->last->key;
+      scan.after_number = page->last->message->number;
+    }
   }
   keys::StoredResponsePtr response(keys::RepeatId id, WallTime time, bool is_receipt = true) {
     return store->answers(std::array{keys::WantedResponse{id, "r", is_receipt}}, time)->front();
@@ -79,20 +91,29 @@ struct Outboxes {
 TEST_CASE("messages are read and loaded with their rows, in order and with all their fields") {
   Outboxes at(GENERATE(from_range(test::engines())));
   const std::string odd("a %\n\0\xff", 6);
-  const Message full{.id = keys::message_id(now, odd, at.rng),
-                     .receiver = "r" + odd,
-                     .name = "n" + odd,
-                     .target = "/path?a=%20",
-                     .body = keys::Value::make("\n" + odd + std::string(5000, 'x'), "text/plain; a=b"),
-                     .trace = "span",
-                     .has_sender = true,
-                     .keeps_order = true,
-                     .every = 5s,
-                     .due = now + 1s,
-                     .failures = 3,
-                     .failing_since = now - 1s,
-                     .cause = "c" + odd};
-  at.change(odd, {{.message = full}, {.message = at.message(odd, "/")}});
+  Message full{.id = keys::message_id(now, odd, at.rng),
+               .receiver = "r" + odd,
+               .name = "n" + odd,
+               .target = "/path?a=%20",
+               .body = keys::Value::make("\n" + odd + std::string(5000, 'x'), "text/plain; a=b"),
+               .trace = "span",
+               .has_sender = true,
+               .keeps_order = true,
+               .is_detached = true,
+               .every = 5s,
+               .due = now + 1s,
+               .failures = 3,
+               .failing_since = now - 1s,
+               .cause = "c" + odd,
+               .attempts = {keys::Suspicion::on_trial, 4, 2, 7s, now - 2s}};
+  full.set_options({"0 2 * * * Europe/Berlin", "/dead?a=%20", 10min, 5, "t" + odd, "b" + odd});
+  // Empty words must keep their places.
+  Message marked = at.message(odd, "/"), with_baggage = at.message(odd, "/");
+  marked.attempts.suspicion = keys::Suspicion::watched;
+  with_baggage.set_options({.on_dead = "/d", .baggage = "a=b"});
+  at.change(
+      odd,
+      {{.message = full}, {.message = at.message(odd, "/")}, {.message = marked}, {.message = with_baggage}});
   at.send("other", "o");
   const std::array<std::string_view, 3> names{"other", "none", odd};
   const auto read = at.store->read(names);
@@ -112,7 +133,7 @@ TEST_CASE("a write stores only the difference of an outbox") {
   const Message a = at.send("k", "a"), b = at.send("k", "b");
   at.send("k", "c");
   at.place.run("UPDATE ringside_messages SET cause = 'untouched'");
-  at.change("k", {{a.id, a.failed("no", false, now)}, {b.id}, {.message = at.message("k", "d")}});
+  at.change("k", {{a.id, failing_until(a, now + 1s)}, {b.id}, {.message = at.message("k", "d")}});
   const keys::OutboxPtr outbox = at.read("k").outbox;
   REQUIRE(targets(outbox) == "acd");
   CHECK(outbox->messages[0]->cause == "no");
@@ -150,7 +171,7 @@ TEST_CASE("the pages of a scan have the next message of each key in its slices a
     else if (due >= scan.from && due < scan.until)
       expected.push_back({key, due});
   }
-  at.send("dead", "/", {});
+  at.send_dead("dead", at.message("dead", "/"));
   keys::Write alarm = at.write_of("alarm", {});
   alarm.row.alarm = now;
   REQUIRE(test::outcomes(at.store->write(std::array{alarm}, now)) == "s");
@@ -171,31 +192,46 @@ TEST_CASE("the pages of a scan have the next message of each key in its slices a
   CHECK(at.store->scan_alarms(scan, 100)->alarms == std::vector<keys::Alarm>{{"alarm", now}});
 }
 
-TEST_CASE("messages are listed by key and number, in pages") {
+TEST_CASE("messages are listed by key and number, with the dead ones of a key last, in pages") {
   Outboxes at(GENERATE(from_range(test::engines())));
   const Message c = at.send("l", "c");
   at.send("l", "d");
   at.send("k", "a");
   const Message b = at.send("k", "b");
-  at.change("k", {{b.id, b.failed("no", false, now)}});
-  at.change("l", {{c.id, c.failed("no", true, now)}});
+  at.change("k", {{b.id, failing_until(b, now + 1s)}});
+  at.change("l", {death_of(c)});
   const auto& of_k = at.rows["k"].outbox->messages;
-  CHECK(at.list() == "abcd");
-  CHECK(at.list("", 0, false, 3) == "abc");
-  CHECK(at.list("k", of_k[0]->number) == "bcd");
-  CHECK(at.list("k", of_k[1]->number) == "cd");
-  CHECK(at.list("", 0, true) == "bc");
-  CHECK(at.list("k", of_k[1]->number, true) == "c");
-  CHECK(at.store->list_messages("l", 0, false, 1)->at(0).key == "l");
+  at.send("l m", "e");
+  at.send("m", "f");
+  for (const auto& [scan, expected] : std::vector<std::pair<store::MessageScan, std::string>>{
+           {{}, "abdcef"},
+           {{.after = "k", .after_number = of_k[0]->number}, "bdcef"},
+           {{.after = "k", .after_number = of_k[1]->number}, "dcef"},
+           {{.only_failed = true}, "bc"},
+           {{.after = "k", .after_number = of_k[1]->number, .only_failed = true}, "c"},
+           {{.key = "l"}, "dc"},
+           {{.key = "none"}, ""},
+           {{.prefix = "l"}, "dce"},
+           {{.prefix = "l "}, "e"},
+           {{.has = [](const Message& each) { return each.target > "c"; }}, "def"},
+       })
+    for (const int most : {1, 3, 99}) {
+      CAPTURE(most);
+      CHECK(at.list(scan, most) == expected);
+    }
+  CHECK(at.store->list_messages({}, 3)->items.at(2).key == "l");
 }
 
 TEST_CASE("a row without a value is listed and is not swept while it has a message, even a dead one") {
   Outboxes at(GENERATE(from_range(test::engines())));
-  const Message a = at.send("k", "a", GENERATE(true, false) ? now : WallTime{});
+  const bool is_dead = GENERATE(false, true);
+  const Message a = at.send("k", "a");
+  if (is_dead) at.change("k", {death_of(a)});
   at.sweep(now + 25h);
-  CHECK(targets(at.read("k").outbox) == "a");
+  CHECK((keys::count_messages(at.read("k").outbox) == 1 && at.list() == "a"));
   CHECK(at.store->list("", "", 10, now)->items.size() == 1);
-  at.change("k", {{a.id}});
+  at.change("k", {{.id = a.id, .dead_since = is_dead ? std::optional(at.rows["k"].version) : std::nullopt}});
+  CHECK(at.list() == "");
   CHECK(at.store->list("", "", 10, now)->items.empty());
   at.sweep(now + 50h);
   CHECK(at.read("k").version == keys::Version{});
@@ -231,6 +267,99 @@ TEST_CASE("a receipt is made up only for a message that is late and no longer st
   CHECK(at.response(gone.id, late, false) == nullptr);
   const keys::StoredResponsePtr receipt = at.response(gone.id, late);
   CHECK((receipt && *receipt == *keys::receipt_of(gone.id, late)));
+}
+
+TEST_CASE("a row only counts its dead messages, which can be retried or erased") {
+  Outboxes at(GENERATE(from_range(test::engines())));
+  const Message a = at.send_dead("k", at.message("k", "a"));
+  at.send_dead("k", at.message("k", "b"));
+  at.send("k", "c");
+  at.send_dead("l", at.message("l", "d"));
+  const keys::Version version = at.rows["k"].version;
+  for (const keys::Row& row : {at.read("k"), at.store->load(std::array<std::string_view, 1>{"k"})->at(0).row})
+    CHECK((targets(row.outbox) == "c" && row.outbox->dead == 2 && row.outbox->keeps_dead_since == version));
+
+  const MessageChange retry{.id = a.id, .message = a, .dead_since = version};
+  at.change("k", {retry, death_of(a)});
+  CHECK(at.read("k").outbox->dead == 2);
+  at.change("k", {retry});
+  CHECK(at.list() == "cabd");
+
+  for (const auto& [key, rest] : {std::pair{"k", "d"}, {"l", ""}}) {
+    keys::Write erasure = at.write_of(key, {});
+    erasure.row.outbox = nullptr;
+    erasure.erases = true;
+    REQUIRE(test::outcomes(at.store->write(std::array{erasure}, now)) == "s");
+    CHECK(at.list() == rest);
+  }
+}
+
+TEST_CASE("dead messages are found by their handles, or by name and receiver") {
+  Outboxes at(GENERATE(from_range(test::engines())));
+  Message a = at.message("k 1", "a"), b = at.message("k 1", "b"), run = at.message("k 1", "c"),
+          foreign = at.message("l", "x");
+  a.name = b.name = foreign.name = "the rent";
+  b.receiver = "r 2";
+  run.name = "hourly";
+  run.every = 1h;
+  for (const Message& each : {a, b, run}) at.send_dead("k 1", each);
+  at.send_dead("l", foreign);
+  for (const auto& [choice, expected] : std::vector<std::pair<store::MessageChoice, std::string>>{
+           {{"the rent"}, "ab"},
+           {{"the rent", {}, "r 2"}, "b"},
+           {{"the rent", {foreign.id}}, "ab"},  // a name may look like an id
+           {{"hourly"}, "c"},
+           {{"-", {a.id, foreign.id, b.id}}, "ab"},
+           {{"-", {a.id, b.id}, "r"}, "a"},
+           {{"-", {run.buried().handle()}}, "c"},
+           {{"-", {run.id}}, ""},  // that names the schedule
+       }) {
+    CAPTURE(choice.name, choice.handles.size(), choice.receiver);
+    const auto found = at.store->find_dead("k 1", choice);
+    if (!found) FAIL(found.error().text);
+    std::string text;
+    for (const auto& each : found->messages) text += each->target;
+    std::ranges::sort(text);
+    CHECK(text == expected);
+    CHECK(found->since == at.rows["k 1"].version);
+  }
+}
+
+TEST_CASE("the store counts the messages that are due, failing and dead") {
+  Outboxes at(GENERATE(from_range(test::engines())));
+  using Figures = std::vector<std::int64_t>;
+  const auto count = [&at](WallTime time) {
+    const auto counts = at.store->count_messages(keys::all_slices, time);
+    if (!counts) FAIL(counts.error().text);
+    return Figures{counts->due, counts->failing, counts->dead, counts->oldest_due / 1s};
+  };
+  CHECK(count(now) == Figures{0, 0, 0, 0});
+  at.send("k", "a", now - 7s);
+  at.send("k", "b");
+  at.send("l", "c", now - 1s);
+  at.change("l", {{.message = failing_until(at.message("l", "d"), now + 1s)}});
+  for (const char* key : {"k", "m"}) at.send_dead(key, at.message(key, "e"));
+  CHECK(count(now - 8s) == Figures{0, 1, 2, 0});
+  CHECK(count(now) == Figures{3, 1, 2, 7});
+  CHECK(count(now + 1s) == Figures{4, 1, 2, 8});
+}
+
+TEST_CASE("the paused paths are a set that all members see") {
+  Outboxes at(GENERATE(from_range(test::engines())));
+  const auto other = test::open_store(at.place.where());
+  for (const auto& [pattern, is_paused, expected] :
+       std::vector<std::tuple<std::string, bool, std::vector<std::string>>>{
+           {"/a", false, {}},
+           {"/a%20*", true, {"/a%20*"}},
+           {"/a", true, {"/a%20*", "/a"}},
+           {"/a", true, {"/a%20*", "/a"}},
+           {"/b/a", true, {"/a%20*", "/a", "/b/a"}},
+           {"/a", false, {"/a%20*", "/b/a"}},
+           {"/a%20*", false, {"/b/a"}},
+       }) {
+    if (const auto done = at.store->set_paused(pattern, is_paused); !done) FAIL(done.error().text);
+    CHECK(other->paused_paths()->patterns == expected);
+  }
 }
 
 }  // namespace ringside::store_messages_test

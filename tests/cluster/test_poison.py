@@ -1,0 +1,107 @@
+"""Messages, alarms and reminders whose handler kills its app, or the app and ringside. A supervisor restarts both.
+
+RINGSIDE_GOOD_MESSAGES (300) are delivered beside them. `scripts/dev nightly poison` has 10,000.
+"""
+import collections
+import contextlib
+import http.client
+import json
+import os
+import time
+
+import pytest
+
+from job_hosts import JobHosts
+from keyed import state
+from senders import call, cancel, send
+from store_case import keys_of
+from stores import sql
+from support import fetch, free_port
+from test_sends import seconds_of
+
+pytestmark = [pytest.mark.keyed, pytest.mark.early]
+GOOD = int(os.environ.get("RINGSIDE_GOOD_MESSAGES", 300))
+
+
+def unanswered():
+    """For a call whose effect may kill the member before it has answered."""
+    return contextlib.suppress(ConnectionError, http.client.HTTPException)
+
+
+class Cases:
+    def test_three_among_many_end_dead_and_each_other_one_has_its_effect_once(self):
+        self.patience += GOOD / 25
+        hosts = self.start("abc")
+        keys, messages, expected = GOOD // 20, [], collections.defaultdict(list)
+        for number in range(GOOD // 2):  # a key's own message, whose handler sends one to another key
+            sender, receiver = f"s{number % keys}", f"r{number // 10}"
+            messages.append((f"{sender}/pass/{receiver}/add", f"{number},"))
+            expected[sender].append(number)
+            expected[receiver].append(number)
+        for place, target in enumerate(("alone/poison", "s1/pass/r1/poison", "s2/poison")):
+            messages.insert(place * GOOD // 6, (target, ""))
+        for host in hosts:
+            self.assertEqual(call(host, "PUT", "/v1/pauses/*").status, 204)
+        self.send_all(messages)
+        began = time.monotonic()
+        with unanswered():
+            call(self.a, "DELETE", "/v1/pauses/*")
+        self.wait(lambda: sql(self.folder, "SELECT count(*) FROM ringside_messages WHERE due > 0") == "0", "only dead messages are left")
+        print(f"\n{GOOD:,} good messages and 3 poisoned ones: {self.crashes} crashes, {time.monotonic() - began:.0f} s")
+        dead = self.get("/v1/messages").json()["messages"]
+        self.assertEqual([(each["key"], each["path"], each["state"], each.get("crashes")) for each in dead],
+                         [(key, "/poison", "dead", 3) for key in ("alone", "s1", "s2")])
+        for each in dead:
+            self.wait(lambda: self.logged(f"message_crashed key={each['key']} ", "path=/poison", each["id"]), "a log names the message")
+        self.wait(lambda: self.logged("message_dead", "path=/poison"), "a death is logged")
+        for key, numbers in expected.items():
+            self.assertEqual(sorted(map(int, self.get(f"/v1/state/{key}").body.split(b",")[:-1])), numbers, key)
+
+    @pytest.mark.nightly
+    def test_one_for_another_member_ends_dead(self):
+        self.start("ab")
+        key, receiver = (keys_of(host, 1)[0] for host in self.cluster.hosts)
+        self.assertEqual(send(self.a, key, path=f"/pass/{receiver}/poison").status, 202)
+        [dead] = self.wait(lambda: self.get("/v1/messages?state=dead").json()["messages"], "the message is dead")
+        self.assertEqual((dead["crashes"], dead["cause"]), (3, "app_ended"))
+
+    def check_long_pause(self, query):
+        def pauses():
+            [message] = self.get(f"/v1/messages{query}").json()["messages"]
+            return message.get("crashes", 0) >= 3 and message
+
+        message = self.wait(pauses, "three crashes are counted")
+        self.assertNotEqual(message["state"], "dead")
+        self.assertGreaterEqual(seconds_of(message["due"]) - seconds_of(message["failed"]), 31.9)
+        self.wait(lambda: self.logged("message_crashed"), "the crash is logged")
+
+    def test_an_alarm_only_gets_longer_pauses(self):
+        self.start("a")
+        with unanswered():
+            state(self.a, "k", "PUT", b"1", Ringside_Alarm="0s")
+        self.check_long_pause("?key=k")
+
+    @pytest.mark.dapr
+    @pytest.mark.nightly
+    def test_a_reminder_only_gets_longer_pauses(self):
+        port = free_port()
+        self.start("a", "--listen-dapr", f"127.0.0.1:{port}")
+        with unanswered():
+            answer = fetch(port, "/v1.0/actors/T/1/reminders/r", "POST", body=json.dumps({"dueTime": "0s"}), timeout=self.patience)
+            self.assertEqual(answer.status, 204, answer.body)
+        self.check_long_pause("")
+
+
+class OfApp(Cases, JobHosts):
+    def test_without_a_supervisor_the_message_is_named_and_can_be_cancelled(self):
+        hosts = self.start("abc")
+        self.supervise = lambda: None
+        self.assertEqual(send(self.a, "image", path="/poison", Ringside_Name="big").status, 202)
+        self.wait(lambda: not any(host.app.running() or host.ready() for host in hosts), "all apps have ended")
+        self.assertTrue(self.logged("message_", "key=image "))
+        self.assertGreater(self.get("/v1/messages/image/big").json()["failures"], 0)
+        self.assertEqual((cancel(self.a, "image", "big").status, self.get("/v1/messages").json()), (204, {"messages": []}))
+
+
+class OfAppAndRingside(Cases, JobHosts):
+    kills_ringside = True
