@@ -2006,6 +2006,7 @@ components:
         key: {type: string, description: the key whose outbox has the message}
         key_encoding: {type: string, enum: [percent]}
         id: {type: string, pattern: "^[0-9a-f]{32}$"}
+        delivered_as: {type: string, description: "the Ringside-Message-Id of a schedule's dead run. In calls that id names the schedule"}
         receiver: {type: string}
         receiver_encoding: {type: string, enum: [percent]}
         state: {type: string, enum: [waiting, running, paused, failing, dead]}

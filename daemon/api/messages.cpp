@@ -17,7 +17,7 @@ constexpr std::array<std::string_view, 10> message_parameters{
 std::string_view state_of(const keys::Message& message, const MessageStates& states) {
   if (message.is_dead()) return "dead";
   if (!message.is_alarm() && states.running.contains(message.id)) return "running";
-  return states.paused.has(message) ? "paused" : message.failures > 0 ? "failing" : "waiting";
+  return states.paused.has(message.path()) ? "paused" : message.failures > 0 ? "failing" : "waiting";
 }
 
 Json message_json(const store::KeyedMessage& keyed, const MessageStates& states) {
@@ -26,6 +26,7 @@ Json message_json(const store::KeyedMessage& keyed, const MessageStates& states)
   Json json;
   put_key(json, keyed.key);
   json["id"] = to_string(message.handle());
+  if (message.is_detached) json["delivered_as"] = to_string(message.id);
   const KeyText receiver = key_text(message.receiver);
   json["receiver"] = receiver.text;
   if (receiver.percent) json["receiver_encoding"] = "percent";

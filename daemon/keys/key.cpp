@@ -209,11 +209,17 @@ void Key::apply_to_messages(const Change& change, const TurnQueue::Running& run,
     if (!each.aborts) continue;
     const std::string callers = std::string(change.callers) + " " + hex(run.ticket, 16);
     auto& cancelled = traffic->writes.cancelled;
-    if (each.id == alarm_id(row.alarm)) cancelled.push_back({row.version, {each.id, "", callers, name}});
-    for (const MessagePtr& message : messages_of(row.outbox))
-      if (message->has_handle(each.id) && message->due <= now)
-        cancelled.push_back(
-            {row.version, {message->id, message->receiver == name ? "" : message->receiver, callers}});
+    if (each.id == alarm_id(row.alarm)) cancelled.push_back({row.version, {each.id, false, callers, name}});
+    const auto abort = [&](const Message& message) {
+      cancelled.push_back({row.version, {message.id, message.receiver != name, callers}});
+    };
+    for (const MessagePtr& message : messages_of(row.outbox)) {
+      if (!message->has_handle(each.id)) continue;
+      if (message->due <= now) abort(*message);
+      // Nothing else names a message that was replaced while it ran.
+      for (const MessagePtr& sent : timer ? timer->in_flight() : std::span<const MessagePtr>())
+        if (sent->id != message->id && message->replaces(*sent)) abort(*sent);
+    }
   }
   if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now, row.version);
   if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {

@@ -5,6 +5,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/calendar/cron.hpp"
+#include "daemon/keys/retry_policy.hpp"
 
 namespace ringside::keys {
 namespace {
@@ -109,12 +110,17 @@ Message Message::retried(WallTime now) const {
 // This repetition has made up for all times that were missed. The scheduler sends no message whose zone this host lacks.
 std::optional<Message> Message::next_repetition(WallTime now) const {
   if (!repeats()) return std::nullopt;
+  // A schedule that ends its app slows down like an alarm, and each further run has one trial.
+  const bool is_poisoned =
+      is_dead() && needs_trial(attempts.suspicion) && attempts.crashes >= limits::message_crashes;
+  if (is_poisoned) now += pause_after_crashes(attempts.crashes);
   const WallTime last = time_of(id), from = std::max(now, last);
   const auto time = every != Millis::zero() ? last + ((from - last) / every + 1) * every
                                             : calendar::next_time(options().cron, from);
   Message next = retried(time ? *time : from + limits::timeout_max);
   next.id = with_time(id, next.due);
   if (!is_dead()) next.attempts = {};
+  if (is_poisoned) next.attempts.crashes = attempts.crashes;
   return next;
 }
 
@@ -134,6 +140,8 @@ Message alarm_of(std::string_view key, WallTime time, const ValuePtr& alarm_trac
   if (rest.empty()) return alarm;
   alarm.due = std::max(time, WallTime(Millis(take_figure(rest))));
   alarm.attempts = parse_attempts(rest);
+  alarm.failures = alarm.attempts.crashes;
+  if (alarm.failures > 0) alarm.cause = "app_ended";
   return alarm;
 }
 
@@ -153,8 +161,8 @@ bool matches_path(std::string_view pattern, std::string_view path) {
   return pattern.ends_with('*') ? path.starts_with(pattern.substr(0, pattern.size() - 1)) : path == pattern;
 }
 
-bool PausedPaths::has(const Message& message) const {
-  return std::ranges::any_of(patterns, [&](const auto& each) { return matches_path(each, message.path()); });
+bool PausedPaths::has(std::string_view path) const {
+  return std::ranges::any_of(patterns, [&](const auto& each) { return matches_path(each, path); });
 }
 
 }  // namespace ringside::keys

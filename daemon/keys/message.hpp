@@ -32,10 +32,15 @@ struct MessageOptions {
 // Whether a message may be one that ends its app. Both marks are stored before an attempt, and its result clears them.
 enum class Suspicion : std::uint8_t {
   none,
-  watched,  // mark: it was due before its key came to this member, and now runs beside others
+  inherited,  // it was due before its key came to a member, and has not run since
+  watched,    // mark: such a message runs beside others
   suspect,  // it was in flight when an app or a member ended. Its next attempt is a *trial*, which runs alone
   on_trial,  // mark: the app has it in a trial
 };
+
+[[nodiscard]] constexpr bool needs_trial(Suspicion suspicion) {
+  return suspicion > Suspicion::inherited;
+}
 
 // The earlier attempts of a message.
 struct Attempts {
@@ -104,16 +109,16 @@ using MessagePtr = std::shared_ptr<const Message>;
 struct PausedPaths {
   std::vector<std::string> patterns{};
 
-  [[nodiscard]] bool has(const Message&) const;
+  [[nodiscard]] bool has(std::string_view path) const;
   friend bool operator==(const PausedPaths&, const PausedPaths&) = default;
 };
 
 // A message whose cancellation is stored. Its delivery is aborted.
 struct Cancelled {
   RepeatId id;
-  std::string receiver{};   // the key whose member has yet to be told; empty: none
-  std::string callers{};    // Access::callers of the call. A handler that cancels its own message goes on
-  std::string alarm_key{};  // of an alarm, whose id other keys may share
+  bool tells_others = false;  // it is for another key, and the other members have yet to be told
+  std::string callers{};      // Access::callers of the call. A handler that cancels its own message goes on
+  std::string alarm_key{};    // of an alarm, whose id other keys may share
 
   [[nodiscard]] bool is_for(std::string_view key) const { return alarm_key.empty() || alarm_key == key; }
 };

@@ -8,9 +8,15 @@
 namespace ringside::keys {
 namespace {
 
-// Each crash takes the app from all its keys, so these pauses grow faster, and further: 2 s, 8 s ... 34 minutes.
-Millis pause_after_crashes(std::int64_t crashes) {
-  return std::chrono::seconds(2 << 2 * std::min<std::int64_t>(crashes - 1, 5));
+// `mark` is what the outbox has now. A timeout clears no suspicion, because its handler may still end the app.
+Suspicion suspicion_after(const FailedAttempt& attempt, Suspicion mark) {
+  using enum FailedAttempt::Outcome;
+  using enum Suspicion;
+  if (attempt.outcome == busy || attempt.outcome == unavailable)
+    return attempt.before == none && mark == watched ? inherited : attempt.before;
+  return attempt.outcome == app_ended || (attempt.outcome == timed_out && needs_trial(attempt.before))
+             ? suspect
+             : none;
 }
 
 // `message` includes the attempt.
@@ -32,6 +38,10 @@ Millis pause_after(std::int64_t failures) {
                           limits::message_pause_max);
 }
 
+Millis pause_after_crashes(std::int64_t crashes) {
+  return std::chrono::seconds(2 << 2 * std::min<std::int64_t>(crashes - 1, 5));
+}
+
 Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
   using enum FailedAttempt::Outcome;
   Attempts& attempts = message.attempts;
@@ -40,8 +50,7 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
   const bool is_crash = outcome == app_ended && attempts.suspicion == Suspicion::on_trial;
   const bool is_failure = outcome == app_ended ? is_crash : outcome != busy;
 
-  const bool is_suspect = outcome == app_ended || (outcome == timed_out && attempt.before != Suspicion::none);
-  attempts.suspicion = !has_run ? attempt.before : is_suspect ? Suspicion::suspect : Suspicion::none;
+  attempts.suspicion = suspicion_after(attempt, attempts.suspicion);
   attempts.runs += has_run;
   attempts.crashes += is_crash;
   if (message.failures > 0) message.failing_since += std::max(attempt.began - message.due, Millis::zero());

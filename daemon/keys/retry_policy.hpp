@@ -31,5 +31,7 @@ struct FailedAttempt {
 
 // The pause after this many failures in a row, without its jitter: 1, 2, 4 ... 240 seconds.
 [[nodiscard]] Millis pause_after(std::int64_t failures);
+// Each crash takes the app from all its keys, so these pauses grow faster, and further: 2 s, 8 s ... 34 minutes.
+[[nodiscard]] Millis pause_after_crashes(std::int64_t crashes);
 
 }  // namespace ringside::keys

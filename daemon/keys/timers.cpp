@@ -64,7 +64,7 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
     first.at = std::max(time_of(alarm_due(record.row)),
                         pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
   for_each_ready(record.row.outbox, [&](const MessagePtr& message) {
-    if (paused_.has(*message))
+    if (paused_.has(message->path()))
       first.has_paused = true;
     else if (time_of(message->due) < first.at && is_free(message->receiver) && !is_blocked(*message) &&
              is_stored(*message))

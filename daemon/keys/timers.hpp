@@ -95,6 +95,7 @@ class OutboxTimer final : public Timer {
   void ended(const Due&, DueEnd, Now);  // ends a delivery, or else the look in place of claim()
 
   [[nodiscard]] bool is_busy() const { return is_looking_ || !in_flight_.empty(); }
+  [[nodiscard]] std::span<const MessagePtr> in_flight() const { return in_flight_; }
   [[nodiscard]] bool has_failed() const { return pause_.failures > 0; }
 
   std::optional<Due> fire(Now) override;

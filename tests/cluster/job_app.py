@@ -1,4 +1,4 @@
-"""The app of job_hosts.py: job_app.py PORT API_PORT [PID]. Each message appends its body to the value of its key; `+` counts instead.
+"""The app of job_hosts.py: job_app.py PORT API_PORT [PID]. Each message appends a short body to the value of its key; `+` counts instead.
 
 /pass/KEY/PATH sends the body on. /poison, an alarm and a reminder kill the app, and first the process PID. /broken/... gets 400
 until the app has got /mend.
@@ -37,7 +37,7 @@ class Handler(socketserver.StreamRequestHandler):
             path, fields = head[0].split()[1], {name.lower(): value for name, _, value in (line.partition(": ") for line in head[1:])}
             body = self.rfile.read(int(fields.get("content-length", 0))).decode()
             value = fields.get("ringside-state", "")
-            change = f"Ringside-State: {int(value or 0) + 1 if body == '+' else value + body}\r\n" if body else ""
+            change = f"Ringside-State: {int(value or 0) + 1 if body == '+' else value + body}\r\n" if 0 < len(body) < 100 else ""
             text = '{"entities": ["T"]}' if path == "/dapr/config" else ""
             self.wfile.write(f"HTTP/1.1 {respond(path, fields, body)} -\r\n{change}Content-Length: {len(text)}\r\n\r\n{text}".encode())
 

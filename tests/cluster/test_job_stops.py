@@ -64,6 +64,49 @@ class Stops(OwnMembers):
                 print(f"outbox at {'b' if is_own else 'a'}, handler at b, call at {entry.name}: answered and closed after "
                       f"{statistics.median(times) * 1000:.1f} ms (median), at most {max(times) * 1000:.0f} ms")
 
+    def test_a_cancelled_alarm_is_aborted_and_one_with_the_same_time_is_not(self):
+        [a] = self.start()
+        (key, hold), (other, other_hold) = self.held(a), self.held(a)
+        for each in (key, other):
+            self.assertEqual(state(a, each, "PUT", b"", Ringside_Alarm="2020-01-01T00:00:00Z").status, 204)
+        _, spared = hold.arrived(), other_hold.arrived()
+        self.assertEqual(cancel(a, key, "alarm").status, 204)
+        self.assert_aborted(hold)
+        self.assertFalse(spared.is_closed(0.2))
+
+    def test_a_cancellation_also_aborts_the_message_that_was_replaced(self):
+        [a] = self.start()
+        key, hold = self.held(a)
+        self.sent(send(a, key, Ringside_Name="n"))
+        request = hold.arrived()
+        self.sent(send(a, key, Ringside_Name="n", Ringside_Delay="1h"))
+        self.assertFalse(request.is_closed(0.2))
+        self.assertEqual(cancel(a, key, "n").status, 204)
+        self.assert_aborted(hold)
+
+    def test_the_end_of_a_drain_costs_no_attempt(self):
+        a, b = self.start("ab", "--drain-notice", "100ms", "--drain-timeout", "1s")
+        receivers = []
+        for owner in (None, a, b):
+            receiver, hold = self.held(b)
+            self.send_from(self.key(owner) if owner else receiver, receiver, b"m", Ringside_Max_Attempts="1")
+            receivers.append(hold.arrived().key)
+        self.assertEqual(call(b, "POST", "/v1/drain").status, 202)
+        for each in receivers:
+            self.wait_value(each, b"m")
+
+    def test_a_pause_holds_back_a_message_that_waits_for_its_turn(self):
+        [a] = self.start()
+        key, hold = self.held(a)
+        self.sent(send(a, key, Ringside_Name="n"))
+        hold.arrived()
+        sender = self.key(a, lambda request: send(a, key, b"m", "/held", **request.chain).status)
+        self.assertEqual(self.post(sender, b"").status, 200)
+        self.assertFalse(hold.arrived().is_closed(0.2))
+        self.assertEqual((call(a, "PUT", "/v1/pauses/held").status, cancel(a, key, "n").status), (204, 204))
+        self.assert_aborted(hold)
+        self.assertEqual(self.listed(sender, "state"), ["paused"])
+
     def test_a_cancellation_in_a_turn_aborts_only_if_the_turn_is_stored(self):
         a, b = self.start("ab")
         key, (receiver, hold) = self.key(a), self.held(b)

@@ -45,6 +45,7 @@ class Core:
             self.send_from(key, receiver, b".", Ringside_Name="n", Ringside_Every="100ms")
             self.wait(lambda: len(self.bodies(receiver)) >= 3, "later runs arrive")
             self.assertEqual((cancel(self.a, key, "n").status, self.listed(key, "state")), (204, dead))
+            self.assertEqual(self.listed(key, "delivered_as"), [self.apps.requests[receiver][0].id] * len(dead))
             self.assertEqual(retry(self.a, key, "n").status, 204 if dead else 404)
             self.wait_states(key)
             ids = [each.id for each in self.apps.requests[receiver]]

@@ -58,10 +58,11 @@ class Cases:
             self.assertEqual(sorted(map(int, self.get(f"/v1/state/{key}").body.split(b",")[:-1])), numbers, key)
 
     @pytest.mark.nightly
-    def test_one_for_another_member_ends_dead(self):
-        self.start("ab")
+    def test_a_large_one_for_another_member_ends_dead_also_without_retries(self):
+        self.start("ab", "--forward-retry-max", "0")
         key, receiver = (keys_of(host, 1)[0] for host in self.cluster.hosts)
-        self.assertEqual(send(self.a, key, path=f"/pass/{receiver}/poison").status, 202)
+        with unanswered():
+            self.assertEqual(send(self.a, key, bytes(200_000), f"/pass/{receiver}/poison").status, 202)
         [dead] = self.wait(lambda: self.get("/v1/messages?state=dead").json()["messages"], "the message is dead")
         self.assertEqual((dead["crashes"], dead["cause"]), (3, "app_ended"))
 
@@ -71,7 +72,7 @@ class Cases:
             return message.get("crashes", 0) >= 3 and message
 
         message = self.wait(pauses, "three crashes are counted")
-        self.assertNotEqual(message["state"], "dead")
+        self.assertEqual((message["state"], message["cause"]), ("failing", "app_ended"))
         self.assertGreaterEqual(seconds_of(message["due"]) - seconds_of(message["failed"]), 31.9)
         self.wait(lambda: self.logged("message_crashed"), "the crash is logged")
 

@@ -145,6 +145,7 @@ class Judge {
           return operation_of(*each).kind == Operation::Kind::get;
         };
         if (is_read(run) && is_read(other)) continue;
+        if (operation_of(*other).script.may_be_aborted) continue;  // that handler outlasts its turn
         // An app gets two turns of a key only if its own host has failed.
         const auto excuses = [&](const Fault& fault) {
           // With no member to take over, a queue can last until drain.timeout, which cuts its turn.

@@ -51,6 +51,9 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
     if (!forwarding_.is<forward::Attempting>() || facts.now < forwarding_.deadline() ||
         !exchange_.attempt().sent())
       return Next::go;
+    // A handler in an endless loop takes the app from all its keys, as a crash does.
+    if (forwarding_.at_app() && context_.view->app.state == api::AppState::down)
+      return answer(app_has_ended());
     // Other turns last for forward.timeout, however soon their clients give up.
     if (forwarding_.at_app() && request_.response_time(context_) < context_.config.forward.timeout)
       return answer({api::Code::timeout, "no answer within the message's Ringside-Timeout"});
@@ -76,6 +79,9 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
     using enum forward::Failure;
     if ((why == handover || why == timed_out || why == body_late) && !forwarding_.routing().executed_maybe())
       problem.code = api::Code::overloaded;  // `timeout` would count as an attempt
+    // Neither does the end of a drain. The key has been released, so a write from here would void the next attempt.
+    if (why == leaving_busy)
+      problem.code = request_.from_member ? api::Code::overloaded : api::Code::not_owner;
   }
 
   Next on_response(Response&) override {
@@ -158,6 +164,7 @@ class TrialStage final : public Stage {
   using Stage::Stage;
 
   Next on_app() override {
+    if (is_paused()) return postpone();
     renew_deadline();
     std::string_view trial = request_.metadata.trial;
     if (trial.empty() || std::exchange(is_marked_, true)) return Next::go;
@@ -193,7 +200,16 @@ class TrialStage final : public Stage {
     exchange_.set_timer();
   }
 
-  Next postpone() { return answer({api::Code::overloaded, "the trial of the message cannot begin now"}); }
+  // The sender has looked too, but the message may have waited long since. Alarms and reminders have no pauses.
+  [[nodiscard]] bool is_paused() const {
+    const auto paused = context_.key_service->paused();
+    if (paused->patterns.empty() || forwarding_.routing().executed_maybe()) return false;
+    const std::string_view target = request_.http().target;
+    return paused->has(target.substr(0, target.find('?'))) &&
+           routes::find_callback(context_.view->callbacks, request_.http().method, target) == nullptr;
+  }
+
+  Next postpone() { return answer({api::Code::overloaded, "the delivery cannot begin now"}); }
 
   void on_marked(int status) {
     if (status == 412) return void(answer(message_is_gone()));

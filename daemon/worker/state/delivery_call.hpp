@@ -8,7 +8,7 @@ namespace ringside::worker {
 
 // POST for the key of an outbox, with ?id=: stores Suspicion::on_trial. 412: the message is gone.
 inline constexpr std::string_view trial_path = "/v1/deliveries/trial";
-// POST for a receiver, with ?id= and ?callers= of a keys::Cancelled.
+// POST for a member, with ?id= and ?callers= of a keys::Cancelled.
 inline constexpr std::string_view abort_path = "/v1/deliveries/abort";
 // GET for a member: the ids of the messages that its app has, one a line.
 inline constexpr std::string_view running_path = "/v1/deliveries/running";

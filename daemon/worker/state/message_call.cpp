@@ -117,6 +117,8 @@ std::optional<api::Problem> MessageCall::objection_to_target(const std::string& 
 std::optional<api::Problem> MessageCall::read_options() {
   const http::RequestHead& head = request().http();
   keys::MessageOptions options{.timeout = request().metadata.response_timeout.value_or(Millis())};
+  if (options.timeout == Millis(1))  // also stands for a time that has passed
+    return bad_call("Ringside-Timeout leaves the handler no time; give one such as 10m");
   inherit_trace_context(options, head);
   if (const auto cron = http::find(head.fields, "ringside-cron")) options.cron = *cron;
   if (const auto text = http::find(head.fields, "ringside-max-attempts")) {

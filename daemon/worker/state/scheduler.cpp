@@ -47,7 +47,7 @@ std::size_t awaited_moves_at_once(const config::Config& config) {
 // The value of Ringside-Trial; empty: the attempt is no trial.
 std::string trial_of(const keys::Due& due) {
   const keys::Attempts& attempts = due.message->attempts;
-  if (attempts.suspicion == keys::Suspicion::none) return {};
+  if (!keys::needs_trial(attempts.suspicion)) return {};
   const auto kind =
       attempts.suspicion == keys::Suspicion::on_trial
           ? lost_trial
@@ -342,7 +342,7 @@ void Scheduler::look(Delivery& delivery) {
     if (!end) return delivery.finish(DueEnd::failed);
     if (!due.message) return delivery.release();
     if (!due.permits.empty() &&
-        (!delivery.seen.has_message(due.message->id) || service_.paused()->has(*due.message)))
+        (!delivery.seen.has_message(due.message->id) || service_.paused()->has(due.message->path())))
       return delivery.finish();
     due.message->receiver == due.key ? begin_attempt(delivery) : take_permits(delivery);
   };
@@ -367,6 +367,7 @@ void Scheduler::take_permits(Delivery& delivery) {
 
 // Whether the message was due before its key came to this member. It may then have ended the former one.
 bool Scheduler::is_inherited(const keys::Due& due) const {
+  if (due.message->attempts.suspicion == keys::Suspicion::inherited) return true;
   if (due.message->due >= ring_changed_) return false;
   const std::int64_t since = gained_.since(ring::fingerprint32(due.key));  // 0: a stay, or an actor's type
   return since == 0 || due.message->due < WallTime(Millis(since));
@@ -374,7 +375,7 @@ bool Scheduler::is_inherited(const keys::Due& due) const {
 
 void Scheduler::begin_attempt(Delivery& delivery) {
   const keys::Due& due = delivery.due;
-  const bool is_suspect = due.message->attempts.suspicion != keys::Suspicion::none;
+  const bool is_suspect = keys::needs_trial(due.message->attempts.suspicion);
   delivery.is_marked_ = is_suspect || is_inherited(due);
   if (is_suspect || !delivery.is_marked_) return send_message(delivery);
   delivery.row.start(due.key, RowEdit::Kind::change,
@@ -483,22 +484,25 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
       {.rereads = false});
 }
 
-// A former owner of the outbox may have sent the message. So the receiver is told even if this node has not, unless
-// many messages are being cancelled.
+// Former owners of the outbox may have sent the message, and to former owners of the receiver. So all members are told,
+// even if this node has not sent it, unless many messages are being cancelled.
 void Scheduler::on_cancelled(const keys::Cancelled& message) {
   bool is_in_flight = false;
   for (Delivery& each : deliveries_)
     if (each.due.message && each.due.message->id == message.id && message.is_for(each.due.key))
       is_in_flight = each.is_gone_ = true;
-  if (message.receiver.empty()) return;
-  const auto idle = std::ranges::find_if(aborts_, &OwnCall::is_idle);
+  if (!message.tells_others) return;
+  const auto& members = context_.view->members;
   const std::size_t most = is_in_flight ? 2 * limits::members_in_flight : limits::outbox_in_flight;
-  if (std::cmp_greater_equal(idle - aborts_.begin(), most)) return;
+  if (aborts_.size() >= most * members.size()) return;
   const std::string target = std::string(abort_path) + "?id=" + to_string(message.id) +
                              "&callers=" + http::percent_encode(message.callers);
-  (idle == aborts_.end() ? aborts_.emplace_back(context_) : *idle)
-      .send({.key = message.receiver, .method = "POST", .target = target, .timeout = limits::store_timeout},
-            [](const OwnCall::Answer&) {});
+  for (const api::MemberView& member : members) {
+    if (!api::may_use_keys(member)) continue;
+    const auto call = aborts_.emplace(aborts_.end(), context_);
+    call->send({.method = "POST", .target = target, .timeout = limits::store_timeout, .node = member.name},
+               [this, call](const OwnCall::Answer&) { aborts_.erase(call); });
+  }
 }
 
 // Asks the holder by HEAD /v1/state whether it still holds the key. If not, this node looks at the key itself.

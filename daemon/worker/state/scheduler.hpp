@@ -9,6 +9,7 @@
 #pragma once
 
 #include <deque>
+#include <list>
 #include <map>
 
 #include "daemon/worker/exchange/exchange_handle.hpp"
@@ -112,7 +113,7 @@ class Scheduler {
   std::size_t stalled_ = 0;     // Destinations::count_stalled() at the last poll
   bool runs_soon_ = false, has_resumed_ = false;
   std::function<void()> on_idle_;  // null: not draining
-  std::deque<OwnCall> aborts_;
+  std::list<OwnCall> aborts_;
   std::shared_ptr<const keys::PausedPaths> paused_;  // as the polls know them
   ring::Tenure gained_;                              // like View::tenure, but by the store's clock
   WallTime ring_changed_{};

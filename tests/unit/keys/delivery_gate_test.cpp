@@ -16,7 +16,7 @@ constexpr Instant start{1h};
 struct Gate {
   bool begins(Entry& entry, Instant now = start) { return gate.enter(entry, now) == now; }
 
-  Entry a, b, trial{{}, Kind::trial, 3s}, strict{{}, Kind::strict_trial, 30s};
+  Entry a, b, trial{{}, Kind::first_trial, 3s}, strict{{}, Kind::last_trial, 30s};
   keys::DeliveryGate gate;  // ends before its entries
 };
 
@@ -28,18 +28,19 @@ TEST_CASE("the wait of a delivery for a running one follows from the kinds of bo
   const Instant now = start + 1ms;
   for (const auto& [first, second, opens] : std::vector<std::tuple<Kind, Kind, Instant>>{
            {usual, usual, now},
-           {usual, trial, start + patience},
-           {usual, strict_trial, start + patience},
-           {trial, usual, start + limits::trial_time},
-           {trial, trial, start + patience},
-           {trial, strict_trial, start + patience},
-           {strict_trial, usual, never},
-           {strict_trial, trial, never},
-           {strict_trial, strict_trial, never},
+           {usual, first_trial, start + patience},
+           {usual, last_trial, start + patience},
+           {first_trial, usual, start + 2s},
+           {first_trial, first_trial, start + 2s},
+           {first_trial, second_trial, never},
+           {second_trial, usual, start + 2s},
+           {second_trial, first_trial, never},
+           {last_trial, usual, never},
+           {last_trial, first_trial, never},
        })
     for (const bool leaves : {false, true}) {
       CAPTURE(first, second, leaves);
-      Entry running{{}, first}, next{{}, second, patience};
+      Entry running{{}, first, 2s}, next{{}, second, patience};
       keys::DeliveryGate gate;
       REQUIRE(gate.enter(running, start) == start);
       REQUIRE(gate.enter(next, now) == opens);
@@ -68,6 +69,11 @@ TEST_CASE_METHOD(Gate, "trials and other deliveries alternate") {
   REQUIRE((!begins(strict) && begins(b) && !begins(a)));
   gate.leave(b);
   CHECK((!begins(a) && begins(strict)));
+}
+
+TEST_CASE_METHOD(Gate, "a trial that waits for a long one delays no other delivery") {
+  REQUIRE((begins(trial) && !begins(strict)));
+  CHECK((begins(a, start + trial.patience) && !begins(strict, start + 1h)));
 }
 
 TEST_CASE_METHOD(Gate, "only a trial pauses after the end of the app") {

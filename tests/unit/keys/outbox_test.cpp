@@ -283,7 +283,7 @@ TEST_CASE("a pause is for a whole path without its query, or for a prefix") {
                                           {"/b/c/d", true},
                                           {"", false}}) {
     CAPTURE(target);
-    CHECK(paused.has({.id = {}, .target = target}) == is_paused);
+    CHECK(paused.has(Message{.id = {}, .target = target}.path()) == is_paused);
   }
 }
 

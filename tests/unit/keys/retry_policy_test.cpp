@@ -47,7 +47,7 @@ struct Job {
 TEST_CASE("each outcome of an attempt has its effect under each suspicion") {
   using enum Outcome;
   using enum Suspicion;
-  const std::vector all{none, watched, suspect, on_trial};
+  const std::vector all{none, inherited, watched, suspect, on_trial};
   const struct {
     Outcome outcome;
     std::vector<Suspicion> marks;
@@ -61,7 +61,7 @@ TEST_CASE("each outcome of an attempt has its effect under each suspicion") {
       {failed, all, none, 1, 1, 0, 1s, 1250ms},
       {no_handler, all, none, 1, 1, 0, 1s, 1250ms},
       {refused, all, none, 1, 1, 0, {}, {}, true},
-      {app_ended, {none, watched, suspect}, suspect, 1, 0, 0},
+      {app_ended, {none, inherited, watched, suspect}, suspect, 1, 0, 0},
       {app_ended, {on_trial}, suspect, 1, 1, 1, 2s, 2500ms},
   };
   for (const auto& row : rows)
@@ -71,7 +71,8 @@ TEST_CASE("each outcome of an attempt has its effect under each suspicion") {
         Job job;
         job.message.attempts.suspicion = mark;
         job.attempt({.outcome = row.outcome, .cause = "why", .before = before});
-        CHECK(job.message.attempts == Attempts{row.after.value_or(before), row.runs, row.crashes,
+        const Suspicion unmarked = before == none && mark == watched ? inherited : before;
+        CHECK(job.message.attempts == Attempts{row.after.value_or(unmarked), row.runs, row.crashes,
                                                row.outcome == no_handler ? job.pause() : 0ms,
                                                row.failures > 0 ? job.now : WallTime{}});
         CHECK(job.message.failures == row.failures);
@@ -132,6 +133,8 @@ TEST_CASE("a message is dead exactly at each of its limits, and an alarm or a re
       {busy, 1h, {.runs = 4}, 5, false},
       {unavailable, 1h, {.runs = 4}, 5, false},
       {refused, 1h, {}, 5, true},
+      {timed_out, 1h, {.runs = 4}, 5, true},
+      {app_ended, 48h, {.suspicion = Suspicion::on_trial, .runs = 4}, 5, false},
       {app_ended, 1h, {.suspicion = Suspicion::on_trial, .crashes = 1}, 0, false},
       {app_ended, 1h, {.suspicion = Suspicion::on_trial, .crashes = 2}, 0, true},
       {app_ended, 1h, {.suspicion = Suspicion::watched, .crashes = 2}, 0, false},
@@ -182,6 +185,27 @@ TEST_CASE_METHOD(Job, "the pauses of an alarm that ends its app grow to 34 minut
     crash();
     CHECK(pauses_for(least));
   }
+}
+
+TEST_CASE_METHOD(Job, "a schedule that ends its app slows down, until a run succeeds") {
+  message.every = 100ms;
+  crash();
+  crash();
+  for (const auto least : {32s, 128s, 512s, 2048s, 2048s}) {
+    crash();
+    REQUIRE(message.is_dead());
+    message = message.next_repetition(now).value();
+    CHECK(pauses_for(least));
+  }
+  const Message next = message.next_repetition(message.due).value();
+  CHECK((next.due == message.due + 100ms && next.attempts == Attempts()));
+}
+
+TEST_CASE_METHOD(Job, "a timeout neither raises nor clears a suspicion") {
+  const Suspicion before = GENERATE(Suspicion::none, Suspicion::suspect);
+  message.attempts.suspicion = before == Suspicion::none ? Suspicion::watched : Suspicion::on_trial;
+  attempt({.outcome = Outcome::timed_out, .before = before});
+  CHECK(message.attempts == Attempts{.suspicion = before, .runs = 1, .last = now});
 }
 
 TEST_CASE_METHOD(Job, "the cause of a failure is cut") {

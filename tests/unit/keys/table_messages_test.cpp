@@ -118,7 +118,7 @@ TEST_CASE_METHOD(Sender, "an abort names its callers and another receiver, and n
   write(take());
   const auto all = table.take_cancelled();
   REQUIRE(all.size() == 2);
-  CHECK((all[0].receiver.empty() && all[1].receiver == "r"));
+  CHECK((!all[0].tells_others && all[1].tells_others));
   CHECK((is_caller(5, all[0].callers) && is_caller(7, all[0].callers)));
 }
 

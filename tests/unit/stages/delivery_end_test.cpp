@@ -69,7 +69,8 @@ TEST_CASE("the outcome of a failed attempt follows from the app's status or from
   } rows[] = {
       {busy, {}, {"overloaded", "key_queue_full"}, {}},
       {unavailable, {}, {"app_down", "no_owner", "peer_unreachable", "draining"}, {}},
-      {failed, {408, 429, 500, 503}, {"timeout", "app_error", "state_changed", "unknown"}, {"2", "10", "14"}},
+      {timed_out, {}, {"timeout"}, {}},
+      {failed, {408, 429, 500, 503}, {"app_error", "state_changed", "unknown"}, {"2", "10", "14"}},
       {no_handler, {404, 405}, {}, {}},
       {refused, {302, 400, 401, 409, 422}, {}, {"3", "5", "16"}},
       {app_ended, {}, {"app_ended"}, {}},
