@@ -35,6 +35,7 @@ enum class Suspicion : std::uint8_t {
   inherited,  // it was due before its key came to a member, and has not run since
   watched,    // mark: such a message runs beside others
   suspect,  // it was in flight when an app or a member ended. Its next attempt is a *trial*, which runs alone
+  cut_off,  // its last attempt has lost its connection, perhaps by another's fault. It gets one trial
   on_trial,  // mark: the app has it in a trial
 };
 

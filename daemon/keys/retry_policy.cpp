@@ -60,8 +60,11 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
     attempts.last = attempt.ended;
   }
   if (is_failure && is_last_attempt(message, attempt)) {
-    message.due = {};
-    return message;
+    if (outcome != closed || attempt.before == Suspicion::cut_off) {
+      message.due = {};
+      return message;
+    }
+    attempts.suspicion = Suspicion::cut_off;
   }
 
   // With growing pauses a busy app would be idle between bursts of attempts.

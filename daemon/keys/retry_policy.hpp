@@ -11,8 +11,9 @@ struct FailedAttempt {
     busy,         // the receiver, its app or its member had no room
     unavailable,  // one of them, or the store, could not be reached
     // --- an app may have run it
-    failed,      // another attempt may succeed
-    timed_out,   // likewise, but its handler may go on, and end the app later
+    failed,     // another attempt may succeed
+    timed_out,  // likewise, but its handler may go on, and end the app later
+    closed,  // likewise, without a valid response: the handler has panicked, or a worker of the server has ended
     no_handler,  // the app lacks the path, as an old version does during a rollout
     refused,     // the app would refuse it again
     app_ended,   // the app or its member has ended before the response

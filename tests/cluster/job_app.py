@@ -1,7 +1,7 @@
 """The app of job_hosts.py: job_app.py PORT API_PORT [PID]. Each message appends a short body to the value of its key; `+` counts instead.
 
 /pass/KEY/PATH sends the body on. /poison, an alarm and a reminder kill the app, and first the process PID. /broken/... gets 400
-until the app has got /mend.
+and /long waits, until the app has got /mend.
 """
 import os
 import signal
@@ -16,9 +16,13 @@ mended = threading.Event()
 
 def respond(path, fields, body):
     """Returns the status."""
-    if path in ("/poison", "/alarm") or "/method/remind/" in path:
+    if path == "/slow-poison":
+        mended.wait(9)
+    if path in ("/poison", "/slow-poison", "/alarm") or "/method/remind/" in path:
         for pid in (*VICTIMS, os.getpid()):
             os.kill(pid, signal.SIGKILL)
+    if path == "/long":
+        mended.wait()
     if path == "/mend":
         mended.set()
     if path.startswith("/pass/"):

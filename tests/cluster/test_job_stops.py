@@ -101,7 +101,7 @@ class Stops(OwnMembers):
         self.sent(send(a, key, Ringside_Name="n"))
         hold.arrived()
         sender = self.key(a, lambda request: send(a, key, b"m", "/held", **request.chain).status)
-        self.assertEqual(self.post(sender, b"").status, 200)
+        self.assertEqual(self.post(sender, b"").status, 202)
         self.assertFalse(hold.arrived().is_closed(0.2))
         self.assertEqual((call(a, "PUT", "/v1/pauses/held").status, cancel(a, key, "n").status), (204, 204))
         self.assert_aborted(hold)

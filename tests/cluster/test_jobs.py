@@ -7,7 +7,7 @@ import zoneinfo
 
 import pytest
 
-from senders import CRASH, PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, cancel, outcome, retry, send
+from senders import CRASH, PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, cancel, outcome, retry, send
 from test_sends import LATER, MESSAGE_BYTES, OUTBOX_BYTES, OUTBOX_MESSAGES, fail_first, seconds_of
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
@@ -102,6 +102,13 @@ class Jobs(Core, SharedMembers):
         for key in keys:
             message = [self.wait_failures(key, count) for count in (1, 2, 3)][-1]
             self.assertEqual((message["state"] == "dead", message.get("crashes"), cancel(self.a, key, "n").status), (False, None, 204))
+
+    def test_a_name_of_too_many_dead_messages_changes_none(self):
+        key = self.key(self.a, lambda _: 410)
+        for count in range(1, 102):
+            self.sent(send(self.a, key, Ringside_Name="n"))
+            self.wait(lambda: len(call(self.a, "GET", f"/v1/messages?key={key}&state=dead&limit=200").json()["messages"]) == count, "it is dead")
+        self.assertEqual([outcome(each(self.a, key, "n")) for each in (cancel, retry)], [(409, "conflict")] * 2)
 
     def check_outbox_of_dead_messages(self, body, turns, each):
         key, receiver = self.key(self.a), self.key(self.a, lambda _: 410)

@@ -16,7 +16,7 @@ from keyed import state
 from senders import call, cancel, send
 from store_case import keys_of
 from stores import sql
-from support import fetch, free_port
+from support import fetch, free_port, wait_until
 from test_sends import seconds_of
 
 pytestmark = [pytest.mark.keyed, pytest.mark.early]
@@ -102,6 +102,22 @@ class OfApp(Cases, JobHosts):
         self.assertTrue(self.logged("message_", "key=image "))
         self.assertGreater(self.get("/v1/messages/image/big").json()["failures"], 0)
         self.assertEqual((cancel(self.a, "image", "big").status, self.get("/v1/messages").json()), (204, {"messages": []}))
+
+    def test_the_long_jobs_of_a_restarted_app_hold_back_no_other_message(self):
+        self.start("a", "--forward-timeout", "10m", "--app-grace", "2m")
+        self.send_all([(f"k{number}/long", b"+") for number in range(20)])
+        self.wait(lambda: len(self.get("/v1/messages?state=running").json()["messages"]) == 20, "all run")
+        self.a.app.child.kill()
+        wait_until(lambda: not call(self.a, "GET", "/v1/messages?state=running").json()["messages"], self.patience, "none runs")
+        self.assertEqual(send(self.a, "new", b"+", "/mend", Ringside_Delay="1s").status, 202)
+        self.wait(lambda: not self.get("/v1/messages").json()["messages"], "all are delivered")
+
+    @pytest.mark.nightly
+    def test_a_handler_that_ends_the_app_after_its_time_limit_is_found(self):
+        self.start("a")
+        self.assertEqual(send(self.a, "k", path="/slow-poison", Ringside_Timeout="5s").status, 202)
+        [dead] = self.wait(lambda: self.get("/v1/messages?state=dead").json()["messages"], "the message is dead")
+        self.assertEqual((dead["crashes"], dead["cause"]), (3, "app_ended"))
 
 
 class OfAppAndRingside(Cases, JobHosts):

@@ -68,6 +68,7 @@ void RestartQueue::release() {
     give_up_place(waiter);
     waiter.restart_place.where_ = RestartPlace::Where::released;
     ++out_;
+    out_max_ += !waiter.paces_others();
     waiter.app_is_back();
   }
   if (!releasing_ || !waiting_.empty()) return;

@@ -30,6 +30,8 @@ class AppWaiter {
   virtual void app_is_back() = 0;     // try the app now
   virtual void app_is_gone() = 0;     // the app is not expected back soon
   virtual void on_ring_change() = 0;  // check whether this node still owns the key
+  // Whether later requests wait for its response. A delivery may take hours, and the scheduler limits their number.
+  [[nodiscard]] virtual bool paces_others() const { return true; }
   RestartPlace restart_place;
 
  protected:

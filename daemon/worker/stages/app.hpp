@@ -73,6 +73,7 @@ class AppStage final : public Stage, AppWaiter {
            (!request_.is_limited() || request_.metadata.timeout >= context_.config.forward.timeout);
   }
 
+  [[nodiscard]] bool paces_others() const override { return !request_.is_delivery(); }
   void app_is_back() override { act(forwarding_.app_is_back(Clock::now())); }
 
   void app_is_gone() override {

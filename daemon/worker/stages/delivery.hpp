@@ -13,6 +13,10 @@ namespace ringside::worker {
   return {api::Code::app_ended, "the app or its member has ended with the message in flight"};
 }
 
+[[nodiscard]] inline api::Problem attempt_is_late() {
+  return {api::Code::timeout, "no answer within the message's Ringside-Timeout"};
+}
+
 // Waits at the member's gate. Ends the request if its message is cancelled, or if its app ends: the message may be the
 // cause, so it must not go on to the next app.
 class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
@@ -54,11 +58,13 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
     // A handler in an endless loop takes the app from all its keys, as a crash does.
     if (forwarding_.at_app() && context_.view->app.state == api::AppState::down)
       return answer(app_has_ended());
-    // Other turns last for forward.timeout, however soon their clients give up.
-    if (forwarding_.at_app() && request_.response_time(context_) < context_.config.forward.timeout)
-      return answer({api::Code::timeout, "no answer within the message's Ringside-Timeout"});
-    // The other member allows the whole time for the wait, and again for the turn.
-    if (forwarding_.at_app() || std::exchange(has_renewed_, true)) return Next::go;
+    // A handler may ignore a short limit, and end the app later. So a trial is watched as long as a usual turn lasts.
+    const Millis own = request_.response_time(context_), usual = context_.config.forward.timeout;
+    const Millis watched = request_.metadata.trial.empty() ? own : std::max(own, usual);
+    waited_ += own;
+    // Another member allows the whole time for the wait, and again for the turn.
+    if (waited_ >= (forwarding_.at_app() ? watched : own + watched))
+      return forwarding_.at_app() && own < usual ? answer(attempt_is_late()) : Next::go;
     forwarding_.renew_deadline(facts.now);
     exchange_.set_timer();
     return Next::stop;
@@ -93,7 +99,7 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
     timer_.cancel();
     lease_.end();
     sent_ = Sent::nowhere;
-    has_renewed_ = false;
+    waited_ = {};
   }
 
  private:
@@ -153,7 +159,7 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
   const keys::Turn& turn_;
   keys::DeliveryLease lease_{context_.leases->deliveries, *this};
   Sent sent_ = Sent::nowhere;
-  bool has_renewed_ = false;
+  Millis waited_{};  // the time limits that have passed
   net::Timer timer_{context_.timers, [this] { on_gate(); }};
 };
 
@@ -190,6 +196,10 @@ class TrialStage final : public Stage {
                                                                                        : Next::go;
   }
 
+  Next on_response(Response&) override {
+    return is_marked_ && Clock::now() > deadline_ ? answer(attempt_is_late()) : Next::go;
+  }
+
   void on_end() override {
     if (std::exchange(is_marked_, false) && call_) call_->cancel();
   }
@@ -197,6 +207,7 @@ class TrialStage final : public Stage {
  private:
   void renew_deadline() {
     forwarding_.renew_deadline(Clock::now());
+    deadline_ = forwarding_.deadline();
     exchange_.set_timer();
   }
 
@@ -219,6 +230,7 @@ class TrialStage final : public Stage {
   }
 
   bool is_marked_ = false;  // or the mark has been asked for
+  Instant deadline_{};      // DeliveryStage lets a trial go on beyond it
   std::unique_ptr<OwnCall> call_;
 };
 

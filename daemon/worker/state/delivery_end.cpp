@@ -21,6 +21,7 @@ OwnResult result_of_error(std::string_view name) {
     case Code::overloaded:
     case Code::key_queue_full: result.outcome = busy; break;
     case Code::timeout: result.outcome = timed_out; break;
+    case Code::app_error: result.outcome = closed; break;
     case Code::app_ended:
       result.outcome = app_ended;
       result.remedy = "see the app's log, and the message's body with `ringside messages KEY --show ID`";

@@ -308,11 +308,21 @@ std::optional<keys::Change> MessageCall::change_of(const keys::Seen& seen,
   // Dead messages must not take the room that the key needs for new ones.
   if (retries() && !revived.empty() &&
       (due >= limits::outbox_messages / 4 || !keys::has_room(seen.outbox, change.messages)))
-    refusal_ = {.code = api::Code::outbox_full,
-                .detail = "the outbox of " + quote(request().key) + " has no room for dead messages now",
-                .remedy = "Retry them when its other messages have been delivered."};
+    refusal_ = no_room_for(*revived.front());
   if (lacks_dead_ || refusal_) return std::nullopt;
   return change;
+}
+
+// A client waits after `outbox_full`, which is in vain during a pause.
+api::Problem MessageCall::no_room_for(const keys::Message& dead) const {
+  const std::string detail = "the outbox of " + quote(request().key) + " has no room for dead messages now";
+  if (context_.key_service->paused()->has(dead.path()))
+    return {.code = api::Code::conflict,
+            .detail = detail + ", and their path is paused",
+            .remedy = "Resume the path first."};
+  return {.code = api::Code::outbox_full,
+          .detail = detail,
+          .remedy = "Retry them when its other messages have been delivered."};
 }
 
 // --- the response

@@ -37,6 +37,7 @@ class MessageCall final : public KeyCall {
   [[nodiscard]] std::optional<keys::Change> change_of(const keys::Seen&,
                                                       const std::optional<store::DeadMessages>&);
   [[nodiscard]] bool retries() const { return request().http().method == "POST"; }
+  [[nodiscard]] api::Problem no_room_for(const keys::Message& dead) const;
   void on_end(const RowEdit::End&);
 
   keys::Message message_;

@@ -49,8 +49,9 @@ std::string trial_of(const keys::Due& due) {
   const keys::Attempts& attempts = due.message->attempts;
   if (!keys::needs_trial(attempts.suspicion)) return {};
   const auto kind =
-      attempts.suspicion == keys::Suspicion::on_trial
-          ? lost_trial
+      attempts.suspicion == keys::Suspicion::on_trial ? lost_trial
+      : attempts.suspicion == keys::Suspicion::cut_off
+          ? trial_words.back()
           : trial_words[std::min(static_cast<std::size_t>(attempts.crashes), trial_words.size() - 1)];
   return std::string(kind) + " " + http::percent_encode(due.key);
 }

@@ -59,6 +59,7 @@ TEST_CASE("each outcome of an attempt has its effect under each suspicion") {
       {busy, all, {}, 0, 0, 0, 1s, 2s},
       {unavailable, all, {}, 0, 1, 0, 1s, 1250ms},
       {failed, all, none, 1, 1, 0, 1s, 1250ms},
+      {closed, all, none, 1, 1, 0, 1s, 1250ms},
       {no_handler, all, none, 1, 1, 0, 1s, 1250ms},
       {refused, all, none, 1, 1, 0, {}, {}, true},
       {app_ended, {none, inherited, watched, suspect}, suspect, 1, 0, 0},
@@ -199,6 +200,14 @@ TEST_CASE_METHOD(Job, "a schedule that ends its app slows down, until a run succ
   }
   const Message next = message.next_repetition(message.due).value();
   CHECK((next.due == message.due + 100ms && next.attempts == Attempts()));
+}
+
+TEST_CASE_METHOD(Job, "a closed connection ends the last attempt only if that has run alone") {
+  message.set_options({.most_runs = 1});
+  attempt({.outcome = Outcome::closed, .before = GENERATE(Suspicion::none, Suspicion::suspect)});
+  CHECK(message.attempts.suspicion == Suspicion::cut_off);
+  attempt({.outcome = Outcome::closed, .before = Suspicion::cut_off});
+  CHECK(message.is_dead());
 }
 
 TEST_CASE_METHOD(Job, "a timeout neither raises nor clears a suspicion") {
