@@ -90,8 +90,11 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
       problem.code = request_.from_member ? api::Code::overloaded : api::Code::not_owner;
   }
 
+  // A member's response may be a refusal, after which the request goes on and must still be found.
   Next on_response(Response&) override {
-    on_end();
+    if (forwarding_.routing().local()) on_end();
+    sent_ = Sent::nowhere;
+    waited_ = {};
     return Next::go;
   }
 
@@ -151,8 +154,8 @@ class DeliveryStage final : public Stage, keys::DeliveryLease::Listener {
   }
 
   void on_cancelled(const keys::Cancelled& message) override {
-    if (message.is_for(request_.key) && !turn_.is(keys::Turn::State::committing) &&
-        !keys::is_caller(turn_.request().ticket, message.callers))
+    if (message.is_for(request_.key) && !forwarding_.has_response() &&
+        !turn_.is(keys::Turn::State::committing) && !keys::is_caller(turn_.request().ticket, message.callers))
       answer(message_is_gone());
   }
 
