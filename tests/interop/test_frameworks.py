@@ -29,6 +29,9 @@ class Frameworks(unittest.TestCase):
     def test_mcp_sessions_go_on_while_hosts_come_and_go(self):
         self.check("mcp")
 
+    def test_mcp_without_sessions_keeps_a_book_its_questions_and_its_tasks_on_one_host(self):
+        self.check("mcp_tasks")
+
     def test_colyseus_games_go_on_while_hosts_come_and_go(self):
         self.check("colyseus")
 

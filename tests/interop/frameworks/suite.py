@@ -24,7 +24,7 @@ import peers  # noqa: E402
 # Their folders, and the packages they need (packages/).
 FRAMEWORKS = {"socketio": ["npm"], "mcp": ["npm", "mcp2"], "colyseus": ["npm"], "yjs": ["npm"], "fastmcp": ["mcp1", "mcp2"],
               "shiny": ["shiny"], "gradio": ["gradio"], "tus": ["npm"], "a2a": ["npm", "a2a"], "mcp_sse": ["npm", "mcp1"],
-              "tomcat": ["tomcat"], "express_session": ["npm"]}
+              "tomcat": ["tomcat"], "express_session": ["npm"], "mcp_tasks": ["npm", "mcp2"]}
 
 
 def run(name, binary, haproxy=False, **options):
