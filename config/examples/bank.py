@@ -1,6 +1,7 @@
 """Keeps bank accounts, each of which is a key. No transfer is lost or credited twice, whichever host dies.
 
 A transfer debits its account, and sends the credit as a message. ringside stores both in one transaction, or neither.
+Both are headers of the response, so the app needs neither a library nor an HTTP client.
 
     ringside run --app-id bank --state -- python3 bank.py
 
@@ -10,13 +11,10 @@ A transfer debits its account, and sends the credit as a message. ringside store
     curl -X DELETE localhost:7600/v1/route/ann/orders/rent
     curl localhost:7600/v1/route/bob/balance
 """
-import contextlib
-import http.client
 import http.server
+import json
 import os
-from urllib.parse import parse_qsl, quote, urlsplit
-
-RINGSIDE = urlsplit(os.environ["RINGSIDE_ADDR"]).netloc
+from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
 
 class Bank(http.server.BaseHTTPRequestHandler):
@@ -29,34 +27,29 @@ class Bank(http.server.BaseHTTPRequestHandler):
         balance = int(self.headers.get("Ringside-State", 0))
         url = urlsplit(self.path)
         query = dict(parse_qsl(url.query))
-        account, to = quote(self.headers["Ringside-Key"], safe="%"), quote(query.get("to", ""), safe="")
-        if not amount.isdigit():
+        to = query.get("to")
+        if not amount.isdigit() or (url.path != "/deposit" and not to):
             self.respond(400)
         elif url.path == "/deposit":
             self.respond(200, {"Ringside-State": balance + int(amount)})
         elif url.path == "/transfer" and int(amount) > balance:
             self.respond(402)  # a standing order that gets this status is dead, and waits for an operator
         elif url.path == "/transfer":
-            status = self.call("POST", f"/v1/send/{to}/deposit", amount)
-            self.respond(status, {"Ringside-State": balance - int(amount)} if status == 202 else {})
+            credit = {"send": to, "path": "/deposit", "json": int(amount)}
+            self.respond(202, {"Ringside-State": balance - int(amount), "Ringside-Effects": json.dumps([credit])})
         elif url.path.startswith("/orders/"):  # the account sends itself a transfer again and again
-            order = {"Ringside-Name": url.path.removeprefix("/orders/"), "Ringside-Every": query.get("every", "30d")}
-            self.respond(self.call("POST", f"/v1/send/{account}/transfer?to={to}", amount, order))
+            order = {"send": unquote(self.headers["Ringside-Key"]), "path": f"/transfer?to={quote(to)}", "json": int(amount),
+                     "name": unquote(url.path.removeprefix("/orders/")), "every": query.get("every", "30d")}
+            self.respond(202, {"Ringside-Effects": json.dumps([order])})
         else:
             self.respond(404)
 
     def do_DELETE(self):
-        account, name = quote(self.headers["Ringside-Key"], safe="%"), quote(self.path.removeprefix("/orders/"), safe="")
-        self.respond(self.call("DELETE", f"/v1/messages/{account}/{name}"))
+        cancel = {"cancel": unquote(self.path.removeprefix("/orders/")), "if_exists": True}
+        self.respond(202, {"Ringside-Effects": json.dumps([cancel])})
 
     def do_GET(self):
         self.respond(200, body=self.headers.get("Ringside-State", "0") + "\n")
-
-    def call(self, method, path, body=None, headers=None):
-        """Calls ringside, and returns the status. Ringside-Call-Chain makes the call a part of this request's turn."""
-        with contextlib.closing(http.client.HTTPConnection(RINGSIDE)) as ringside:
-            ringside.request(method, path, body, {"Ringside-Call-Chain": self.headers["Ringside-Call-Chain"], **(headers or {})})
-            return ringside.getresponse().status
 
     def respond(self, status, headers=None, body=""):
         self.send_response(status)

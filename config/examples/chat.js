@@ -34,19 +34,17 @@ document.querySelector("form").onsubmit = async (event) => {
 connect();
 </script>`;
 
+// Node.js refuses most other characters in a header.
+const ascii = (json) => json.replace(/[^ -~]/g, (c) => "\\u" + c.charCodeAt(0).toString(16).padStart(4, "0"));
+
 async function serve(request, response) {
   if (request.url.split("?")[0] !== "/messages") return response.writeHead(200, {"Content-Type": "text/html"}).end(PAGE);
-  const room = encodeURIComponent(decodeURIComponent(request.headers["ringside-key"])); // the header can have / and ?
-  const stream = `${process.env.RINGSIDE_ADDR}/v1/stream/${room}/messages`;
-  const headers = {"Content-Type": "application/json"};
-  await fetch(stream, {method: "PUT", headers}); // creates the stream, unless it exists
   if (request.method !== "POST") return response.writeHead(200, {"Ringside-Stream": "messages"}).end();
 
   let text = "";
   for await (const part of request.setEncoding("utf8")) text = (text + part).slice(0, LONGEST_MESSAGE);
-  headers["Ringside-Call-Chain"] = request.headers["ringside-call-chain"]; // the message is stored with the response
-  const appended = await fetch(stream, {method: "POST", headers, body: JSON.stringify(text)});
-  response.writeHead(appended.ok ? 204 : appended.status).end();
+  const effects = JSON.stringify([{append: "messages", json: text}]);
+  response.writeHead(204, {"Ringside-Effects": ascii(effects)}).end();
 }
 
 http.createServer((request, response) => serve(request, response).catch(() => response.writeHead(500).end()))

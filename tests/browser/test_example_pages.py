@@ -1,16 +1,14 @@
-"""The pages of config/examples/assistant.py and chat.js, in Chromium."""
+"""The pages of config/examples/agent and chat.js, in Chromium."""
 import itertools
 import shutil
-import signal
-import subprocess
+import sys
 import unittest
 
 from test_page import MISSING, ROOT, Page
-from support import ClusterTest, free_port, wait_until
+from support import wait_until
 
-EXAMPLES = ROOT / "config" / "examples"
-PYTHON = "/usr/bin/python3"  # FastAPI is Debian's package
-WAIT_SECONDS = 60  # seconds: a bound, not an expectation
+sys.path.append(str(ROOT / "tests" / "interop"))
+from example_apps import EXAMPLES, WAIT_SECONDS, ExampleApp  # noqa: E402
 
 
 class Tab(Page):
@@ -28,55 +26,53 @@ class Tab(Page):
 
 
 @unittest.skipIf(MISSING, f"not installed: {', '.join(MISSING)}")
-class ExamplePages(ClusterTest):
-    def start(self, names, command, *flags):
-        for name in names:
-            port = free_port()
-            host = self.cluster.add(name, app_command=command, flags=[
-                "--state-store", f"file:{self.folder}/state.db", "--listen-ingress", f"127.0.0.1:{port}", *flags])
-            host.app_command = ["env", f"RINGSIDE_ADDR=http://{host.api_address}", *host.app_command]
-            host.ingress_port = port
-        self.cluster.start()
-        self.cluster.wait_agreed(WAIT_SECONDS)
-        return self.cluster.hosts
+class ExamplePages(ExampleApp):
+    def test_an_answer_survives_a_reload_and_the_death_of_its_app_and_of_its_owner_and_can_be_stopped(self):
+        def tokens_come():
+            before = tab.text("dd:not([class])")
+            self.wait(lambda: len(tab.text("dd:not([class])")) > len(before), "the page shows further tokens")
 
-    def allow(self, question, *numbers):
-        for number in numbers:
-            (self.folder / f"{question}-{number}").touch()
+        def whole(question):
+            self.model.finish(question)
+            self.wait(lambda: calls[question][-1].has_ended, "the model has ended")
+            return question, calls[question][-1].text
 
-    def test_an_answer_survives_a_reload_and_the_death_of_its_app_and_of_its_owner(self):
-        if subprocess.run(["env", PYTHON, "-c", "import fastapi, httpx, uvicorn"], capture_output=True, check=False).returncode:
-            self.skipTest("fastapi is not installed (scripts/bootstrap test)")
-        a, b, c = self.start("abc", [PYTHON, ROOT / "tests" / "apps" / "paced_assistant.py", self.folder], "-c", EXAMPLES / "assistant.yaml")
+        self.start_agent()
+        (a, b, c), calls = self.hosts, self.model.calls
         chat = next(n for n in itertools.count() if (a.owner(f"chat:{n}?"), a.owner(f"model:chat:{n}?")) == ("b", "c"))
-        tab = Tab(self, f"http://127.0.0.1:{a.ingress_port}/chats/{chat}%3F")  # the app must encode this key for its calls
+        tab = Tab(self, f"http://127.0.0.1:{a.ingress_port}/chats/{chat}%3F")  # the library must encode this key for its calls
 
-        # The model stands still after one token. Neither the reload nor the next question may wait for it.
-        self.allow("one", 0)
+        # Neither the reload nor the next question may wait for the end of the answer.
         tab.say("one")
-        tab.has("one", " c0")
+        tokens_come()
         tab.browser.refresh()
-        tab.has("one", " c0")
+        tokens_come()
         tab.say("two")
-        tab.has("one", " c0", "two", "")
-
         b.kill()
-        self.allow("one", 1, 2)
-        self.allow("two", 0, 1)
-        tab.has("one", " c0 c1 c2", "two", " c0 c1")
+        tokens_come()
+        lines = whole("one")
+        self.wait(lambda: tab.text("dd.complete"), "the first answer is complete")
+        self.assertEqual(len(calls["one"]), 1)
 
-        c.app.kill(signal.SIGKILL)
-        c.app.wait()
-        self.allow("two", 2)
-        whole = "one", " c0 c1 c2", "two", " a0 a1 a2"
-        tab.has(*whole)
-        wait_until(lambda: not a.get("/v1/messages", timeout=WAIT_SECONDS).json()["messages"], WAIT_SECONDS, "both answers have ended")
+        tokens_come()
+        c.app.stop()
+        self.wait(lambda: len(calls["two"]) == 2, "the second answer begins again")
+        lines += whole("two")
+        tab.has(*lines)
+        self.wait(lambda: not self.messages(), "both answers have ended")
         tab.browser.refresh()
-        tab.has(*whole)
+        tab.has(*lines)
+
+        tab.say("three")
+        tokens_come()
+        tab.enter("button")
+        self.wait(lambda: tab.text("dd.stopped") and calls["three"][0].has_ended, "the button stops the model")
 
     @unittest.skipUnless(shutil.which("node"), "node is missing here")
     def test_a_chat_shows_its_messages_also_after_a_reload(self):
-        [host] = self.start("a", ["sh", "-c", f"PORT=$1 exec node '{EXAMPLES / 'chat.js'}'"])
+        host = self.cluster.add("a", app_command=["sh", "-c", f"PORT=$1 exec node '{EXAMPLES / 'chat.js'}'"],
+                                flags=["--state-store", f"file:{self.folder}/state.db"])
+        self.cluster.start()
         tab = Tab(self, f"http://127.0.0.1:{host.api_port}/v1/route/room:tea%2Fmilk%3F/")
         tab.say(" <i>Grüße")
         tab.has(" <i>Grüße")

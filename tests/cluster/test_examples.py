@@ -172,7 +172,7 @@ class Examples(ClusterTest):
         for name in "abc":
             host = self.cluster.add(name, app_command=["sh", "-c", f"PORT=$1 exec {' '.join(command[:-1])} '{file}'"],
                                     flags=["--state-store", f"file:{self.folder}/state.db"])
-            host.app_command = ["env", *settings, f"RINGSIDE_ADDR=http://{host.api_address}", *host.app_command]
+            host.app_command = ["env", *settings, *host.app_command]
         self.cluster.start()
         self.cluster.wait_agreed()
         return self.cluster.hosts
@@ -260,7 +260,13 @@ class Examples(ClusterTest):
         self.assertEqual(json.loads(clients[0].request("GET", "user:42", "/cart")[1]), {**items, "milk": 2})
 
     def test_a_bank_keeps_its_money_after_the_death_of_a_host(self):
-        hosts = self.start("python3", "bank.py")
+        self.check_bank(self.start("python3", "bank.py"))
+
+    @unittest.skipUnless(shutil.which("php"), "php is missing here")
+    def test_a_bank_in_php_does_so_too(self):
+        self.check_bank(self.start("php", "-S", "127.0.0.1:$1", "bank.php"))
+
+    def check_bank(self, hosts):
         killed = self.owner("ann")
         others = [host for host in hosts if host is not killed]
         client, total = Client(others), 1_000_000

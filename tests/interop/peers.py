@@ -155,6 +155,7 @@ _recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin
             "bench/restate": functools.partial(_install_frameworks, "restate", ROOT / "tests" / "bench" / "restate"),
             "bench/durable_streams": functools.partial(_install_frameworks, "durable_streams", ROOT / "tests" / "bench" / "durable_streams"),
             **{f"streams/{what}": functools.partial(_install_frameworks, f"streams-{what}", HERE / "streams") for what in ("js", "python")},
+            **{f"libraries/{what}": functools.partial(_install_frameworks, f"libraries-{what}", HERE / "libraries") for what in ("js", "python")},
             **{f"frameworks/{what}": functools.partial(_install_frameworks, what)
                for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "a2a", "counter", "llama", "fastapi", "pydantic_ai", "cronsim")}}
 

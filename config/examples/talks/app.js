@@ -1,0 +1,25 @@
+// A conversation that grows. Its lines are a value of up to 1 MiB. With FORM=stream they move to a stream, which takes 1 GiB.
+// Both forms read the stream and then the value, so they can run side by side in a deploy.
+//
+//     npm install
+//     ringside run -c app.yaml --state --listen-ingress 127.0.0.1:8080 -- node app.js
+//     curl localhost:8080/talks/7 -d Hello
+//     curl localhost:8080/talks/7
+//
+// Lines with the mark R exist only for ringside.
+"use strict";
+const {createServer} = require("node:http");
+const {text} = require("node:stream/consumers");
+const {listener} = require("ringside"); // R
+
+async function serve(request, response, turn) {
+  if (request.url === "/") return response.end(); // the health check
+  const lines = turn.value ?? [];
+  if (request.method !== "POST") return response.end(JSON.stringify([...await turn.read("lines"), ...lines])); // R
+
+  turn.value = [...lines, await text(request)];
+  if (process.env.FORM === "stream") turn.append("lines", turn.value.splice(0)); // R
+  response.end("stored\n");
+}
+
+createServer(listener(serve)).listen(process.env.PORT, "127.0.0.1");

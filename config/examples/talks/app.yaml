@@ -1,0 +1,2 @@
+routes:
+  - {match: "/talks/{id}", key: "talk:{id}"}

@@ -1,0 +1,102 @@
+import type {IncomingMessage, ServerResponse} from "node:http";
+
+export interface SendOptions {
+  /** Replaces the message with this name and receiver, and lets `cancel` find it. */
+  name?: string;
+  /** "30s", or a time of RFC 3339. */
+  delay?: string;
+  /** A period: "24h". */
+  every?: string;
+  /** Five fields and an optional zone: "0 2 * * * Europe/Berlin". */
+  cron?: string;
+  /** The time limit of each attempt: "10m". */
+  timeout?: string;
+  maxAttempts?: number;
+  /** A path of the sender, which gets a message if this one dies. */
+  onDead?: string;
+}
+
+/** They apply only if the append creates the stream. */
+export interface StreamOptions {
+  /** Seconds without a read or an append. */
+  ttl?: number;
+  /** A time of RFC 3339. */
+  expiresAt?: string;
+  /** "1MiB", "7d" or "1MiB, 7d". */
+  retention?: string;
+}
+
+/** What one request reads and changes. A change after the head of the response throws. */
+export class Turn<Value = any> {
+  /** Makes a turn for a test. It needs no daemon. */
+  constructor(key: string, value?: Value, message?: {sender?: string; messageId?: string; attempt?: number});
+  /** Empty in a request without a key. */
+  readonly key: string;
+  /** The key whose turn has sent this message, or empty. */
+  readonly sender: string;
+  /** Empty unless the request is a message. */
+  readonly messageId: string;
+  /** From 1 in a message, otherwise 0. */
+  readonly attempt: number;
+  /** Up to 1 MiB as JSON. Assign it, or change it in place. `undefined`: the key has no value. */
+  value: Value | undefined;
+  /** The lifetime of the value: "30m". Set it with each change. */
+  ttl: string;
+  /** "30s", a time of RFC 3339, or "off". Empty keeps the alarm as it is. */
+  alarm: string;
+  /** The effects so far, as in Ringside-Effects. */
+  readonly effects: ReadonlyArray<Record<string, unknown>>;
+  /** The argument of `follow`. */
+  readonly followed: string | undefined;
+  /** Only in tests, by "KEY/NAME": what `read` and `appendLive` use. */
+  streams: Record<string, unknown[]>;
+
+  /** Sends a message if the turn is stored. `path` is percent-encoded, and `body` becomes JSON. */
+  send(key: string, path: string, body?: unknown, options?: SendOptions): void;
+  /** Cancels this key's messages with that name or id, if there are any. A running delivery is aborted. */
+  cancel(name: string, options?: {receiver?: string}): void;
+  /** Appends to a JSON stream of this key if the turn is stored. An array is several entries. */
+  append(stream: string, data: unknown, options?: StreamOptions): void;
+  /** Ends a stream of this key if the turn is stored. */
+  close(stream: string): void;
+  /** Lets ringside serve a stream of this key in place of the body. The response to the GET must be 200 or 204. */
+  follow(stream: string): void;
+  /** Appends at once, to a stream of any key. Rejects with TurnAborted once the turn has ended. */
+  appendLive(stream: string, data: unknown, options?: StreamOptions & {key?: string}): Promise<void>;
+  /** The stored entries of a JSON stream of any key: all, or the last ones. A missing stream is empty. */
+  read<Entry = any>(stream: string, options?: {key?: string; last?: number}): Promise<Entry[]>;
+}
+
+/** ringside has refused a call. config/reference.md lists the codes. */
+export class RingsideError extends Error {
+  constructor(status: number, code: string, detail: string);
+  readonly apiStatus: number;
+  readonly code: string;
+}
+
+/** The turn was cancelled, has timed out or has ended. The handler should stop. */
+export class TurnAborted extends RingsideError {}
+
+/** Stores a message outside any turn. Waits up to 10 seconds for a ringside that is starting. */
+export function send(key: string, path: string, body?: unknown, options?: SendOptions): Promise<void>;
+
+/** Middleware for Express that sets `request.turn`. */
+export function middleware(): (request: IncomingMessage, response: ServerResponse, next: (error?: unknown) => void) => void;
+
+/** Makes a listener for `http.createServer`. An error of the handler is logged, and gives 500. */
+export function listener<Value = any>(
+  handler: (request: IncomingMessage, response: ServerResponse, turn: Turn<Value>) => unknown,
+): (request: IncomingMessage, response: ServerResponse) => Promise<void>;
+
+/** Makes a handler of the Fetch API. The server's further arguments follow the turn. Errors reach the server. */
+export function fetchHandler<Value = any, Rest extends unknown[] = unknown[]>(
+  handler: (request: Request, turn: Turn<Value>, ...rest: Rest) => Response | Promise<Response>,
+): (request: Request, ...rest: Rest) => Promise<Response>;
+
+declare global {
+  namespace Express {
+    interface Request {
+      turn: Turn;
+    }
+  }
+}

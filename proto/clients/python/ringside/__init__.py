@@ -1,0 +1,310 @@
+"""The state, messages and streams of a ringside key, for ASGI and WSGI apps. README.md has the rules and examples."""
+import asyncio
+import contextlib
+import contextvars
+import functools
+import http.client
+import json
+import os
+import pathlib
+import re
+import socket
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Self, TypedDict, Unpack
+from urllib.parse import quote, unquote
+
+_STATE_BYTES, _EFFECTS_BYTES = 4096, 32768  # what ringside accepts in the headers of a response
+_START_SECONDS = 10
+_HEADERS = {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
+            "timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead",
+            "ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"}
+_current: contextvars.ContextVar["Turn"] = contextvars.ContextVar("ringside.turn")
+_threads = ThreadPoolExecutor(256, "ringside")  # calls wait while a key moves, and would fill asyncio's small pool
+
+
+class SendOptions(TypedDict, total=False):
+    name: str  # replaces the message with this name and receiver, and lets `cancel` find it
+    delay: str  # "30s", or a time of RFC 3339
+    every: str  # "24h"
+    cron: str  # "0 2 * * * Europe/Berlin"
+    timeout: str  # of each attempt: "10m"
+    max_attempts: int
+    on_dead: str  # a path of the sender, which gets a message if this one dies
+
+
+class StreamOptions(TypedDict, total=False):
+    """They apply only if the append creates the stream."""
+    ttl: int  # seconds without a read or an append
+    expires_at: str  # RFC 3339
+    retention: str  # "1MiB", "7d" or "1MiB, 7d"
+
+
+class Error(Exception):
+    """ringside has refused a call. config/reference.md lists the codes. A failed connection raises OSError instead."""
+
+    def __init__(self, status: int, code: str, detail: str):
+        super().__init__(status, code, detail)
+        self.status, self.code = status, code
+
+
+class TurnAborted(Error):
+    """The turn was cancelled, has timed out or has ended. The handler should stop."""
+
+
+class Turn:
+    """What one request reads and changes. A turn that a test makes needs no daemon, and `with turn:` makes it current."""
+
+    _has_left = False
+
+    def __init__(self, key: str, value: Any = None, *, sender: str = "", message_id: str = "", attempt: int = 0):
+        self.key, self.sender, self.message_id, self.attempt = key, sender, message_id, attempt
+        self.value = value  # anything that JSON can hold; None: the key has no value
+        self.ttl = ""  # the lifetime of the value: "30m"
+        self.alarm = ""  # "30s", a time of RFC 3339, or "off"
+        self.effects: list[dict[str, Any]] = []  # as in Ringside-Effects
+        self.followed: str | None = None  # the argument of `follow`
+        self.streams: dict[str, list[Any]] = {}  # only in tests, by "KEY/NAME": what `read` and `append_live` use
+        self._chain: str | None = None  # None in tests
+        self._stored = "null"
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        self._check_open()
+        super().__setattr__(name, value)
+
+    def __enter__(self) -> Self:
+        self._token = _current.set(self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        _current.reset(self._token)
+
+    def send(self, key: str, path: str, body: Any = None, **options: Unpack[SendOptions]) -> None:
+        """Sends a message if the turn is stored. `path` is percent-encoded, and `body` becomes JSON."""
+        self._add(_message(key, path, body, options))
+
+    def cancel(self, name: str, *, receiver: str = "") -> None:
+        """Cancels this key's messages with that name or id, if there are any. A running delivery is aborted."""
+        self._add({"cancel": name, "if_exists": True, **({"receiver": receiver} if receiver else {})})
+
+    def append(self, stream: str, data: Any, **options: Unpack[StreamOptions]) -> None:
+        """Appends to a JSON stream of this key if the turn is stored. A list is several entries."""
+        if _entries(data):
+            self._add({"append": stream, "json": data, **_known(options, StreamOptions)})
+
+    def close(self, stream: str) -> None:
+        """Ends a stream of this key if the turn is stored."""
+        self._add({"close": stream})
+
+    def follow(self, stream: str) -> None:
+        """Lets ringside serve a stream of this key in place of the body. The response to the GET must be 200 or 204."""
+        self.followed = stream
+
+    def append_live(self, stream: str, data: Any, *, key: str = "", **options: Unpack[StreamOptions]) -> None:
+        """Appends at once, to a stream of any key. Raises TurnAborted once the turn has ended."""
+        if self._chain is None:
+            self.streams.setdefault(f"{key or self.key}/{stream}", []).extend(json.loads(_ascii(_entries(data))))
+        elif _entries(data):
+            effect = {"append": stream, "json": data, **_known(options, StreamOptions)}
+            _apply(effect, key or self.key, self._chain, {"Ringside-Live": "true"})
+
+    def read(self, stream: str, *, key: str = "", last: int = 0) -> list[Any]:
+        """The stored entries of a JSON stream of any key: all, or the last ones. A missing stream is empty."""
+        if self._chain is None:
+            return self.streams.get(f"{key or self.key}/{stream}", [])[-last:]
+        entries, query = [], f"last={last}" if last else "offset=-1"
+        while True:
+            page, headers = _call("GET", f"{_path('stream', key or self.key, stream)}?{query}", self._chain, accepted="no_stream")
+            entries += json.loads(page or "[]")
+            if not page or "Stream-Up-To-Date" in headers:
+                return entries
+            query = f"offset={quote(headers['Stream-Next-Offset'])}"
+
+    async def append_live_async(self, stream: str, data: Any, *, key: str = "", **options: Unpack[StreamOptions]) -> None:
+        """`append_live` for `async def`."""
+        await asyncio.wrap_future(_threads.submit(self.append_live, stream, data, key=key, **options))
+
+    async def read_async(self, stream: str, *, key: str = "", last: int = 0) -> list[Any]:
+        """`read` for `async def`."""
+        return await asyncio.wrap_future(_threads.submit(self.read, stream, key=key, last=last))
+
+    def _check_open(self) -> None:
+        if self._has_left:
+            raise RuntimeError("the head of the response has left, so the turn cannot change")
+
+    def _add(self, effect: dict[str, Any]) -> None:
+        self._check_open()
+        self.effects.append(json.loads(_ascii(effect)))  # a copy, because the handler may change the data later
+
+    def _finish(self, status: int) -> tuple[list[tuple[str, str]], list[Callable[[], object]]]:
+        """The headers of the response, and the calls that must precede it."""
+        vars(self)["_has_left"] = True  # WSGI may begin a second response after an error
+        if status >= 500:
+            return [], []
+        headers = {name: text for name, text in (("Ringside-State-TTL", self.ttl), ("Ringside-Alarm", self.alarm)) if text}
+        calls: list[Callable[[], object]] = []
+        state = _ascii(self.value)
+        if state != self._stored and len(state) <= _STATE_BYTES:
+            headers["Ringside-State"] = "" if self.value is None else state
+        elif state != self._stored:
+            lifetime = {"Ringside-State-TTL": headers.pop("Ringside-State-TTL", "")}
+            calls.append(lambda: _call("PUT", _path("state", self.key), self._chain, _utf8(self.value), lifetime))
+        # ringside applies the header after the calls, so the header gets the last effects.
+        first, size = len(self.effects), 1
+        while first and (size := size + len(_ascii(self.effects[first - 1])) + 1) <= _EFFECTS_BYTES:
+            first -= 1
+        calls += [functools.partial(_apply, effect, self.key, self._chain, {}) for effect in self.effects[:first]]
+        if self.effects[first:]:
+            headers["Ringside-Effects"] = _ascii(self.effects[first:])
+        if self.followed is not None:
+            headers["Ringside-Stream"] = quote(self.followed, safe="") or "/"
+        if (headers or calls) and not self.key:
+            raise RuntimeError("the request has no Ringside-Key, so it cannot change a key")
+        return list(headers.items()), calls
+
+
+def current() -> Turn:
+    """The turn of the running request. It is also a dependency for FastAPI."""
+    if turn := _current.get(None):
+        return turn
+    raise RuntimeError("there is no turn; wrap the app in ringside.ASGI or ringside.WSGI")
+
+
+def send(key: str, path: str, body: Any = None, **options: Unpack[SendOptions]) -> None:
+    """Stores a message outside any turn, and blocks until then. Waits up to 10 seconds for a ringside that is starting."""
+    deadline = time.monotonic() + _START_SECONDS
+    while True:
+        try:
+            return _apply(_message(key, path, body, options), "", None, {})
+        except (ConnectionRefusedError, FileNotFoundError):
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.1)
+
+
+class ASGI:
+    """Middleware that gives each HTTP request a turn."""
+
+    def __init__(self, app: Any):
+        self.app = app
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        if scope["type"] != "http":
+            await self.app(scope, receive, send)
+            return
+        fields = {name.decode("latin-1").lower(): text.decode("latin-1") for name, text in scope["headers"]}
+        turn = await asyncio.wrap_future(_threads.submit(_begin, fields)) if "ringside-state-length" in fields else _begin(fields)
+
+        async def send_with_changes(event: Any) -> None:
+            if event["type"] == "http.response.start":
+                headers, calls = turn._finish(event["status"])
+                for call in calls:
+                    await asyncio.wrap_future(_threads.submit(call))
+                event = {**event, "headers": [*event.get("headers", []), *((name.lower().encode(), text.encode()) for name, text in headers)]}
+            await send(event)
+
+        with turn:
+            try:
+                await self.app(scope, receive, send_with_changes)
+            except TurnAborted:  # a stop is no fault of the app, so the server should log none
+                if turn._has_left:
+                    raise
+                await send({"type": "http.response.start", "status": 500})
+                await send({"type": "http.response.body"})
+
+
+class WSGI:
+    """Middleware that gives each request a turn."""
+
+    def __init__(self, app: Any):
+        self.app = app
+
+    def __call__(self, environ: Any, start_response: Any) -> Any:
+        turn = _begin({name[5:].lower().replace("_", "-"): text for name, text in environ.items() if name.startswith("HTTP_RINGSIDE_")})
+
+        def start_with_changes(status: str, own: list[tuple[str, str]], exc_info: Any = None) -> Any:
+            headers, calls = turn._finish(500 if exc_info else int(status[:3]))
+            for call in calls:
+                call()
+            return start_response(status, [*own, *headers], exc_info)
+
+        with turn:
+            return self.app(environ, start_with_changes)
+
+
+def _begin(fields: Mapping[str, str]) -> Turn:
+    key, sender = (unquote(fields.get(name, ""), errors="strict") for name in ("ringside-key", "ringside-sender"))
+    turn = Turn(key, sender=sender, message_id=fields.get("ringside-message-id", ""), attempt=int(fields.get("ringside-attempt", 0)))
+    turn._chain = fields.get("ringside-call-chain", "")
+    is_large = "ringside-state-length" in fields
+    state = _call("GET", _path("state", key), turn._chain, accepted="no_state")[0] if is_large else fields.get("ringside-state")
+    turn.value = json.loads(state or "null")
+    turn._stored = _ascii(turn.value)  # another writer's spelling of the same value is no change
+    return turn
+
+
+def _ascii(value: Any) -> str:
+    return json.dumps(value, separators=(",", ":"), allow_nan=False)
+
+
+def _utf8(value: Any) -> bytes:
+    """Escapes would triple the size of some texts. Only half a surrogate pair needs one."""
+    return json.dumps(value, separators=(",", ":"), allow_nan=False, ensure_ascii=False).encode(errors="backslashreplace")
+
+
+def _entries(data: Any) -> list[Any]:
+    return list(data) if isinstance(data, (list, tuple)) else [data]
+
+
+def _known(options: Mapping[str, Any], kind: type) -> dict[str, Any]:
+    if unknown := options.keys() - kind.__annotations__.keys():
+        raise TypeError(f"unknown options: {sorted(unknown)}")
+    return {name: option for name, option in options.items() if option}
+
+
+def _message(key: str, path: str, body: Any, options: SendOptions) -> dict[str, Any]:
+    if not re.fullmatch(r'/[!"$-~]*', path):
+        raise ValueError(f"the path {path!r} must begin with / and be percent-encoded")
+    return {"send": key, "path": path, **({} if body is None else {"json": body}), **_known(options, SendOptions)}
+
+
+def _path(api: str, key: str, name: str = "") -> str:
+    return f"/v1/{api}/{quote(key, safe='')}" + (f"/{quote(name, safe='')}" if name else "")
+
+
+def _apply(effect: dict[str, Any], key: str, chain: str | None, headers: dict[str, str]) -> None:
+    """Makes the call of the API that equals an effect."""
+    headers = headers | {header: str(effect[name]) for name, header in _HEADERS.items() if name in effect}
+    body = _utf8(effect["json"]) if "json" in effect else b""
+    if "send" in effect:
+        _call("POST", _path("send", effect["send"]) + effect["path"], chain, body, headers)
+    elif "append" in effect:
+        _call("POST", _path("stream", key, effect["append"]), chain, body, headers)
+    elif "close" in effect:
+        _call("POST", _path("stream", key, effect["close"]), chain, headers={"Stream-Closed": "true"})
+    else:
+        query = f"?receiver={quote(effect['receiver'], safe='')}" if "receiver" in effect else ""
+        _call("DELETE", _path("messages", key, effect["cancel"]) + query, chain, accepted="not_found")
+
+
+def _call(method: str, path: str, chain: str | None, body: bytes = b"", headers: Mapping[str, str] | None = None,
+          accepted: str | None = None) -> tuple[bytes, http.client.HTTPMessage]:
+    """The error `accepted` gives an empty body. ringside limits the time of each call. http.client uses no proxy."""
+    fields = {"Ringside-Call-Chain": chain, "Content-Type": "application/json" if body else "", **(headers or {})}
+    if file := os.environ.get("RINGSIDE_API_TOKEN_FILE"):
+        token = re.search(r"^(?:app[ \t]+)?([^#\s]\S*)\s*$", pathlib.Path(file).read_text(), re.MULTILINE)
+        fields["Ringside-Token"] = token[1] if token else ""
+    scheme, _, address = os.environ.get("RINGSIDE_ADDR", "").partition("://")
+    if scheme not in ("http", "unix"):
+        raise RuntimeError("RINGSIDE_ADDR must be http://HOST:PORT or unix://PATH")
+    with contextlib.closing(http.client.HTTPConnection(address.rstrip("/") if scheme == "http" else "localhost")) as connection:
+        if scheme == "unix":
+            connection.sock = socket.socket(socket.AF_UNIX)
+            connection.sock.connect(address)
+        connection.request(method, path, body or None, {name: text.encode() for name, text in fields.items() if text})
+        response = connection.getresponse()
+        data, code = response.read(), response.headers.get("Ringside-Error", "")
+    if response.status >= 300 and code != accepted:
+        raise (TurnAborted if code == "turn_aborted" else Error)(response.status, code, data.decode(errors="replace"))
+    return b"" if code == accepted else data, response.headers

@@ -1,0 +1,203 @@
+"""The agent, the saga and the growing conversation of config/examples, through kills and deploys. tests/browser has the agent's page."""
+import collections
+import contextlib
+import http.client
+import itertools
+import json
+import re
+import shutil
+import signal
+import subprocess
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from example_apps import CLIENTS, EXAMPLES, WAIT_SECONDS, ExampleApp
+from support import run
+
+
+def post_until_stored(test, path, text, headers=None):
+    def is_stored():
+        with contextlib.suppress(OSError, http.client.HTTPException, StopIteration):
+            return test.ask("POST", path, text, headers).status == 200
+
+    test.wait(is_stored, f"POST {path} succeeds")
+
+
+class Lines(unittest.TestCase):
+    def test_the_guide_has_the_numbers_of_marked_lines(self):
+        guide = (EXAMPLES.parent / "guide" / "libraries.md").read_text(encoding="utf-8")
+        for file in ("agent/app.py", "saga/main.go", "talks/app.js"):
+            marked = re.findall(r"(?:#|//) R$", (EXAMPLES / file).read_text(encoding="utf-8"), re.MULTILINE)
+            self.assertIn(f"{file}) | {len(marked)} |", guide)
+
+
+class Agent(ExampleApp):
+    def say(self, chat, question):
+        return self.ask("POST", f"/chats/{chat}", question).json()["id"]
+
+    def call(self, question, attempt=0):
+        return self.wait(lambda: self.model.calls[question][attempt:], f"the model gets {question}")[0]
+
+    def history(self, chat):
+        self.wait(lambda: not self.messages(), "all answers have ended")
+        return self.api(f"/v1/stream/model:chat:{chat}/history").json()
+
+    def test_runs_can_be_stopped_and_survive_a_deploy_and_a_kill(self):
+        self.start_agent()
+        self.check_stops()
+        self.check_deploy()
+        self.check_kill()
+
+    def check_stops(self):
+        runs = [self.say("stop", question) for question in ("button", "operator", "kept")]
+        call = self.call("button")
+        self.assertEqual(self.ask("POST", f"/chats/stop/stop/{runs[0]}").status, 200)
+        self.wait(lambda: call.has_ended, "the stop ends the model's call")
+        call = self.call("operator")
+        self.assertEqual(self.api(f"/v1/messages/chat:stop/{runs[1]}", "DELETE").status, 204)
+        self.wait(lambda: call.has_ended, "the cancellation ends the model's call")
+        self.model.finish("kept")
+        self.assertEqual(len(self.history("stop")), 2)
+        self.assertEqual([(event["id"], event["end"]) for event in self.ask("GET", "/chats/stop/events").json() if "end" in event],
+                         [(runs[0], "stopped"), (runs[2], "complete")])
+        self.assertEqual([host.name for host in self.hosts if "Traceback" in host.app.log()], [])
+
+    def check_deploy(self):
+        """Each host is drained in the middle of an answer, and returns in the middle of the next one."""
+        chats = [next(n for n in itertools.count() if self.owner(f"model:chat:{n}") is host) for host in self.hosts]
+        questions = {chat: [f"{chat}-{number}" for number in range(6)] for chat in chats}
+        for chat in chats:
+            for question in questions[chat]:
+                self.say(chat, question)
+        rounds = zip(*questions.values())
+
+        @contextlib.contextmanager
+        def during_answers():
+            running = next(rounds)
+            for question in running:
+                self.call(question)
+            yield
+            self.model.finish(*running)
+
+        for host in self.hosts:
+            with during_answers():
+                host.daemon.kill(signal.SIGTERM)
+                self.wait(lambda: len(self.entry.ring()["members"]) == 2, "the host has left the ring")
+            self.assertEqual(host.daemon.wait(WAIT_SECONDS), 0)
+            with during_answers():
+                self.launch(host)
+        for chat, asked in questions.items():
+            self.assertEqual(len(self.history(chat)), 12)
+            self.assertEqual([event for event in self.model.order if event[1] in asked],
+                             [(edge, question) for question in asked for edge in ("begin", "end")], "one run at a time, and none twice")
+            self.assertEqual([self.call(question).messages for question in asked], [1, 3, 5, 7, 9, 11])
+
+    def check_kill(self):
+        self.say("kill", "kill")
+        self.call("kill")
+        self.owner("model:chat:kill").kill()
+        self.call("kill", attempt=1)
+        self.model.finish("kill")
+        self.assertEqual(len(self.history("kill")), 2)
+
+
+@unittest.skipUnless(shutil.which("go"), "there is no Go compiler")
+class Saga(ExampleApp):
+    KINDS = [{"Card": "good", "Address": "Köln 🏠"}] * 3 + [{"Card": "declined"}, {"Card": "silent"}, {"Card": "good"}]
+
+    def test_its_own_tests_pass_without_a_daemon(self):
+        subprocess.run(["go", "test"], cwd=EXAMPLES / "saga", check=True)
+
+    def test_stock_and_payments_fit_the_orders_after_a_kill_and_a_deploy(self):
+        def value(key):
+            return answer.json() if (answer := self.api(f"/v1/state/{key}")).status == 200 else None
+
+        def place(number):
+            post_until_stored(self, f"/orders/{number}", json.dumps({"Item": "tea", **self.KINDS[number % 6]}))
+
+        def settle():
+            self.wait(lambda: [message.get("name") for message in self.messages()] == ["nightly"], "only the nightly job waits")
+
+        subprocess.run(["go", "build", "-buildvcs=false", "-o", self.folder / "saga"], cwd=EXAMPLES / "saga", check=True)
+        self.start_example("saga", f"{self.folder}/saga")
+        self.api("/v1/state/stock:tea", "PUT", '{"Free": 1000}')
+        with ThreadPoolExecutor(4) as pool:
+            for first, host in zip(range(0, 600, 150), [self.owner("stock:tea"), *self.hosts]):
+                placed = [pool.submit(place, number) for number in range(first, first + 150)]
+                placed[50].result()
+                if first:
+                    self.drain(host)
+                else:
+                    host.kill()
+                self.launch(host)
+                for each in placed:
+                    each.result()
+        silent = {f"order:{number}": "pay" for number in range(4, 600, 6)}
+        self.wait(lambda: self.ask("GET", "/admin").json() == silent, "only the silent payments are open")
+        self.api("/v1/send/open-orders/nightly", "POST")
+        settle()
+        self.assertEqual(self.api("/v1/stream/open-orders/reports").json()[-1], {"Open": silent})
+        self.assertEqual(self.messages()[0]["cron"], "0 2 * * * Europe/Berlin")
+
+        # A short timeout would also end good orders on a slow machine. So the test makes the alarms due.
+        self.assertEqual({row["key"] for row in self.api("/v1/state?prefix=order:").json()["keys"] if "alarm" in row}, silent.keys())
+        for key in silent:
+            self.entry.get(f"/v1/state/{key}", method="PUT", body=json.dumps(value(key)), headers={"Ringside-Alarm": "0s"})
+        self.wait(lambda: self.ask("GET", "/admin").json() == {}, "all orders end")
+        settle()
+        self.assertEqual(collections.Counter((value(f"order:{n}")["Step"], value(f"pay:order:{n}")) for n in range(600)),
+                         {("done", "charged"): 300, ("failed", "refunded"): 200, ("failed", None): 100})
+        self.assertEqual(value("stock:tea"), {"Free": 700, "Held": {}})
+
+
+@unittest.skipUnless(shutil.which("node"), "node is missing here")
+class Talks(ExampleApp):
+    def post(self, talk, lines):
+        for line in lines:
+            self.assertEqual(self.ask("POST", f"/talks/{talk}", line).status, 200)
+            self.lines[talk].append(line)
+
+    def check_lines(self, expected):
+        self.assertEqual({talk: self.ask("GET", f"/talks/{talk}").json() for talk in expected}, expected)
+
+    def deploy(self, form):
+        def write():
+            while not deployed.wait(0.05):  # the pace of the client
+                lines.append(str(len(lines)))
+                post_until_stored(self, "/talks/deployed", lines[-1], {"Idempotency-Key": lines[-1]})
+
+        self.command, lines, deployed = f"FORM={form} {self.node}", self.lines["deployed"], threading.Event()
+        with ThreadPoolExecutor() as pool:
+            writing = pool.submit(write)
+            try:
+                self.roll()
+            finally:
+                deployed.set()
+            writing.result()
+        self.check_lines(self.lines)
+
+    def test_no_line_is_lost_while_a_conversation_grows_and_changes_its_form(self):
+        (self.folder / "ringside").symlink_to(CLIENTS / "javascript")
+        self.node, self.lines = f"NODE_PATH={self.folder} node '{EXAMPLES}/talks/app.js'", collections.defaultdict(list)
+        self.start_example("talks", self.node)
+        self.post("cyrillic", ["ж" * 100] * 50)
+        self.post("latin", ["a" * 100] * 50 + ["x" * 50_000] * 20)
+        self.assertEqual(self.ask("POST", "/talks/latin", "x" * 50_000).body, b"state_too_large")
+        self.api("/v1/state/talk:mended", "PUT", '["mended by hand"]\n')
+        self.lines["mended"] = ["mended by hand"]
+        self.check_lines(self.lines)
+
+        self.deploy("stream")
+        self.post("latin", ["y" * 50_000] * 30)
+        self.deploy("value")
+
+        backup, kept = f"file:{self.folder}/backup.db", {talk: list(self.lines[talk]) for talk in ("latin", "cyrillic", "new")}
+        self.assertEqual(run("state", "copy", self.store, backup, timeout=WAIT_SECONDS)[0], 0)
+        for talk in kept:
+            self.post(talk, ["after the backup"])
+        for host in self.hosts:
+            self.drain(host)
+        self.assertEqual(run("state", "copy", backup, self.store, "--replace", timeout=WAIT_SECONDS)[0], 0)
+        self.launch(*self.hosts)
+        self.check_lines(kept)

@@ -1,0 +1,272 @@
+"""The libraries of proto/clients in real frameworks: the vectors against a played API, and whole turns against the daemon.
+
+Each library is installed from a copy of its folder, by the command of its README.
+"""
+import gzip
+import http.server
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
+
+import mixed  # noqa: F401 (finds `support`)
+import peers
+from support import ROOT, ClusterTest, clean_environment, fetch, free_port, route, serve, wait_until
+from processes import Process, accepts
+
+WAIT_SECONDS = 60  # a bound, not an expectation
+APPS, CLIENTS = peers.HERE / "libraries", ROOT / "proto" / "clients"
+VECTORS = [json.loads(re.sub(r"<(\d+) (.)>", lambda match: match[2] * int(match[1]), line))
+           for line in (ROOT / "proto" / "vectors" / "clients" / "turns.jsonl").read_text(encoding="utf-8").splitlines()]
+KEY = "ж/é ?%"
+
+
+def present(headers):
+    return {name.lower(): text for name, text in headers.items() if text is not None}
+
+
+def of_ringside(headers):
+    return {name: text.encode("latin-1").decode() for name, text in present(headers).items() if name.startswith(("ringside-", "stream-"))}
+
+
+class Installed:
+    """A folder with the library and the scripted apps of one language."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.home = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(CLIENTS / cls.language, cls.home / "clone")
+        cls.environment = clean_environment()
+        cls.install()
+
+    @classmethod
+    def shell(cls, command):
+        done = subprocess.run(command, shell=True, cwd=cls.home, env=cls.environment, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise AssertionError(f"{command}\n{done.stdout}{done.stderr}")
+
+    def save_readme(self):
+        """Saves the blocks that name a file."""
+        for name, text in re.findall(r"^```\w+ (\S+)\n(.*?)^```", (self.home / "clone" / "README.md").read_text(encoding="utf-8"), re.M | re.S):
+            (self.home / name).write_text(text, encoding="utf-8")
+
+
+class Python(Installed):
+    language = "python"
+
+    @classmethod
+    def install(cls):
+        cls.environment["PYTHONPATH"] = os.pathsep.join(map(str, [cls.home / "site", peers.need("libraries/python"), APPS]))
+        cls.shell(f"{sys.executable} -m pip install --no-index --no-build-isolation --target site ./clone")
+
+
+class JavaScript(Installed):
+    language = "javascript"
+
+    @classmethod
+    def install(cls):
+        packages = peers.need("libraries/js") / "node_modules"
+        cls.shell("npm init -y && npm install --offline --no-audit --install-links ./clone")
+        for package in packages.glob("[!.]*"):
+            (cls.home / "node_modules" / package.name).symlink_to(package)
+        shutil.copy(APPS / "scripted.mjs", cls.home)
+
+
+class Go(Installed):
+    language = "go"
+
+    @classmethod
+    def install(cls):
+        if not shutil.which("go"):
+            raise unittest.SkipTest("there is no Go compiler")
+        cls.shell("go mod init app && go mod edit -require ringside@v0.0.0 -replace ringside=./clone")
+        cls.shell(f"go build -o scripted '{APPS}/scripted.go'")
+
+
+class Turns:
+    """The tests of each framework. `command` starts its app."""
+
+    def start_app(self, address, **environment):
+        self.port, proxy = free_port(), f"http://127.0.0.1:{free_port()}"
+        app = Process("app", ["sh", "-c", f"exec {self.command}"], self.folder / "app.log", cwd=self.home, env={
+            **self.environment, "PORT": str(self.port), "RINGSIDE_ADDR": address, **environment,
+            "http_proxy": proxy, "HTTP_PROXY": proxy, "no_proxy": "", "NO_PROXY": "", "NODE_USE_ENV_PROXY": "1"})
+        self.addCleanup(app.stop)
+        self.addCleanup(os.killpg, app.pid, signal.SIGKILL)  # Gunicorn has a worker
+        wait_until(lambda: accepts(self.port), WAIT_SECONDS, "the app listens", [app])
+        return app
+
+    def play_api(self):
+        """Notes each call in `self.calls`, and replies as `self.replies` says."""
+        test = self
+
+        class Api(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                test.calls.append((f"{self.command} {self.path}", of_ringside(self.headers), json.loads(body or "null")))
+                fetch(test.port, "/", timeout=WAIT_SECONDS)  # gets no response if the call blocks the app's event loop
+                reply = test.replies[len(test.calls) - 1]
+                status, code = reply.get("error", (200, None))
+                self.send_response(status)
+                for name, text in present({"Ringside-Error": code, **reply.get("reply_headers", {})}).items():
+                    self.send_header(name, text)
+                self.end_headers()
+                self.wfile.write(json.dumps(reply.get("reply")).encode())
+
+            do_POST = do_PUT = do_DELETE = do_GET
+
+            def log_message(self, *_):
+                pass
+
+        return serve(self, Api)
+
+    def test_the_vectors_hold(self):
+        (self.folder / "tokens").write_text("# tokens\nops other\napp secret\n")
+        self.start_app(f"http://{self.play_api()}", RINGSIDE_API_TOKEN_FILE=str(self.folder / "tokens"))
+        for vector in VECTORS:
+            name, chain = vector["name"], {"Ringside-Call-Chain": "c"}
+            self.calls, self.replies = [], vector.get("calls", [])
+            request = present({"Ringside-Key": "k", "Accept-Encoding": "gzip", **chain, **vector.get("request", {})})
+            answer = fetch(self.port, "/run", "POST", request, json.dumps(vector), WAIT_SECONDS)
+            self.assertEqual(answer.status, vector.get("status", 200), name)
+            self.assertEqual(self.calls, [(call["call"], present({"Ringside-Token": "secret", **chain, **call.get("headers", {})}), call.get("json"))
+                                          for call in self.replies], name)
+            body = gzip.decompress(answer.body) if answer["Content-Encoding"] else answer.body
+            if answer.status == 200:
+                self.assertEqual(body if "late" in vector else json.loads(body), b"head refused" if "late" in vector else vector.get("results", []), name)
+            headers = of_ringside(answer.headers)
+            self.assertEqual(json.loads(headers.pop("ringside-effects", "null")), vector.get("effects"), name)
+            self.assertEqual(headers, present(vector.get("response", {})), name)
+
+    def turn(self, *steps, key=KEY, status=200):
+        answer = self.host.get(route(key, "/run"), method="POST", body=json.dumps({"steps": steps}, ensure_ascii=False).encode(), timeout=WAIT_SECONDS)
+        self.assertEqual(answer.status, status, answer.body)
+        return answer.json() if status == 200 else None
+
+    def value(self, key=KEY):
+        return self.turn(["get"], key=key)[0]["value"]
+
+    def row(self):
+        return self.host.get(f"/v1/state?prefix={quote(KEY)}").json()["keys"][0]
+
+    def test_the_daemon_stores_what_turns_do(self):
+        self.host = self.cluster.add("a", flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+        self.host.app = self.start_app(f"http://{self.host.api_address}")
+        self.host.app_address = f"127.0.0.1:{self.port}"
+        self.cluster.start()
+        self.check_values()
+        self.check_streams()
+        self.check_messages()
+
+    def check_values(self):
+        for value in (["é"], ["ж" * 500_000], ["small"], ["x" * 5000], None, "x" * (2 ** 20 - 2)):
+            self.turn(["value", value])
+            self.assertEqual(self.value(), value)
+        for value in (["small"], ["x" * 5000]):
+            self.turn(["value", value], ["ttl", "1h"], ["alarm", "2h"])
+            row = self.row()
+            self.assertLessEqual({"expires", "alarm"}, row.keys())
+            self.turn(["value", value])
+            self.turn(["push", 1], ["fail"], status=500)
+            self.turn(["push", "x" * 2 ** 20], status=500)
+            self.turn(["push", 1], ["send", "b", "/run", "x" * 300_000, {}], status=500)
+            self.assertEqual(self.row(), row)
+            self.turn(["push", 1], ["alarm", "off"])
+            self.assertEqual((self.value(), self.row().keys() & {"expires", "alarm"}), ([*value, 1], set()))
+            self.turn(["ttl", "1h"])
+            self.assertIn("expires", self.row())
+
+    def check_streams(self):
+        self.assertEqual(self.turn(["read", KEY, "s", 0]), [[]])
+        entries = [f"{number}{'é' * 1000}" for number in range(20)]
+        self.turn(*(["append", "s", entry, {"retention": "1MiB"}] for entry in entries), ["close", "s"])
+        self.assertEqual(self.turn(["read", KEY, "s", 0], ["read", KEY, "s", 2]), [entries, entries[-2:]])
+        followed = self.host.get(route(KEY, "/run"))
+        self.assertEqual((followed.json(), followed["Stream-Closed"]), (entries, "true"))
+        self.turn(["append", "", "x" * (32768 - len('[{"append":"","json":""}]')), {}])
+        self.turn(["close", ""], ["append", "large", "x" * 40_000, {}])
+        self.turn(["live", "b", "é/s", 1, {}], ["append", "lost", 1, {}], ["fail"], status=500)
+        self.assertEqual(self.turn(["read", "b", "é/s", 0], ["read", KEY, "lost", 0]), [[1], []])
+
+    def check_messages(self):
+        def names():
+            return [message.get("name") for message in self.host.get("/v1/messages").json()["messages"]]
+
+        self.turn(["value", []], key="ü")
+        self.turn(*(["send", "ü", "/run", {"steps": [["push", number]], "filler": "x" * 5000}, {}] for number in range(12)))
+        wait_until(lambda: not names(), WAIT_SECONDS, "the messages are delivered")
+        self.assertEqual(self.value("ü"), list(range(12)))
+        by_api = [["append", "large", "x" * 40_000, {}]]
+        for sending, cancelling in (([], by_api), (by_api, [])):
+            self.turn(["send", "ü", "/run", None, {"name": "ж, é", "delay": "1h"}], *sending)
+            self.assertEqual(names(), ["ж, é"])
+            self.turn(["cancel", "missing", {}], ["cancel", "ж, é", {"receiver": "ü"}], *cancelling)
+            self.assertEqual(names(), [])
+
+    def test_a_send_waits_for_a_daemon_that_starts_on_a_unix_socket(self):
+        self.start_app(f"unix://{self.folder}/api")
+        script = json.dumps({"steps": [["outside", "job", "/run", None, {"name": "nightly", "cron": "0 2 * * *"}]]})
+        with ThreadPoolExecutor() as pool:
+            answer = pool.submit(fetch, self.port, "/run", "POST", body=script, timeout=WAIT_SECONDS)
+            host = self.cluster.add("a", app_address=f"127.0.0.1:{self.port}", flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+            command = [f"unix:{self.folder}/api" if word == host.api_address else word for word in host.agent_command()]
+            host.daemon = Process("ringside", command, self.folder / "ringside.log", env=clean_environment())
+            self.assertEqual(answer.result().status, 200)
+
+
+UVICORN = f"{sys.executable} -m uvicorn --port $PORT --factory"
+GUNICORN = f"{sys.executable} -m gunicorn --bind 127.0.0.1:$PORT --threads 4"
+
+
+class FastApi(Python, Turns, ClusterTest):
+    command = f"{UVICORN} scripted:with_fastapi"
+
+    def test_the_types_and_the_readme_are_right(self):
+        self.save_readme()
+        self.shell(f"{sys.executable} -m mypy --strict clone/ringside && {sys.executable} -m mypy shop.py")
+        self.shell(f"{sys.executable} -m pytest test_shop.py")
+
+
+class Flask(Python, Turns, ClusterTest):
+    command = f"{GUNICORN} 'scripted:with_flask()'"
+
+
+class Django(Python, Turns, ClusterTest):
+    command = f"{GUNICORN} 'scripted:with_django()'"
+
+
+class DjangoAsgi(Python, Turns, ClusterTest):
+    command = f"{UVICORN} scripted:with_django_asgi"
+
+
+class Express(JavaScript, Turns, ClusterTest):
+    command = "node scripted.mjs express"
+
+    def test_the_types_and_the_readme_are_right(self):
+        self.save_readme()
+        self.shell("node node_modules/typescript/bin/tsc --noEmit --checkJs --module nodenext --maxNodeModuleJsDepth 0 *.mjs")
+        self.shell("node --test cart.test.mjs")
+
+
+class NodeHttp(JavaScript, Turns, ClusterTest):
+    command = "node scripted.mjs listener"
+
+
+class FetchApi(JavaScript, Turns, ClusterTest):
+    command = "node scripted.mjs fetch"
+
+
+class NetHttp(Go, Turns, ClusterTest):
+    command = "./scripted"
+
+    def test_the_types_and_the_readme_are_right(self):
+        self.save_readme()
+        self.shell('test -z "$(gofmt -l .)" && go mod tidy && go vet . ringside && go test .')
