@@ -60,6 +60,7 @@ paths:
         on, and generated if missing (traceparent only if observability.traceparent is make). Via lists the
         nodes on the way. On listen.ingress, ingress.forwarded decides about X-Forwarded-For, -Host and -Proto.
         An answer without Ringside-Error comes from the app, whatever its status.
+        Ringside-Effects in the response of the app sends messages and appends to streams (config/guide/effects.md).
         If the app answers a GET or HEAD with 200 or 204 and Ringside-Stream: NAME, the client gets that stream of
         the key, as from /v1/stream/{key}/{name}.
       responses: &route_responses
@@ -412,7 +413,7 @@ paths:
   /v1/stream/{key}/{name}:
     parameters:
       - {$ref: "#/components/parameters/key_path"}
-      - {name: name, in: path, required: true, description: "At most 256 bytes of UTF-8, percent-encoded; may hold slashes", schema: {type: string}}
+      - {name: name, in: path, required: true, description: "At most 256 bytes of UTF-8, percent-encoded. Further segments before it belong to the key", schema: {type: string}}
     put: &stream_create
       tags: [streams]
       summary: Create a stream
@@ -423,8 +424,9 @@ paths:
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/call_chain"}
         - &stream_closes {name: Stream-Closed, in: header, schema: {type: boolean}, description: "close the stream after this data"}
-        - {name: Stream-TTL, in: header, schema: {type: integer, minimum: 0}, description: "delete the stream after this many seconds without a read or an append, or up to a tenth later"}
-        - {name: Stream-Expires-At, in: header, schema: {type: string, format: date-time}, description: "delete the stream at this time; not with Stream-TTL"}
+        - &stream_ttl {name: Stream-TTL, in: header, schema: {type: integer, minimum: 0}, description: "delete the stream after this many seconds without a read or an append, or up to a tenth later"}
+        - &stream_expires {name: Stream-Expires-At, in: header, schema: {type: string, format: date-time}, description: "delete the stream at this time; not with Stream-TTL"}
+        - &stream_retention {name: Ringside-Retention, in: header, schema: {type: string, example: "1MiB, 7d"}, description: "drop old data beyond this size or age"}
       requestBody: &stream_data
         description: At most 2 MiB. For application/json it is one message, or an array of messages
         content: {"*/*": {schema: {}}}
@@ -457,10 +459,15 @@ paths:
         counts once. The 409 for a gap in
         Producer-Seq has Producer-Expected-Seq and Producer-Received-Seq. The 409 of a closed stream has Stream-Closed.
         The 403 `stale_producer` has the current Producer-Epoch.
+        An append that is live or joins a turn creates a missing stream. Only such a one may have its expiry and retention.
       parameters:
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/call_chain"}
         - *stream_closes
+        - {name: Ringside-Live, in: header, schema: {type: boolean, enum: [true]}, description: "store it at once; 409 unless the turn of Ringside-Call-Chain runs"}
+        - *stream_ttl
+        - *stream_expires
+        - *stream_retention
         - {name: Stream-Seq, in: header, schema: {type: string, maxLength: 256}, description: "409 unless its bytes sort after those of the last one"}
         - {name: Producer-Id, in: header, schema: {type: string, maxLength: 256}, description: "names a writer; needs Producer-Epoch and Producer-Seq"}
         - {name: Producer-Epoch, in: header, schema: {type: integer, minimum: 0}, description: "a greater one shuts out earlier instances of the writer"}
@@ -501,6 +508,8 @@ paths:
         - {name: offset, in: query, schema: {type: string, default: "-1"}, description: "-1 for the start, now for the end, or a Stream-Next-Offset; required with `live`"}
         - {name: live, in: query, schema: {type: string, enum: [long-poll, sse]}, description: "wait up to 3 s for data, or get events until the stream is closed. Accept: text/event-stream also selects events"}
         - {name: cursor, in: query, schema: {type: string}, description: the last Stream-Cursor}
+        - {name: last, in: query, schema: {type: integer, minimum: 0}, description: "begin so many messages before the end, or bytes unless the stream is JSON; no effect with a Stream-Next-Offset"}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1}, description: "the most messages or bytes in a response without events"}
         - {name: Last-Event-ID, in: header, schema: {type: string}, description: "replaces `offset` for events"}
         - {name: If-None-Match, in: header, schema: {type: string}, description: an ETag of this read}
       responses:
@@ -2059,6 +2068,7 @@ components:
               bytes: {type: integer, minimum: 0}
               offset: {type: string, description: of its end}
               state: {type: string, enum: [open, closed]}
+              retention: {type: string, description: as in Ringside-Retention}
               expires: {type: string, format: date-time}
         next: {type: string, description: a page with this may be short or empty, example: "/v1/streams?limit=1000&after=room%3A7&after_name=chat"}
     Stats:
@@ -2458,6 +2468,7 @@ components:
         - app_down
         - app_error
         - app_ended
+        - effect_refused
         - draining
         - name_conflict
         - not_owner

@@ -13,7 +13,7 @@ import re
 import sys
 import tempfile
 
-BELOW_WORKER = ["daemon/base", "daemon/security", "daemon/ring", "daemon/forward", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
+BELOW_WORKER = ["daemon/base", "daemon/json", "daemon/security", "daemon/ring", "daemon/forward", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
                 "daemon/trace", "daemon/api", "proto/"]
 KEYS = ["daemon/keys", "daemon/key_service", "daemon/store/store.hpp"]
 
@@ -39,7 +39,8 @@ LAYERS = {
     "daemon/swim": ["daemon/base", "daemon/ring/hash.hpp", "daemon/ring/snapshot.hpp", "proto/wire",
                     "proto/ringpop/messages.hpp"],
     "daemon/forward": ["daemon/base", "daemon/ring", "proto/wire"],
-    "daemon/routes": ["daemon/base", "proto/http/"],
+    "daemon/json": ["daemon/base", "proto/http/"],
+    "daemon/routes": ["daemon/base", "daemon/json", "proto/http/"],
     "daemon/calendar": ["daemon/base"],
     "daemon/keys": ["daemon/base", "daemon/calendar", "daemon/ring"],
     "daemon/store": ["daemon/base", "daemon/keys", "proto/http/"],
@@ -47,7 +48,7 @@ LAYERS = {
     "daemon/trace": ["daemon/base", "proto/http/"],
     "daemon/config": ["daemon/base", "daemon/routes"],
     "daemon/net": ["daemon/base", "daemon/security", "daemon/obs", "daemon/config/config.hpp", "daemon/ring/snapshot.hpp", "proto/"],
-    "daemon/api": ["daemon/base", "daemon/keys/layout.hpp", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
+    "daemon/api": ["daemon/base", "daemon/json", "daemon/keys/layout.hpp", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
                    "daemon/routes/callbacks.hpp", "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/"],
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
     "daemon/control": ["daemon/base", "daemon/keys/handover.hpp", "daemon/keys/releases.hpp", "daemon/keys/takeover.hpp", "daemon/keys/witness.hpp",
@@ -65,7 +66,7 @@ LAYERS = {
     "daemon/worker/tchannel": in_worker("request", "exchange", "state", "upstream", "downstream"),
     "daemon/worker": in_worker("request", "exchange", "state", "ringpop", "upstream", "stages", "downstream", "tchannel") + KEYS + [
         "daemon/run/descriptor.hpp"],
-    "daemon/dapr": ["daemon/base", "daemon/ring/hash.hpp", "daemon/keys", "proto/http/"],
+    "daemon/dapr": ["daemon/base", "daemon/json", "daemon/ring/hash.hpp", "daemon/keys", "proto/http/"],
     "daemon/dapr/service": in_worker("request", "exchange", "state", "upstream", "stages") + KEYS + ["daemon/dapr", "daemon/control"],
     "daemon/dapr/commands": ["daemon/base", "daemon/dapr", "daemon/store", "daemon/config", "daemon/net/clock.hpp", "daemon/cli"],
     "daemon/run": ["daemon/base", "daemon/config"],
@@ -93,7 +94,7 @@ SHELLS = ["daemon/net", "daemon/key_service", "daemon/control", "daemon/worker",
 OUTSIDE = [
     # name, pattern, folders whose .cpp may, folders whose .hpp may, or single headers
     ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/routes", "daemon/dapr", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
-                                  "daemon/obs"],
+                                  "daemon/json", "daemon/obs"],
      ["daemon/api/json_body.hpp", "daemon/cli/output.hpp"]),
     ("Protozero", r"protozero/", ["daemon/dapr", "daemon/trace"], ["daemon/dapr/fields.hpp"]),
     ("Boost.Regex", r"boost/regex", ["daemon/routes"], []),

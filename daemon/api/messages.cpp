@@ -33,7 +33,7 @@ Json message_json(const store::KeyedMessage& keyed, const MessageStates& states)
   json["state"] = state_of(message, states);
   if (!message.target.empty()) json["path"] = message.target;
   if (!message.name.empty()) json["name"] = message.name;
-  if (!message.is_dead()) json["due"] = rfc3339(message.due);
+  if (!message.is_dead()) json["due"] = rfc3339(message.due_since());
   if (message.every != Millis::zero()) json["every"] = print_duration(message.every);
   if (!options.cron.empty()) json["cron"] = options.cron;
   if (options.timeout != Millis::zero()) json["timeout"] = print_duration(options.timeout);
@@ -102,10 +102,13 @@ Result<store::MessageChoice, Problem> read_message_choice(std::string_view targe
   path.remove_suffix(suffix.size());
   take_prefix(path, "/v1/messages/");
   take_until(path, '/');
-  store::MessageChoice choice{.name = http::percent_decode(path).value_or(""),
-                              .receiver = std::string(query->get("receiver").value_or(""))};
-  if (choice.name.empty())
-    return Problem{Code::bad_request, "the path names no message: /v1/messages/{key}/{id or name}"};
+  return message_choice(http::percent_decode(path).value_or(""), query->get("receiver").value_or(""));
+}
+
+Result<store::MessageChoice, Problem> message_choice(std::string_view name, std::string_view receiver) {
+  store::MessageChoice choice{.name = std::string(name), .receiver = std::string(receiver)};
+  if (name.empty())
+    return Problem{Code::bad_request, "the call names no message: /v1/messages/{key}/{id or name}"};
   std::set<keys::RepeatId> handles;
   for (const std::string& part : split(choice.name, ',')) {
     const auto id = keys::parse_repeat_id(part);

@@ -27,6 +27,8 @@ struct MessageQuery {
 // Reads /v1/messages/{key}/{name, or ids with commas}{suffix}?receiver=
 [[nodiscard]] Result<store::MessageChoice, Problem> read_message_choice(std::string_view target,
                                                                         std::string_view suffix);
+[[nodiscard]] Result<store::MessageChoice, Problem> message_choice(std::string_view name,
+                                                                   std::string_view receiver);
 [[nodiscard]] Problem no_such_message(const store::MessageChoice&, bool must_have_failed);
 
 [[nodiscard]] std::string message_page(const store::Page<store::KeyedMessage>&, const MessageQuery&,

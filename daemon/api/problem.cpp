@@ -122,6 +122,8 @@ constexpr CodeRow table[] = {
      "Check the app's log, and repeat the request only if it may be executed twice.", maybe, 0},
     {Code::app_ended, "app_ended", 502, "The app ended while it handled a message",
      "Check the app's log; only the delivery of a message or an alarm gets this error.", maybe, 0},
+    {Code::effect_refused, "effect_refused", 502, "An effect in the app's response is malformed or refused",
+     "Correct what the detail names; nothing of the turn was stored.", maybe, 0},
     {Code::draining, "draining", 503, "This node is leaving", "Send it to another node.", no, 1},
     {Code::name_conflict, "name_conflict", 503, "Another live member uses this node's name",
      "Give one of the two another node.name (--name) and restart it; until then, send it to another node.",

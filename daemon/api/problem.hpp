@@ -49,6 +49,7 @@ enum class Code : std::uint8_t {
   app_down,
   app_error,
   app_ended,
+  effect_refused,
   draining,
   name_conflict,
   not_owner,

@@ -63,9 +63,10 @@ std::string state_streams(const store::Page<store::KeyedStream>& page, int limit
     put_key(each, key);
     each["name"] = stream->name;
     each["type"] = stream->type;
-    each["bytes"] = stream->length;
+    each["bytes"] = stream->length - stream->retention.start;
     each["offset"] = to_string({stream->offset_id(), stream->length});
     each["state"] = stream->is_closed ? "closed" : "open";
+    if (stream->retention.limits) each["retention"] = retention_text(stream->retention.limits);
     if (stream->expires != WallTime::max()) each["expires"] = rfc3339(stream->expires);
   }
   Json body{{"streams", std::move(streams)}};

@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <charconv>
 
-#include "daemon/api/json_body.hpp"
 #include "daemon/api/query.hpp"
 #include "daemon/base/hex.hpp"
+#include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/base/utf8.hpp"
+#include "daemon/json/text.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::api {
@@ -34,6 +35,11 @@ Problem missing_stream() {
   return stream_problem(Code::no_stream, "the stream was never created, was deleted, or has expired");
 }
 
+Problem lost_part() {
+  return stream_problem(Code::stream_gone,
+                        "the data was deleted during the read, or the store has lost a part of it");
+}
+
 // The protocol's numbers have no sign and no leading zeros, and JavaScript can hold them.
 std::optional<std::int64_t> plain_number(std::string_view text) {
   std::int64_t number = -1;
@@ -50,22 +56,26 @@ bool holds_text(std::string_view type) {
   return holds_json(type) || keys::media_type(type).starts_with("text/");
 }
 
-// Returns the line for a body, which keeps the spelling of its numbers and strings. Empty: the body is `[]`.
-std::optional<std::string> json_line(std::string body) {
-  // The library would skip a byte order mark, and all that follows a NUL.
-  if (body.starts_with('\xef') || body.find('\0') != body.npos || !Json::accept(body)) return std::nullopt;
+// Returns the lines for a body, which keep the spelling of its numbers and strings. Empty: the body is `[]`.
+std::optional<std::string> json_lines(std::string body) {
+  if (!json::is_valid(body)) return std::nullopt;
   std::ranges::replace_if(body, [](char c) { return c == '\n' || c == '\r'; }, ' ');
   std::string_view messages = http::trim(body);
-  if (messages.starts_with('[')) messages = http::trim(messages.substr(1, messages.size() - 2));
+  if (const auto elements = json::elements_of_part(messages)) {
+    for (std::size_t i = 1; i < elements->size(); ++i)
+      body[body.rfind(',', static_cast<std::size_t>((*elements)[i].data() - body.data()))] = '\n';
+    messages = http::trim(messages.substr(1, messages.size() - 2));
+  }
   return messages.empty() ? "" : std::string(messages) + "\n";
 }
 
 // Returns what is wrong with the fields of a PUT or POST, apart from their values.
-std::optional<Problem> objection_to_fields(const http::RequestHead& head) {
+std::optional<Problem> objection_to_fields(const http::RequestHead& head, bool creates) {
+  const std::string_view creator = creates ? head.method : "PUT";
   const std::pair<std::string_view, std::string_view> methods[] = {
-      {"Content-Type", head.method}, {"Stream-TTL", "PUT"},   {"Stream-Expires-At", "PUT"},
-      {"Stream-Seq", "POST"},        {"Producer-Id", "POST"}, {"Producer-Epoch", "POST"},
-      {"Producer-Seq", "POST"}};
+      {"Content-Type", head.method},   {"Stream-TTL", creator}, {"Stream-Expires-At", creator},
+      {"Ringside-Retention", creator}, {"Stream-Seq", "POST"},  {"Producer-Id", "POST"},
+      {"Producer-Epoch", "POST"},      {"Producer-Seq", "POST"}};
   for (const auto& [name, method] : methods) {
     int count = 0;
     for (const http::Field& field : head.fields) {
@@ -99,6 +109,22 @@ std::optional<Problem> read_expiry(const std::vector<http::Field>& fields, auto&
   return std::nullopt;
 }
 
+// A number without a unit could mean messages, bytes or seconds.
+std::optional<Problem> read_retention(const std::vector<http::Field>& fields, keys::RetentionLimits& into) {
+  for (std::string_view rest = http::find(fields, "ringside-retention").value_or(""); !rest.empty();) {
+    const std::string_view text = http::next_element(rest);
+    if (const auto size = parse_size(text); text.ends_with('B') && size && *size > 0 && into.bytes == 0)
+      into.bytes = *size;
+    else if (const auto age = parse_duration(text);
+             age && *age > Millis::zero() && into.age == Millis::zero())
+      into.age = *age;
+    else
+      return malformed_call(
+          "Ringside-Retention is a size such as 1MiB, an age such as 7d, or both with a comma");
+  }
+  return std::nullopt;
+}
+
 std::optional<Problem> read_producer(const std::vector<http::Field>& fields, StreamChange& into) {
   const auto id = http::find(fields, "producer-id"), epoch = http::find(fields, "producer-epoch"),
              seq = http::find(fields, "producer-seq");
@@ -127,13 +153,47 @@ std::string settings_text(const keys::Stream& stream) {
   Fields expiry;
   add_expiry(expiry, stream);
   return std::string("the stream is ") + (stream.is_closed ? "closed" : "open") + ", with the Content-Type " +
-         stream.type + " and " + (expiry.empty() ? "no expiry" : expiry[0].first + " " + expiry[0].second);
+         stream.type + " and " + (expiry.empty() ? "no expiry" : expiry[0].first + " " + expiry[0].second) +
+         (stream.retention.limits ? ", and keeps " + retention_text(stream.retention.limits)
+                                  : ", and keeps all data");
+}
+
+// Returns the bytes from `from` on, up to the chunk that fills a page. `before` gets the byte before them, if that is in
+// the same chunk.
+Result<std::string, Problem> bytes_at(const keys::Stream& stream, std::span<const keys::Chunk> chunks,
+                                      std::int64_t from, char& before) {
+  std::string page;
+  const auto add = [&](std::int64_t start, std::string_view bytes) {
+    const std::int64_t skipped = from + std::ssize(page) - start;
+    if (skipped < 0 || skipped >= std::ssize(bytes) || std::ssize(page) >= limits::stream_page_bytes) return;
+    if (skipped > 0) before = bytes[static_cast<std::size_t>(skipped - 1)];
+    page += bytes.substr(static_cast<std::size_t>(skipped));
+  };
+  for (const keys::Chunk& chunk : chunks) add(chunk.start, chunk.bytes->bytes());
+  add(stream.tail_start(), stream.tail);
+  if (page.empty() && from < stream.length) return lost_part();
+  return page;
+}
+
+bool is_offset(std::string_view text) {
+  return text == "-1" || text == "now" || parse_offset(text);
+}
+
+// A client may send its parameters again with each offset that it gets. So `last` counts only without such an offset.
+std::optional<Problem> read_counts(const Query& query, StreamRead& into) {
+  const auto last = query.get("last"), limit = query.get("limit");
+  if (last && !plain_number(*last)) return malformed_call("last is a number from 0 on");
+  if (limit && plain_number(*limit).value_or(0) == 0) return malformed_call("limit is a number from 1 on");
+  if (last && !parse_offset(into.offset)) into.last = plain_number(*last);
+  if (limit) into.limit = plain_number(*limit);
+  return std::nullopt;
 }
 
 }  // namespace
 
+// With "_" between the parts, the Yjs server (y-durable-streams 0.2.7) would compute offsets of its own.
 std::string to_string(StreamOffset offset) {
-  return hex(static_cast<std::uint64_t>(offset.id), 16) + "_" +
+  return hex(static_cast<std::uint64_t>(offset.id), 16) + "-" +
          hex(static_cast<std::uint64_t>(offset.position), 12);
 }
 
@@ -141,7 +201,7 @@ std::optional<StreamOffset> parse_offset(std::string_view text) {
   StreamOffset offset;
   std::string_view rest = text;
   for (std::int64_t* number : {&offset.id, &offset.position}) {
-    const std::string_view digits = take_until(rest, '_');
+    const std::string_view digits = take_until(rest, '-');
     std::from_chars(digits.data(), digits.data() + digits.size(), *number, 16);
   }
   return to_string(offset) == text ? std::optional(offset) : std::nullopt;
@@ -156,7 +216,7 @@ Result<std::string, Problem> stream_name(std::string_view key, std::string_view 
     return malformed_call(
         "the name of a stream is percent-encoded UTF-8 without control characters, of at most " +
         std::to_string(limits::stream_field_bytes) + " bytes");
-  if (key == "__ds" || ("/" + *name + "/").find("/__ds/") != name->npos)
+  if (("/" + std::string(key) + "/" + *name + "/").find("/__ds/") != name->npos)
     return stream_problem(Code::not_implemented, "streams have no subscriptions, for which __ds is reserved");
   std::string both;
   http::encode_value(std::string(key) + *name, both);
@@ -166,14 +226,22 @@ Result<std::string, Problem> stream_name(std::string_view key, std::string_view 
   return *name;
 }
 
-std::string_view encoded_stream_name(std::string_view target) {
-  const std::string_view path = target.substr(0, target.find('?'));
-  return path.substr(std::min(path.find('/', stream_prefix.size()), path.size()));
+StreamPath stream_path(std::string_view target) {
+  const std::string_view path = take_until(target, '?').substr(stream_prefix.size());
+  const std::size_t last = std::min(path.rfind('/'), path.size());
+  return {path.substr(0, last), path.substr(last)};
+}
+
+std::string retention_text(keys::RetentionLimits limits) {
+  std::string text = limits.bytes > 0 ? print_size(limits.bytes) : "";
+  if (limits.age > Millis::zero()) text += (text.empty() ? "" : ", ") + print_duration(limits.age);
+  return text;
 }
 
 // --- changes
 
-Result<StreamChange, Problem> parse_stream_change(const http::RequestHead& head, std::string body) {
+Result<StreamChange, Problem> parse_stream_change(const http::RequestHead& head, std::string body,
+                                                  bool of_turn) {
   using enum StreamChange::Kind;
   if (http::find(head.fields, "if-match") || http::find(head.fields, "if-none-match"))
     return malformed_call("a change of a stream takes neither If-Match nor If-None-Match; use Stream-Seq");
@@ -182,9 +250,11 @@ Result<StreamChange, Problem> parse_stream_change(const http::RequestHead& head,
     return stream_problem(Code::method_not_allowed, "a stream takes PUT, POST, GET, HEAD and DELETE",
                           {{"Allow", "PUT, POST, GET, HEAD, DELETE, OPTIONS"}});
   StreamChange change{.kind = head.method == "PUT" ? create : append};
-  auto objection = objection_to_fields(head);
-  if (!objection)
-    objection = change.kind == create ? read_expiry(head.fields, change) : read_producer(head.fields, change);
+  change.creates = of_turn && change.kind == append;
+  auto objection = objection_to_fields(head, of_turn);
+  if (!objection && (change.kind == create || of_turn)) objection = read_expiry(head.fields, change);
+  if (!objection) objection = read_retention(head.fields, change.retention);
+  if (!objection) objection = read_producer(head.fields, change);
   if (objection) return std::move(*objection);
   change.seq = http::find(head.fields, "stream-seq").value_or("");
   change.closes = http::equals_ignore_case(http::find(head.fields, "stream-closed").value_or(""), "true");
@@ -195,8 +265,8 @@ Result<StreamChange, Problem> parse_stream_change(const http::RequestHead& head,
   if (body.empty() && (change.kind == create || change.closes)) return change;
 
   if (change.kind == append && !type) return malformed_call("an append needs the Content-Type of its stream");
-  const auto data = !body.empty() && holds_json(change.type) ? json_line(std::move(body)) : std::move(body);
-  if (!data) return malformed_call("the body is not JSON, or has a lone surrogate or a huge number");
+  const auto data = !body.empty() && holds_json(change.type) ? json_lines(std::move(body)) : std::move(body);
+  if (!data) return malformed_call("the body is not JSON, or has a number beyond the range of a double");
   if (data->empty() && change.kind == append)
     return malformed_call(
         "an append needs data; to close the stream, send Stream-Closed: true without a body");
@@ -220,6 +290,8 @@ Result<Response, Problem> stream_response(const StreamChange& change, keys::Stre
     case closed: return stream_problem(Code::stream_conflict, "the stream is closed", end);
     case stale_seq:
       return stream_problem(Code::stream_conflict, "Stream-Seq must sort after " + quote(stream->seq));
+    case stale_turn:
+      return stream_problem(Code::turn_aborted, "a later turn of the same key has appended to the stream");
     case bad_epoch: return malformed_call("a new Producer-Epoch begins with Producer-Seq: 0");
     case stale_epoch:
       return stream_problem(Code::stale_producer, "the producer has reached the epoch " + epoch,
@@ -270,7 +342,7 @@ Result<StreamRead, Problem> parse_stream_read(const http::RequestHead& head) {
   if (!query) return malformed_call(query.error());
   const auto live = query->get("live");
   if (live && live != "sse" && live != "long-poll") return malformed_call("live is sse or long-poll");
-  if (query->all("offset").size() > 1 || (live && !query->get("offset")))
+  if (query->all("offset").size() > 1 || (live && !query->get("offset") && !query->get("last")))
     return malformed_call("offset must be there once; -1 is the start of the stream");
   const bool is_browser = http::is_event_stream(http::find(head.fields, http::Name::accept).value_or(""));
   StreamRead read{.mode = live == "long-poll"  ? long_poll
@@ -281,22 +353,63 @@ Result<StreamRead, Problem> parse_stream_read(const http::RequestHead& head) {
                   .if_none_match = std::string(http::find(head.fields, "if-none-match").value_or(""))};
   const auto last = read.mode == events ? http::find(head.fields, "last-event-id").value_or("") : "";
   if (!last.empty()) read.offset = last;
-  if (read.offset != "-1" && read.offset != "now" && last != last_event && !parse_offset(read.offset))
+  if (last != last_event && !is_offset(read.offset))
     return stream_problem(Code::bad_offset, "the offset is not one that a stream has given");
+  if (auto objection = read_counts(*query, read)) return std::move(*objection);
   return read;
 }
 
-Result<std::int64_t, Problem> position_in(const keys::StreamPtr& stream, std::string_view offset) {
+bool has_stream_query(std::string_view target) {
+  for (take_until(target, '?'); !target.empty();)
+    if (std::string_view pair = take_until(target, '&');
+        pair == "live=sse" || pair == "live=long-poll" || (take_prefix(pair, "offset=") && is_offset(pair)))
+      return true;
+  return false;
+}
+
+Result<std::int64_t, Problem> position_in(const keys::StreamPtr& stream, std::string_view offset,
+                                          WallTime now) {
   if (!stream) return missing_stream();
   const auto named = parse_offset(offset);
-  if (!named) return offset == "now" ? stream->length : 0;
-  if (!stream->has_offset(named->id, named->position))
+  const std::int64_t start = stream->retention.start_at(now);
+  if (!named) return offset == "now" ? stream->length : start;
+  const bool is_of_missing = named->id == 0 && named->position == 0;  // see StreamRead::empty_type
+  if (!is_of_missing && !stream->has_offset(named->id, named->position))
     return stream_problem(Code::stream_gone,
                           "the offset is of another stream, of an earlier one with this name, or of appends "
                           "that a restore has undone");
   if (named->position > stream->length)
     return stream_problem(Code::bad_offset, "the offset is beyond the end of the stream");
+  if (named->position < start)
+    return stream_problem(Code::stream_gone,
+                          "the stream keeps only " + retention_text(stream->retention.limits));
   return named->position;
+}
+
+LastSearch::LastSearch(const keys::Stream& stream, std::int64_t count, WallTime now)
+    : start_(stream.retention.start_at(now)),
+      from_(std::max(
+          start_,
+          stream.length - (holds_json(stream.type) && count > 0 ? limits::stream_page_bytes / 4 : count))),
+      until_(holds_text(stream.type) ? stream.length : from_),
+      ends_(count + 1) {}
+
+std::optional<Problem> LastSearch::take(const keys::Stream& stream, std::span<const keys::Chunk> chunks) {
+  char before = 0;
+  const auto bytes = bytes_at(stream, chunks, from_, before);
+  if (!bytes) return bytes.error();
+  if (!holds_json(stream.type)) {  // a text begins with a whole character of UTF-8
+    until_ = from_ +=
+        std::ranges::find_if(*bytes, [](char c) { return (c & 0xc0) != 0x80; }) - bytes->begin();
+    return std::nullopt;
+  }
+  if (from_ + std::ssize(*bytes) < until_) return lost_part();
+  for (; until_ > from_; --until_)
+    if ((*bytes)[static_cast<std::size_t>(until_ - from_ - 1)] == '\n' && --ends_ == 0) break;
+  from_ = ends_ == 0 ? until_ : std::max(start_, until_ - limits::stream_page_bytes);
+  if (stream.length - until_ <= limits::stream_last_bytes) return std::nullopt;
+  return stream_problem(Code::bad_offset,
+                        "the last messages have more than " + print_size(limits::stream_last_bytes));
 }
 
 Result<Response, Problem> page_response(const keys::Stream& stream, std::span<const keys::Chunk> chunks,
@@ -306,20 +419,11 @@ Result<Response, Problem> page_response(const keys::Stream& stream, std::span<co
   add_end(page.headers, stream, stream.length);
   add_expiry(page.headers, stream);
   char before = '\n';
-  const auto add = [&](std::int64_t start, std::string_view bytes) {
-    const std::int64_t skipped = from + std::ssize(page.body) - start;
-    if (skipped < 0 || skipped >= std::ssize(bytes) || std::ssize(page.body) >= limits::stream_page_bytes)
-      return;
-    if (skipped > 0) before = bytes[static_cast<std::size_t>(skipped - 1)];
-    page.body += bytes.substr(static_cast<std::size_t>(skipped));
-  };
-  for (const keys::Chunk& chunk : chunks) add(chunk.start, chunk.bytes->bytes());
-  add(stream.tail_start(), stream.tail);
-  if (page.body.empty() && from < stream.length)
-    return stream_problem(Code::stream_gone,
-                          "the stream was deleted during the read, or the store has lost a part of it");
+  auto bytes = bytes_at(stream, chunks, from, before);
+  if (!bytes) return bytes.error();
+  page.body = std::move(*bytes);
   if (before != '\n' && holds_json(stream.type))
-    return stream_problem(Code::bad_offset, "the offset is inside an append");
+    return stream_problem(Code::bad_offset, "the offset is inside a message");
   return page;
 }
 
@@ -340,6 +444,16 @@ std::int64_t next_cursor(std::int64_t sent, WallTime now, Rng& rng) {
   using namespace std::chrono;
   const std::int64_t interval = (now - sys_days(2024y / October / 9)) / 20s;
   return sent < interval ? interval : sent + 1 + static_cast<std::int64_t>(rng.below(1h / 20s));
+}
+
+// A catch-up read has all of the stream, because the protocol's clients take its first response for that.
+std::int64_t end_of_read(const StreamRead& read, const StreamPage& page) {
+  const std::int64_t most = read.mode == StreamRead::Mode::catch_up ? page.stream.length : page.end();
+  if (!read.limit) return most;
+  if (!holds_json(page.stream.type)) return std::min(most, page.start + *read.limit);
+  std::int64_t left = *read.limit;
+  const auto last = std::ranges::find_if(page.bytes, [&left](char c) { return c == '\n' && --left == 0; });
+  return std::min(page.end(), page.start + (last - page.bytes.begin()) + 1);
 }
 
 // No cache may serve a response without asking, because the app decides who may read.

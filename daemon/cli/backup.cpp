@@ -67,7 +67,7 @@ class KeyRestorer {
     const keys::Row row = backup_.row(key);
     // Nothing is deleted before the backup has shown that it can replace it.
     for (const keys::StreamPtr& stream : keys::streams_of(row.streams))
-      backup_.for_each_piece(key, *stream, 0, [](std::string_view) {});
+      backup_.for_each_piece(key, *stream, stream->retention.start, [](std::string_view) {});
     const std::string encoded = http::percent_encode(key);
     const Json present = Json::parse(body_of(call({"/v1/streams?key=" + encoded}))).at("streams");
     const auto path_of = [&](const std::string& name) {
@@ -122,6 +122,7 @@ class KeyRestorer {
   }
 
   void write_stream(const std::string& key, const keys::Stream& stream, const std::string& path) {
+    const std::int64_t start = stream.retention.start_at(backup_.now());
     std::int64_t length = 0;
     const auto change = [&](const char* method, Fields fields, std::string body) {
       HttpRequest request(path, method);
@@ -140,22 +141,25 @@ class KeyRestorer {
       // Only a single message can be too long for the brackets.
       const bool fits = bytes.size() < limits::stream_append_bytes;
       change("POST",
-             length == stream.length && !stream.seq.empty() ? Fields{{"Stream-Seq", stream.seq}} : Fields(),
+             start + length == stream.length && !stream.seq.empty() ? Fields{{"Stream-Seq", stream.seq}}
+                                                                    : Fields(),
              !is_json(stream) ? std::string(bytes)
              : fits           ? "[" + json_messages(bytes) + "]"
                               : json_messages(bytes));
     };
 
-    Fields expiry;
+    Fields settings;
     if (stream.lifetime)
-      expiry = {{"Stream-TTL", std::to_string(stream.lifetime->count() / 1000)}};
+      settings = {{"Stream-TTL", std::to_string(stream.lifetime->count() / 1000)}};
     else if (stream.expires != WallTime::max())
-      expiry = {{"Stream-Expires-At", rfc3339(stream.expires)}};
-    change("PUT", expiry, {});
-    backup_.for_each_piece(key, stream, 0, [&](std::string_view piece) {
+      settings = {{"Stream-Expires-At", rfc3339(stream.expires)}};
+    if (stream.retention.limits)
+      settings.emplace_back("Ringside-Retention", api::retention_text(stream.retention.limits));
+    change("PUT", settings, {});
+    backup_.for_each_piece(key, stream, start, [&](std::string_view piece) {
       // A piece that is too long is one long append with a few short ones before it.
       const std::size_t last = piece.size() < limits::stream_append_bytes ? 0
-                               : is_json(stream) ? piece.rfind('\n', piece.size() - 2) + 1
+                               : is_json(stream) ? piece.rfind('\n', limits::stream_tail_bytes) + 1
                                                  : piece.size() - limits::stream_append_bytes;
       if (last > 0) append(piece.substr(0, last));
       append(piece.substr(last));
@@ -259,7 +263,7 @@ void Backup::print_stream(std::ostream& out, const std::string& key, const std::
                           const std::string& offset) {
   const keys::StreamPtr stream = keys::find_stream(row(key).streams, name);
   if (!stream) throw Stop(not_found, "the backup has no such stream; `ringside stream ls --from` lists them");
-  const auto from = api::position_in(stream, offset);
+  const auto from = api::position_in(stream, offset, now_);
   if (!from || (offset != "-1" && offset != "now" && !api::parse_offset(offset)))
     throw Stop(failed, "the stream in the backup does not have the offset " + quote(offset));
   for_each_piece(key, *stream, *from, [&](std::string_view piece) {

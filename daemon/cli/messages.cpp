@@ -6,12 +6,14 @@
 #include <future>
 #include <istream>
 #include <map>
+#include <set>
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/http_client.hpp"
 #include "daemon/cli/state.hpp"
+#include "daemon/keys/message.hpp"
 
 namespace ringside::cli {
 namespace {
@@ -150,6 +152,22 @@ void pause_or_resume(const Context& cli, const std::string& flag) {
   body_of(fetch(api_address(cli), {"/v1/pauses" + path, flag == "--pause" ? "PUT" : "DELETE"}));
 }
 
+// The notice of a message's death has a copy of its body.
+Json list_incoming(const Context& cli, const std::string& filter) {
+  Json listed = fetch_all(cli, "/v1/messages?" + filter, "messages");
+  std::map<std::string, std::set<std::string>> notices;  // their names, by the key of the outbox
+  for (const Json& item : listed)
+    if (item.at("state") == "dead" && item.contains("on_dead"))
+      notices[listed_key(item)].insert(std::string(keys::notice_prefix) + text_at(item, "id"));
+  for (const Json& item : listed)
+    if (const auto at = notices.find(listed_key(item)); at != notices.end())
+      at->second.erase(text_or(item, "name", ""));
+  for (const auto& [key, names] : notices)
+    for (const Json& item : fetch_all(cli, "/v1/messages?key=" + http::percent_encode(key), "messages"))
+      if (names.contains(text_or(item, "name", ""))) listed.push_back(item);
+  return listed;
+}
+
 }  // namespace
 
 void messages(const Context& cli) {
@@ -183,7 +201,7 @@ void messages(const Context& cli) {
 }
 
 bool cancel_incoming(const Context& cli, const std::string& filter) {
-  const Json listed = fetch_all(cli, "/v1/messages?" + filter, "messages");
+  const Json listed = list_incoming(cli, filter);
   if (!listed.empty()) BulkChange(cli, Verb::cancel, listed).run();
   return !listed.empty();
 }
@@ -191,8 +209,7 @@ bool cancel_incoming(const Context& cli, const std::string& filter) {
 // The list needs all servers of the store, and the erasure has needed only one.
 void warn_of_incoming(const Context& cli, const std::string& filter) {
   constexpr std::ptrdiff_t shown = 20;
-  const auto listed =
-      attempt([&] { return fetch_all(cli, "/v1/messages?" + filter, "messages").get<std::vector<Json>>(); });
+  const auto listed = attempt([&] { return list_incoming(cli, filter).get<std::vector<Json>>(); });
   if (!listed)
     cli.err << "other keys may have messages that bring the state back: " << listed.error().what() << "\n";
   if (!listed || listed->empty()) return;

@@ -7,7 +7,7 @@
 
 #include "daemon/base/text.hpp"
 #include "daemon/dapr/fields.hpp"
-#include "daemon/dapr/json_parts.hpp"
+#include "daemon/json/text.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::dapr {
@@ -16,7 +16,7 @@ namespace {
 using protozero::pbf_reader;
 
 Error not_json(const std::string& form) {
-  return not_readable("the body is a JSON " + form + ", without lone surrogates or numbers beyond a double");
+  return not_readable("the body is a JSON " + form + ", without numbers beyond a double");
 }
 
 Error bad_operation(std::string why) {
@@ -33,8 +33,8 @@ bool is_absent(std::string_view json) {
   return json.empty() || json == "null";
 }
 
-bool has_etag(const Members& members) {
-  const auto etag = member(members, "etag");
+bool has_etag(const json::Members& members) {
+  const auto etag = json::member(members, "etag");
   return !is_absent(etag) && etag != R"("")";
 }
 
@@ -63,15 +63,16 @@ Result<Operation, Error> make_operation(std::string_view type, std::string key, 
   return operation;
 }
 
-Result<Operation, Error> read_json_operation(const Members& members) {
-  const auto request = members_of_part(member(members, "request"));
+Result<Operation, Error> read_json_operation(const json::Members& members) {
+  const auto request = json::members_of_part(json::member(members, "request"));
   if (!request) return bad_operation("an operation has no request");
-  std::string key = string_of(member(*request, "key")).value_or("");
-  const auto metadata = members_of_part(member(*request, "metadata")).value_or(Members());
+  std::string key = json::string_of(json::member(*request, "key")).value_or("");
+  const auto metadata = json::members_of_part(json::member(*request, "metadata")).value_or(json::Members());
   if (has_etag(members) || has_etag(*request) || has_etag(metadata)) return etag_mismatch(key);
-  const auto ttl = member(metadata, "ttlInSeconds");
-  return make_operation(string_of(member(members, "operation")).value_or(""), std::move(key),
-                        std::string(member(*request, "value")), string_of(ttl).value_or(std::string(ttl)));
+  const auto ttl = json::member(metadata, "ttlInSeconds");
+  return make_operation(json::string_of(json::member(members, "operation")).value_or(""), std::move(key),
+                        std::string(json::member(*request, "value")),
+                        json::string_of(ttl).value_or(std::string(ttl)));
 }
 
 // Returns the value of a google.protobuf.Any. Its type is ignored.
@@ -150,12 +151,12 @@ Result<FailurePolicy, Error> read_constant_message(pbf_reader message) {
   return policy;
 }
 
-Result<FailurePolicy, Error> read_json_constant(const Members& members) {
+Result<FailurePolicy, Error> read_json_constant(const json::Members& members) {
   FailurePolicy policy = constant_policy;
   for (const auto& [name, value] : members) {
     if (is_absent(value)) continue;
     if (is_among(name, {"interval"})) {
-      const auto step = parse_step(string_of(value).value_or(""));
+      const auto step = parse_step(json::string_of(value).value_or(""));
       if (!step || step->months != 0)
         return not_readable("the interval of a failurePolicy is a text such as 1.5s, not " + quote(value));
       policy.interval = std::max(step->time, least_interval);
@@ -173,10 +174,11 @@ Result<FailurePolicy, Error> read_json_constant(const Members& members) {
 }
 
 Result<FailurePolicy, Error> read_json_policy(std::string_view json) {
-  auto kinds = members_of(json);
+  auto kinds = json::members_of(json);
   if (kinds) std::erase_if(*kinds, [](const auto& each) { return is_absent(each.second); });
   if (kinds && kinds->empty()) return FailurePolicy();
-  const auto settings = kinds && kinds->size() == 1 ? members_of_part(kinds->front().second) : std::nullopt;
+  const auto settings =
+      kinds && kinds->size() == 1 ? json::members_of_part(kinds->front().second) : std::nullopt;
   if (!settings) return not_readable("a failurePolicy has one object, either drop or constant");
   const std::string& kind = kinds->front().first;
   if (is_among(kind, {"constant"})) return read_json_constant(*settings);
@@ -228,15 +230,15 @@ std::string* text_named(std::string_view name, Registered what, Registration& re
   return what == Registered::timer && is_among(name, {"callback"}) ? &registration.callback : nullptr;
 }
 
-Result<Registration, Error> read_json_registration(const Members& members, Registered what) {
+Result<Registration, Error> read_json_registration(const json::Members& members, Registered what) {
   const bool reminder = what == Registered::reminder;
-  Registration registration{.data = std::string(member(members, "data"))};
+  Registration registration{.data = std::string(json::member(members, "data"))};
   for (const auto& [name, value] : members) {
     // Some SDKs repeat the name, type and id from the path in the body. These fields are ignored.
     if (is_absent(value) || is_among(name, {"data", "name", "reminderName", "actorType", "actorId"}))
       continue;
     if (std::string* const text = text_named(name, what, registration)) {
-      auto read = string_of(value);
+      auto read = json::string_of(value);
       if (!read) return not_readable(name + " is a text, not " + quote(value));
       *text = std::move(*read);
     } else if (reminder && is_among(name, {"overwrite"})) {
@@ -276,10 +278,10 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
     return std::nullopt;
   };
   if (encoding == Encoding::json) {
-    const auto elements = elements_of(body);
+    const auto elements = json::elements_of(body);
     if (!elements) return not_json("list of operations");
     for (const auto element : *elements) {
-      const auto members = members_of_part(element);
+      const auto members = json::members_of_part(element);
       if (!members) return not_readable("an operation is a JSON object");
       if (auto error = add(read_json_operation(*members))) return std::move(*error);
     }
@@ -297,7 +299,7 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
 
 Result<Registration, Error> read_registration(std::string_view body, Encoding encoding, Registered what) {
   if (encoding == Encoding::json) {
-    const auto members = members_of(body);
+    const auto members = json::members_of(body);
     if (!members) return not_json("object with the texts dueTime, period and ttl");
     return read_json_registration(*members, what);
   }
@@ -326,25 +328,25 @@ Result<FailurePolicy, Error> read_failure_policy(std::string_view bytes) {
 
 std::string timer_call(const Registration& timer) {
   return json_object({{"data", timer.data},
-                      {"callback", to_json(timer.callback)},
-                      {"dueTime", to_json(timer.times.due_time)},
-                      {"period", to_json(timer.times.period)}});
+                      {"callback", json::quoted(timer.callback)},
+                      {"dueTime", json::quoted(timer.times.due_time)},
+                      {"period", json::quoted(timer.times.period)}});
 }
 
 std::string reminder_call(const Reminder& reminder) {
   return json_object({{"data", reminder.data.empty() ? "null" : reminder.data},
-                      {"dueTime", to_json(reminder.times.due_time)},
-                      {"period", to_json(reminder.times.period)}});
+                      {"dueTime", json::quoted(reminder.times.due_time)},
+                      {"period", json::quoted(reminder.times.period)}});
 }
 
 std::string reminder_page(const ActorName& actor, const Reminder& reminder) {
-  const auto if_set = [](const std::string& text) { return text.empty() ? text : to_json(text); };
+  const auto if_set = [](const std::string& text) { return text.empty() ? text : json::quoted(text); };
   return json_object({{"data", reminder.data},
                       {"dueTime", if_set(reminder.times.due_time)},
                       {"period", if_set(reminder.times.period)},
                       {"ttl", if_set(reminder.times.ttl)},
-                      {"actorType", to_json(actor.type)},
-                      {"actorID", to_json(actor.id)}});
+                      {"actorType", json::quoted(actor.type)},
+                      {"actorID", json::quoted(actor.id)}});
 }
 
 }  // namespace ringside::dapr

@@ -11,7 +11,7 @@
 #include "daemon/dapr/actor_name.hpp"
 #include "daemon/dapr/bodies.hpp"
 #include "daemon/dapr/fields.hpp"
-#include "daemon/dapr/json_parts.hpp"
+#include "daemon/json/text.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::dapr {
@@ -159,12 +159,12 @@ void Import::add_row(std::string_view key, std::string value, WallTime expires) 
 // Reads a reminder list of Dapr before 1.15. Such rows do not say which app they belong to.
 void Import::add_old_reminders(std::string_view key, std::string_view value) {
   if (key.ends_with("||metadata") || value.empty() || value == "null") return;
-  const auto elements = elements_of(value);
+  const auto elements = json::elements_of(value);
   if (!elements) return add_problem(key, "it is no list of reminders as Dapr kept them before 1.15");
   for (const auto element : *elements) {
-    const Members members = members_of_part(element).value_or(Members());
+    const json::Members members = json::members_of_part(element).value_or(json::Members());
     const auto part = [&members](std::string_view name) {
-      return string_of(member(members, name)).value_or("?");
+      return json::string_of(json::member(members, name)).value_or("?");
     };
     old_reminders_.insert(
         part("actorType").append(bars).append(part("actorID")).append(bars).append(part("name")));

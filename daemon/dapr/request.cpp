@@ -5,7 +5,7 @@
 
 #include "daemon/base/text.hpp"
 #include "daemon/dapr/errors.hpp"
-#include "daemon/dapr/json_parts.hpp"
+#include "daemon/json/text.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::dapr {
@@ -124,7 +124,8 @@ std::string_view instead_of_rpc(std::string_view name) noexcept {
 }
 
 std::string to_json(const Error& error) {
-  return R"({"errorCode":")" + std::string(error.code) + R"(","message":)" + to_json(error.message) + "}";
+  return R"({"errorCode":")" + std::string(error.code) + R"(","message":)" + json::quoted(error.message) +
+         "}";
 }
 
 }  // namespace ringside::dapr

@@ -140,12 +140,12 @@ std::uint64_t TurnLease::new_ticket() {
   return with_ledger([](Ledger& ledger) { return ledger.issue(); });
 }
 
-void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& seen, Transaction::Of of) {
+void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& seen, Transaction::Terms terms) {
   release();
   ticket_ = ticket;
   transaction_.state = Transaction::State::open;
   transaction_.key = key;
-  transaction_.of = of;
+  transaction_.terms = terms;
   transaction_.seen = seen;
   transaction_.base = seen.outbox;
   transaction_.base_streams = seen.streams;
@@ -176,6 +176,7 @@ void TurnLease::release() {
   transaction_.base_streams = nullptr;
   transaction_.change.reset();
   transaction_.responses.clear();
+  transaction_.live_streams.clear();
 }
 
 bool StayLease::acquire(std::string_view key, StayUse use, const std::function<bool(Stay&)>& may_enter) {

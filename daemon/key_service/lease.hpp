@@ -105,7 +105,7 @@ class TurnLease {
 
   [[nodiscard]] std::uint64_t new_ticket();
   // Aborts any earlier transaction.
-  void open(std::uint64_t ticket, std::string_view key, const Seen&, Transaction::Of);
+  void open(std::uint64_t ticket, std::string_view key, const Seen&, Transaction::Terms);
   [[nodiscard]] bool is_active() const { return ticket_ != 0; }
   // The next three have no effect unless is_active().
   [[nodiscard]] std::optional<Change>

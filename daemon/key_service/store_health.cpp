@@ -137,7 +137,7 @@ void StoreHealth::publish_messages() {
     warnings.emplace_back("messages_late",
                           are(all.due) + " due and not finished, the oldest for " +
                               print_duration(std::chrono::floor<std::chrono::minutes>(all.oldest_due)) +
-                              "; see `ringside messages --state running`");
+                              "; see `ringside messages --state running` and `ringside alarms`");
   if (!paused_.patterns.empty())
     warnings.emplace_back("messages_paused", "messages to " + joined(paused_.patterns, ", ") +
                                                  " wait for `ringside messages --resume PATH`");

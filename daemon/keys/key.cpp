@@ -203,16 +203,18 @@ bool Key::apply_to_streams(const Change& change, WallTime now) {
 }
 
 void Key::apply_to_messages(const Change& change, const TurnQueue::Running& run, WallTime now) {
+  const auto abort = [&](const Message& message) {
+    const std::string callers = std::string(change.callers) + " " + hex(run.ticket, 16);
+    traffic->writes.cancelled.push_back(
+        {row.version, {message.id, message.receiver != name, callers, message.is_alarm() ? name : ""}});
+  };
+  if (change.erases && timer)
+    for (const MessagePtr& sent : timer->in_flight()) abort(*sent);
   for (const MessageChange& each : change.messages) {
     if (each.message && each.id && each.id == alarm_id(row.alarm))
       row.alarm_trace = alarm_trace_of(*each.message);
     if (!each.aborts) continue;
-    const std::string callers = std::string(change.callers) + " " + hex(run.ticket, 16);
-    auto& cancelled = traffic->writes.cancelled;
-    if (each.id == alarm_id(row.alarm)) cancelled.push_back({row.version, {each.id, false, callers, name}});
-    const auto abort = [&](const Message& message) {
-      cancelled.push_back({row.version, {message.id, message.receiver != name, callers}});
-    };
+    if (each.id == alarm_id(row.alarm)) abort(alarm_of(name, row.alarm, nullptr));
     for (const MessagePtr& message : messages_of(row.outbox)) {
       if (!message->has_handle(each.id)) continue;
       if (message->due <= now) abort(*message);

@@ -48,14 +48,20 @@ StoredResponsePtr receipt_of(RepeatId message, WallTime now) {
 std::string to_string(const Attempts& attempts) {
   std::string text = std::to_string(static_cast<int>(attempts.suspicion));
   for (const std::int64_t number : {attempts.runs, attempts.crashes, attempts.without_handler.count(),
-                                    attempts.last.time_since_epoch().count()})
+                                    attempts.last.time_since_epoch().count(), attempts.closed,
+                                    attempts.waits_since.time_since_epoch().count()})
     text.append(",").append(std::to_string(number));
   return text;
 }
 
 Attempts parse_attempts(std::string_view text) {
-  return {static_cast<Suspicion>(take_figure(text)), take_figure(text), take_figure(text),
-          Millis(take_figure(text)), WallTime(Millis(take_figure(text)))};
+  return {static_cast<Suspicion>(take_figure(text)),
+          take_figure(text),
+          take_figure(text),
+          Millis(take_figure(text)),
+          WallTime(Millis(take_figure(text))),
+          take_figure(text),
+          WallTime(Millis(take_figure(text)))};
 }
 
 const MessageOptions& Message::options() const {

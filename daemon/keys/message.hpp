@@ -7,7 +7,7 @@
 
 namespace ringside::keys {
 
-inline constexpr std::string_view alarm_name = "alarm";
+inline constexpr std::string_view alarm_name = "alarm", notice_prefix = "dead:";
 
 // An id has 48 bits for the time for which the message was sent, 16 for the slice of its outbox, and 64 random bits.
 // So the ids in an index are close to each other, and the id alone finds its message in any store.
@@ -50,6 +50,8 @@ struct Attempts {
   std::int64_t crashes = 0;  // trials during which the app has ended
   Millis without_handler{};  // the pauses after those that found no handler
   WallTime last{};           // the end of the last one that has failed
+  std::int64_t closed = 0;   // those in a row that have lost their connection
+  WallTime waits_since{};    // when the message was due, if it has only met a busy receiver since
 
   friend bool operator==(const Attempts&, const Attempts&) = default;
 };
@@ -79,6 +81,9 @@ struct Message {
   [[nodiscard]] std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
   [[nodiscard]] bool is_alarm() const { return id.low == 0; }
   [[nodiscard]] bool is_dead() const { return due == WallTime{}; }
+  [[nodiscard]] WallTime due_since() const {
+    return attempts.waits_since == WallTime{} ? due : attempts.waits_since;
+  }
   [[nodiscard]] bool repeats() const { return every != Millis::zero() || !options().cron.empty(); }
   [[nodiscard]] std::size_t bytes() const;  // of memory
 
@@ -87,6 +92,8 @@ struct Message {
   [[nodiscard]] bool has_handle(RepeatId other) const {
     return is_detached ? handle() == other : id.low == other.low;
   }
+  // The name of the message that tells MessageOptions::on_dead of the death of this one.
+  [[nodiscard]] std::string notice_name() const { return std::string(notice_prefix) + to_string(handle()); }
   [[nodiscard]] bool replaces(const Message& former) const;
   [[nodiscard]] bool has_schedule_of(const Message& former) const;
 

@@ -90,10 +90,13 @@ void Outbox::replace(Message message, RepeatId id, WallTime now, Version version
   message.number = (*at)->number;
   if (!message.is_dead()) return void(*at = std::make_shared<const Message>(std::move(message)));
 
-  if (auto next = message.next_repetition(now))
+  if (auto next = message.next_repetition(now)) {
+    std::tie(next->target, next->body) =
+        std::tie((*at)->target, (*at)->body);  // it may have been declared again
     *at = std::make_shared<const Message>(std::move(*next));
-  else
+  } else {
     messages.erase(at);
+  }
   message.number = dead_number(id);
   change_dead({id, std::make_shared<const Message>(message.buried()), version});
 }
@@ -135,7 +138,8 @@ void for_each_ready(const OutboxPtr& outbox, const std::function<void(const Mess
 WallTime next_due(const OutboxPtr& outbox) {
   if (count_messages(outbox) == 0) return {};
   WallTime first = WallTime::max();
-  for_each_ready(outbox, [&first](const MessagePtr& message) { first = std::min(first, message->due); });
+  for_each_ready(outbox,
+                 [&first](const MessagePtr& message) { first = std::min(first, message->due_since()); });
   return first;
 }
 

@@ -65,7 +65,7 @@ class Outbox : public boost::intrusive_ref_counter<Outbox> {
 [[nodiscard]] MessagePtr find_message(const OutboxPtr&, RepeatId);  // null: none
 // Visits the messages that are not behind another one.
 void for_each_ready(const OutboxPtr&, const std::function<void(const MessagePtr&)>&);
-// When the first of those is due. The epoch: the outbox is empty. WallTime::max(): all its messages are dead.
+// The first Message::due_since() of those. The epoch: the outbox is empty. WallTime::max(): all its messages are dead.
 [[nodiscard]] WallTime next_due(const OutboxPtr&);
 // False if the changes grow the outbox beyond `factor` times limits::outbox_messages or limits::outbox_bytes.
 [[nodiscard]] bool has_room(const OutboxPtr&, std::span<const MessageChange>, std::size_t factor = 1);

@@ -51,6 +51,8 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
   const bool is_failure = outcome == app_ended ? is_crash : outcome != busy;
 
   attempts.suspicion = suspicion_after(attempt, attempts.suspicion);
+  attempts.waits_since = outcome == busy ? message.due_since() : WallTime{};
+  if (has_run) attempts.closed = outcome == closed ? attempts.closed + 1 : 0;
   attempts.runs += has_run;
   attempts.crashes += is_crash;
   if (message.failures > 0) message.failing_since += std::max(attempt.began - message.due, Millis::zero());
@@ -72,7 +74,9 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
                        : is_failure      ? pause_after(message.failures)
                        : outcome == busy ? pause_after(1) + Millis(rng.below(600))
                                          : Millis::zero();
-  const Millis pause = with_jitter(std::max(usual, attempt.retry_after), rng);
+  // A closed connection may have cost the server a worker, with all its requests.
+  const Millis for_workers = outcome == closed ? pause_after_crashes(attempts.closed) / 2 : Millis::zero();
+  const Millis pause = with_jitter(std::max({usual, for_workers, attempt.retry_after}), rng);
   message.due = attempt.ended + pause;
   if (outcome == no_handler) attempts.without_handler += pause;
   if (!has_run && message.failures > 0) message.failing_since += message.due - attempt.began;

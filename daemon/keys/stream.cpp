@@ -23,6 +23,9 @@ StreamVerdict judge_append(const Stream& stream, const StreamChange& change) {
   using enum StreamVerdict;
   const StreamVerdict of_producer = change.producer ? judge_producer(stream, *change.producer) : applies;
   if (of_producer == repeated) return repeated;
+  if (change.turn && change.turn->seq > 0 &&
+      stream.producer(change.turn->id).value_or(*change.turn).epoch != change.turn->epoch)
+    return stale_turn;
   if (stream.is_closed) return change.data || change.producer ? closed : repeated;
   if (change.data && change.type != stream.type && media_type(change.type) != media_type(stream.type))
     return differs;
@@ -32,7 +35,8 @@ StreamVerdict judge_append(const Stream& stream, const StreamChange& change) {
 
 bool has_settings(const Stream& stream, const StreamChange& change) {
   return media_type(stream.type) == media_type(change.type) && stream.is_closed == change.closes &&
-         stream.lifetime == change.lifetime && (stream.lifetime || stream.expires == change.expires);
+         stream.retention.limits == change.retention && stream.lifetime == change.lifetime &&
+         (stream.lifetime || stream.expires == change.expires);
 }
 
 // Removes the first number from a text such as " 12 34", and returns it.
@@ -50,11 +54,45 @@ std::int64_t id_after_fork(std::int64_t id, Generation generation) {
       (static_cast<std::uint64_t>(id) + static_cast<std::uint64_t>(generation)) << 1 >> 1);
 }
 
+// Each append stores the list, so the turns of many keys must not fill it.
+void note_turn(std::string& producers, const Producer& turn) {
+  note_producer(producers, turn);
+  if (std::ranges::count(producers, turn_mark) <= limits::stream_live_keys) return;
+  const auto first = producers.find(turn_mark);
+  producers.erase(first, producers.find('\n', first) + 1 - first);
+}
+
+Stream new_stream(const StreamChange& change, WallTime now) {
+  Stream stream{change.name, change.id, change.type, change.lifetime,
+                change.lifetime ? now : std::max(now, change.expires)};
+  stream.retention.limits = change.retention;
+  return stream;
+}
+
+// A retention by size makes room for each append.
+bool is_too_long(const Stream& stream, const StreamChange& change, WallTime now) {
+  if (stream.retention.limits.bytes > 0)
+    return stream.length == 0 && stream.retention.limits.bytes > change.length_max;
+  return change.data && stream.length - stream.retention.start_at(now) + std::ssize(change.data->bytes()) >
+                            change.length_max;
+}
+
+StreamVerdict judge_data(const StreamsPtr& all, const Stream& stream, const StreamChange& change,
+                         WallTime now) {
+  using enum StreamVerdict;
+  if (change.kind == StreamChange::Kind::append)
+    if (const StreamVerdict verdict = judge_append(stream, change); verdict != applies) return verdict;
+  if (is_too_long(stream, change, now)) return too_long;
+  return change.data && all && all->chunk_bytes > limits::streams_unstored_bytes ? busy : applies;
+}
+
 // A renewal adds a tenth of the lifetime, so that most reads need no write.
 StreamPtr changed_stream(Stream stream, const StreamChange& change, WallTime now) {
   if (stream.needs_renewal(now)) stream.expires = now + *stream.lifetime + *stream.lifetime / 10;
   if (!change.seq.empty()) stream.seq = change.seq;
   if (change.producer) note_producer(stream.producers, *change.producer);
+  if (change.turn) note_turn(stream.producers, *change.turn);
+  if (change.data && stream.retention.limits) stream.retention.append(std::ssize(change.data->bytes()), now);
   if (change.closes) stream.is_closed = true;
   if (change.data) stream.tail += change.data->bytes();
   stream.length += static_cast<std::int64_t>(change.bytes());
@@ -135,21 +173,25 @@ StreamPtr find_stream(const StreamsPtr& all, std::string_view name, WallTime now
   return at != streams.end() && (*at)->name == name && (*at)->expires > now ? *at : nullptr;
 }
 
+StreamChange aimed(StreamChange change, const StreamsPtr& all, WallTime now, Rng& rng) {
+  const StreamPtr meant = find_stream(all, change.name, now);
+  change.id = meant ? meant->id : static_cast<std::int64_t>(rng.next() >> 1);
+  change.creates = change.creates && !meant;
+  return change;
+}
+
 StreamVerdict judge(const StreamsPtr& all, const StreamChange& change, WallTime now) {
   using enum StreamVerdict;
   const StreamPtr stream = find_stream(all, change.name, now);
-  if (change.kind == StreamChange::Kind::create) {
-    if (stream) return has_settings(*stream, change) ? repeated : differs;
+  if (!stream) {
+    if (change.kind != StreamChange::Kind::create && !change.creates) return missing;
     const auto lasts = [now](const StreamPtr& each) { return each->expires > now; };
     if (std::ranges::count_if(streams_of(all), lasts) >= limits::key_streams) return too_many;
-  } else if (!stream || (change.id != 0 && change.id != stream->id)) {
-    return missing;
-  } else if (change.kind == StreamChange::Kind::append) {
-    if (const StreamVerdict verdict = judge_append(*stream, change); verdict != applies) return verdict;
+    return judge_data(all, new_stream(change, now), change, now);
   }
-  if (!change.data) return applies;
-  if ((stream ? stream->length : 0) + std::ssize(change.data->bytes()) > change.length_max) return too_long;
-  return all && all->chunk_bytes > limits::streams_unstored_bytes ? busy : applies;
+  if (change.kind == StreamChange::Kind::create) return has_settings(*stream, change) ? repeated : differs;
+  if (change.id != 0 && change.id != stream->id && !change.creates) return missing;
+  return change.kind == StreamChange::Kind::append ? judge_data(all, *stream, change, now) : applies;
 }
 
 StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
@@ -160,6 +202,7 @@ StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
     all->chunk_bytes += static_cast<std::size_t>(each->tail_start() - each->memory_start());
     all->bytes += sizeof(Stream) + 4 * allocation + each->name.size() + each->type.size() + each->seq.size() +
                   each->producers.capacity() + each->forks.size() + each->tail.capacity() +
+                  each->retention.segments.capacity() * sizeof(Retention::Segment) +
                   each->chunks.size() * (sizeof(Chunk) + allocation);
     all->expires = std::max(all->expires, each->expires);
   }
@@ -175,10 +218,8 @@ std::optional<StreamsPtr> Streams::with(StreamsPtr all, std::span<const StreamCh
     for (const StreamPtr& each : streams_of(all))
       if (each->expires > now) next.push_back(each);
     const auto at = std::ranges::lower_bound(next, change.name, {}, &Stream::name);
-    if (change.kind == StreamChange::Kind::create) {
-      const WallTime expires = change.lifetime ? now : std::max(now, change.expires);
-      next.insert(
-          at, changed_stream({change.name, change.id, change.type, change.lifetime, expires}, change, now));
+    if (at == next.end() || (*at)->name != change.name) {
+      next.insert(at, changed_stream(new_stream(change, now), change, now));
     } else if (change.kind == StreamChange::Kind::remove) {
       next.erase(at);
     } else {

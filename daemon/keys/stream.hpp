@@ -8,6 +8,7 @@
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 #include <span>
 
+#include "daemon/keys/retention.hpp"
 #include "daemon/keys/row.hpp"
 
 namespace ringside::keys {
@@ -43,6 +44,7 @@ struct Producer {
   std::string id;  // without spaces and line breaks
   std::int64_t epoch = 0, seq = 0;
 };
+inline constexpr char turn_mark = '@';  // begins the id of a StreamChange::turn, and no other
 
 struct Stream {
   std::string name{};                // empty: the key's own stream
@@ -60,6 +62,7 @@ struct Stream {
   // " LENGTH GENERATION" for each copy or restore of the store that found the stream open, the latest last. What
   // follows LENGTH may differ between the two stores, so offsets get a new id there (decisions/0099).
   std::string forks{};
+  Retention retention{};
 
   [[nodiscard]] std::int64_t offset_id() const;  // the id in the offsets that the stream gives out now
   // Whether an offset with this id means the same bytes as when it was given out. `position` may exceed `length`.
@@ -87,12 +90,17 @@ struct StreamChange {
   bool closes = false;
   std::int64_t length_max = 0;  // of the stream, in bytes
   std::int64_t id = 0;          // of the stream to create, or of the one that is meant; 0: any of this name
-  // --- only for `create`, as in Stream
+  // --- for a new stream, as in Stream
   std::optional<Millis> lifetime{};
   WallTime expires = WallTime::max();
+  RetentionLimits retention{};
   // --- only for `append`
   std::string seq{};  // empty: none
   std::optional<Producer> producer{};
+  bool creates = false;  // any stream of this name is meant, and a missing one is created
+  // The turn of a live append: `id` stands for its key, and `epoch` for the turn. Its first append has `seq` 0, and takes
+  // the place of the key's former turn. The others apply only while it has that place.
+  std::optional<Producer> turn{};
 
   [[nodiscard]] std::size_t bytes() const { return data ? data->bytes().size() : 0; }
 };
@@ -105,6 +113,7 @@ enum class StreamVerdict : std::uint8_t {
   closed,
   stale_seq,    // Stream-Seq is not above the last one
   stale_epoch,  // a later instance of the producer has appended
+  stale_turn,   // likewise, a later turn of the same key
   bad_epoch,    // a new epoch does not begin with 0
   gap,          // an earlier append of the producer is missing
   too_long,     // StreamChange::length_max
@@ -130,6 +139,8 @@ class Streams : public boost::intrusive_ref_counter<Streams> {
 [[nodiscard]] std::span<const StreamPtr> streams_of(const StreamsPtr&);
 // Returns null if there is no such stream, or if it has expired by `now`.
 [[nodiscard]] StreamPtr find_stream(const StreamsPtr&, std::string_view name, WallTime now = {});
+// Returns the change with its `id`, so that it does not apply to a later stream of the same name.
+[[nodiscard]] StreamChange aimed(StreamChange, const StreamsPtr&, WallTime now, Rng&);
 [[nodiscard]] StreamVerdict judge(const StreamsPtr&, const StreamChange&, WallTime now);
 
 }  // namespace ringside::keys

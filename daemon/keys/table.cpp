@@ -339,7 +339,7 @@ void Table::written(std::span<const Written> results, Now now, ServerId server, 
   for (Key* key : keys) {
     const StreamsPtr before = key->stored_streams();
     key->written(*result, now, context_);
-    if (before) end_watches(key->name, before, key->stored_streams());
+    if (before || key->row.streams) end_watches(key->name, before, key->stored_streams());
     const WallTime alarm = key->row.alarm;
     const bool may_be_due =
         key->row.outbox || (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);

@@ -6,6 +6,8 @@
 
 #include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/ring/hash.hpp"
 
 namespace ringside::keys {
 
@@ -51,9 +53,32 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   if (call->response) responses.push_back(call->response);
   if (!call->messages.empty()) seen.outbox = Outbox::with(seen.outbox, call->messages, now);
   std::ranges::move(call->messages, std::back_inserter(all.messages));
+  // Another writer may be the first to create a stream. All appends of the turn then go to that one.
+  for (StreamChange& each : call->streams)
+    if (each.kind == StreamChange::Kind::append && !each.creates)
+      each.creates = std::ranges::any_of(
+          all.streams, [&](const auto& first) { return first.creates && first.id == each.id; });
   seen.streams = Streams::with(seen.streams, call->streams, now).value_or(seen.streams);
   std::ranges::move(call->streams, std::back_inserter(all.streams));
   return true;
+}
+
+std::string Transaction::live_writer(std::uint64_t ticket, std::size_t stream) const {
+  if (!terms.is_alone) return "true";
+  return hex(ring::fingerprint32(key), 8) + " " + std::to_string(ticket << 1 >> 1) + " " +
+         std::to_string(std::ranges::count(live_streams, stream));
+}
+
+void Transaction::note_live_append(std::size_t stream) {
+  if (live_streams.size() < limits::turn_appends && std::ranges::count(live_streams, stream) == 0)
+    live_streams.push_back(stream);
+}
+
+std::optional<Producer> parse_live_writer(std::string_view text) {
+  const std::string_view key = take_until(text, ' ');
+  if (text.empty()) return std::nullopt;
+  const auto ticket = parse_integer(take_until(text, ' '));
+  return Producer{turn_mark + std::string(key), ticket ? *ticket : 0, text == "1"};
 }
 
 void merge(Change& response, Change calls) {

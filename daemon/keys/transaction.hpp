@@ -17,22 +17,35 @@ struct Transaction {
   enum class State : std::uint8_t { open, committing, committed, aborted, unknown };
 
   enum class Of : std::uint8_t { request, delivery, observer };  // an observer has `turn: none`
+  struct Terms {
+    Of of = Of::request;
+    bool lasts_for_body = false;  // the turn goes on after its commit
+    bool is_alone = false;        // no other turn of the key runs beside it
+  };
 
   State state = State::open;
   std::string key{};
-  Of of = Of::request;
+  Terms terms{};
   // The key's state, with the changes of the turn's calls. A changed value has a provisional version.
   Seen seen{};
   OutboxPtr base{};                            // seen.outbox without these changes
   StreamsPtr base_streams{};                   // likewise
   std::optional<Change> change{};              // of the calls; nullopt: none has changed anything
   std::vector<StoredResponsePtr> responses{};  // to calls with an Idempotency-Key
+  std::vector<std::size_t> live_streams{};     // hashes of those that have a live append of this turn
 
   void refresh(const Row&, WallTime now);  // call before add(), with the key's present row
   // Runs one call. `edit` gets Seen::response if the turn has had a call with this `repeat`. Returns false, and
   // changes nothing, if the turn would exceed a limit for its messages or its appends.
   [[nodiscard]] bool add(const Edit& edit, RepeatId repeat, WallTime now);
+
+  // --- live appends
+  [[nodiscard]] bool runs() const { return state == State::open || terms.lasts_for_body; }
+  // Returns the text of StreamChange::turn for the next append to the stream with this hash.
+  [[nodiscard]] std::string live_writer(std::uint64_t ticket, std::size_t stream) const;
+  void note_live_append(std::size_t stream);
 };
+[[nodiscard]] std::optional<Producer> parse_live_writer(std::string_view);
 
 // Adds the change of a turn's calls to that of its response, whose lifetime and alarm prevail. At most one of them
 // may set the value.

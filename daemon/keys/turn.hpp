@@ -10,7 +10,7 @@
 #include <algorithm>
 
 #include "daemon/base/assert.hpp"
-#include "daemon/keys/access.hpp"
+#include "daemon/keys/transaction.hpp"
 
 namespace ringside::keys {
 
@@ -142,6 +142,15 @@ class Turn {
   [[nodiscard]] bool has_state() const { return seen_ && rules_.has_state_fields; }
   [[nodiscard]] bool joins_others() const { return seen_ && seen_->joins_turn; }
   [[nodiscard]] bool has_had_conflict() const { return has_had_conflict_; }
+  // `is_call`: a handler has sent the request, perhaps one of this key. `concurrency` is app.key_concurrency.
+  [[nodiscard]] Transaction::Terms terms(bool lasts_for_body, bool is_call, int concurrency) const {
+    using enum Transaction::Of;
+    return {.of = request_.observes  ? observer
+                  : request_.message ? delivery
+                                     : request,
+            .lasts_for_body = lasts_for_body,
+            .is_alone = !is_call && !may_share() && (request_.message || concurrency <= 1)};
+  }
   // Whether the app may be working on the request in its turn. `is_sent`: an attempt awaits its response.
   [[nodiscard]] bool occupies_app(bool is_sent) const {
     return request_.takes_turn() && (is(State::gathering) || (is(State::running) && is_sent));

@@ -1,1 +1,1 @@
-ringside_library(ringside_routes LINK ringside_base proto_http nlohmann_json::nlohmann_json)
+ringside_library(ringside_routes LINK ringside_base ringside_json proto_http nlohmann_json::nlohmann_json)

@@ -5,6 +5,7 @@
 
 #include "daemon/base/hex.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/json/text.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::routes {
@@ -131,10 +132,13 @@ std::optional<JsonPointer> parse_json_pointer(std::string_view text) {
 JsonValue find_json(std::string_view text, const JsonPointer& pointer) {
   JsonValue found;
   JsonSearch search(pointer, found);
+  const auto mended = json::without_lone_surrogates(text);
+  if (mended) text = *mended;
   // A text that ends within a number would give a part of that number. An object or array never ends so.
   const std::string_view safe = text.substr(0, text.find_last_not_of("0123456789+-.eE") + 1);
   found.is_valid = nlohmann::json::sax_parse(safe.begin(), safe.end(), &search) && safe.size() == text.size();
-  return found;
+  // The value itself must have none, because parsers decode it in different ways.
+  return mended && found.text.find("\uFFFD") != text.npos ? JsonValue() : found;
 }
 
 // Some parsers also read UTF-16 and UTF-32 (RFC 4627 3). Those count here, so that they are noticed as invalid.

@@ -32,7 +32,7 @@ const std::vector<TableColumns>& copied_tables() {
        {"request"}},
       {"ringside_streams",
        {"version", "length", "closed", "lifetime", "expires"},
-       {"name", "type", "forks"},
+       {"name", "type", "retention", "forks"},
        {"producers", "tail"}},
       {"ringside_chunks", {"start"}, {"name"}, {"bytes"}}};
   return all;

@@ -74,7 +74,7 @@ inline const std::string is_living_sql = "number < " + std::to_string(keys::firs
                          is_dead_sql = "number >= " + std::to_string(keys::first_dead_number);
 
 inline const std::string stream_column_names =
-    "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail";
+    "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail, retention";
 KeyedStream stream_of(const ResultRow&);  // reads those columns, and `forks`, which members never write
 std::string chunks_name(std::int64_t stream_id);  // the column `name` of the stream's chunks
 

@@ -103,7 +103,7 @@ Answer<Page<std::string>> SqlStore::list_answered(std::string_view prefix, std::
 Answer<Page<KeyedStream>> SqlStore::list_streams(std::string_view key, std::string_view name, int most,
                                                  WallTime now) {
   static const std::string sql =
-      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '', forks
+      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '', retention, forks
          FROM ringside_streams WHERE key >= $1 AND (key > $1 OR name > $2) AND expires <> 1
          ORDER BY key, slice, name LIMIT $3)";
   const auto read = [&](int rows, const OnRow& on_row) {

@@ -101,7 +101,7 @@ bool MessageChoice::has(const keys::Message& message) const {
           std::ranges::any_of(handles, [&](keys::RepeatId each) { return message.has_handle(each); }));
 }
 
-// Both statements use partial indexes, so messages for later cost nothing.
+// All statements use partial indexes, so messages for later cost nothing.
 Answer<MessageCounts> SqlStore::count_messages(const keys::Slices& slices, WallTime now) {
   MessageCounts counts;
   auto done =
@@ -118,11 +118,16 @@ Answer<MessageCounts> SqlStore::count_messages(const keys::Slices& slices, WallT
           is_living_sql + " AND due <= $2) AS count FROM ringside_state",
       "next_message > 0 AND next_message <= $2 ORDER BY next_message LIMIT " +
           std::to_string(limits::counted_outboxes) + ") AS outboxes"};
-  done = select_in(slices, due, now, [&](const ResultRow& row) {
-    if (row.is_null(0)) return;
+  const ShardSql alarms{"SELECT count(*), min(alarm) FROM (SELECT alarm FROM ringside_state",
+                        "alarm > 0 AND alarm <= $2 ORDER BY alarm LIMIT " +
+                            std::to_string(limits::counted_outboxes) + ") AS alarms"};
+  const auto add_due = [&](const ResultRow& row) {
+    if (row.is_null(1)) return;
     counts.due += row.number(0);
     counts.oldest_due = std::max(counts.oldest_due, now - row.time(1));
-  });
+  };
+  done = select_in(slices, due, now, add_due);
+  if (done) done = select_in(slices, alarms, now, add_due);
   if (!done) return std::move(done).error();
   return counts;
 }

@@ -79,7 +79,8 @@ std::vector<Part> all_parts(Dialect dialect) {
                 " NOT NULL, version bigint NOT NULL, type text NOT NULL, length bigint NOT NULL, "
                 "closed bigint NOT NULL, lifetime bigint NOT NULL, expires bigint NOT NULL, producers " +
                 bytes + ", tail " + bytes +
-                ", forks text NOT NULL DEFAULT '', PRIMARY KEY (key, slice, name)",
+                ", retention text NOT NULL DEFAULT '', forks text NOT NULL DEFAULT '', PRIMARY KEY (key, "
+                "slice, name)",
             with_room),
       table("ringside_chunks", of_key + "name " + bytewise + " NOT NULL, start bigint NOT NULL, bytes " +
                                    bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),

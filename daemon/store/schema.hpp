@@ -19,7 +19,7 @@
 //   ringside_messages  one keys::Message for each row; `request` is described in messages.cpp
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
 //                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks.
-//                      `forks` is written only with a new generation
+//                      `forks` is written only with a new generation. `retention` is the text of a keys::Retention
 //   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
 //   ringside_members   one keys::Presence for each running member. It is not copied
 //   ringside_store     one row: the store's random id, its format, the app that owns it, its generation, and the paused paths
@@ -36,8 +36,8 @@
 namespace ringside::store {
 
 // Any change of the tables needs two new numbers. A store of another format is refused (decisions/0100).
-inline constexpr int plain_format = 9;
-inline constexpr int distributed_format = 10;  // each primary key includes the slice
+inline constexpr int plain_format = 11;
+inline constexpr int distributed_format = 12;  // each primary key includes the slice
 
 // The generation of a store while copy() fills it for the first time, and after that has failed.
 inline constexpr keys::Generation unfinished = -1;

@@ -22,7 +22,8 @@ KeyedStream stream_of(const ResultRow& row) {
                       .seq = std::string(seq),
                       .producers = std::string(writers.substr(seq.size())),
                       .tail = std::string(row.text(10)),
-                      .forks = std::string(row.text(11))};
+                      .forks = std::string(row.text(12)),
+                      .retention = keys::parse_retention(row.text(11))};
   if (row.number(7) >= 0) stream.lifetime = Millis(row.number(7));
   if (row.number(8) != 0) stream.expires = row.time(8);
   return {key_of(row.text(0)), std::make_shared<const keys::Stream>(std::move(stream))};

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "daemon/base/limits.hpp"
+
 namespace ringside::store {
 namespace {
 
@@ -14,13 +16,17 @@ const InsertSql insert_streams("ringside_streams", stream_column_names,
                                R"( ON CONFLICT (key, slice, name) DO UPDATE
     SET version = excluded.version, type = excluded.type, length = excluded.length, closed = excluded.closed,
         lifetime = excluded.lifetime, expires = excluded.expires, producers = excluded.producers,
-        tail = excluded.tail)");
+        tail = excluded.tail, retention = excluded.retention)");
 const InsertSql insert_chunks("ringside_chunks", "key, slice, name, start, bytes",
                               " ON CONFLICT (key, slice, name, start) DO UPDATE SET bytes = excluded.bytes");
 // No encoded name begins with %%. The row is no longer read, and the next sweep finds it expired.
 const std::string abandon_streams =
     R"(UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, producers = NULL, tail = NULL
        WHERE key = $1 AND slice = $2 AND name BETWEEN $3 AND $4 AND expires <> 1)";
+// The lower bound keeps PostgreSQL from the index entries of all chunks that it has not vacuumed yet.
+const std::string trim_chunks = "DELETE FROM ringside_chunks" + of_stream +
+                                " AND start >= $4 AND start < $5 AND start + length(bytes) <= $5";
+constexpr std::int64_t longest_chunk = limits::stream_append_bytes + limits::stream_tail_bytes;
 
 Bytes bytes_or_null(const keys::ValuePtr& value) {
   return value ? Bytes{value->bytes()} : Bytes{};
@@ -107,8 +113,15 @@ void PartRows::add_streams(const keys::Write& write) {
   std::int64_t room = deleted_at_once;
   for (const keys::StreamPtr& had : keys::streams_of(write.had_streams)) {
     const keys::StreamPtr has = keys::find_stream(write.row.streams, had->name);
-    if (has && has->id == had->id) continue;
-    room -= had->tail_start();
+    const std::int64_t removed = had->retention.removed;
+    if (has && has->id == had->id) {
+      if (has->retention.removed > removed)
+        stream_removals.push_back(
+            {trim_chunks,
+             {key_, slice_, keep(chunks_name(had->id)), removed - longest_chunk, has->retention.removed}});
+      continue;
+    }
+    room -= had->tail_start() - removed;
     if (room < 0) {
       abandon(*had);
     } else {
@@ -127,10 +140,10 @@ void PartRows::add_streams(const keys::Write& write) {
 }
 
 void PartRows::add_stream(const keys::Stream& stream, std::int64_t stored) {
-  add_row(streams,
-          {keep(key_text(stream.name)), stream.id, stream.type, stream.length, stream.is_closed ? 1 : 0,
-           stream.lifetime.value_or(Millis(-1)).count(), expiry_of(stream.expires),
-           Bytes{keep(stream.seq + stream.producers)}, Bytes{stream.tail}});
+  add_row(streams, {keep(key_text(stream.name)), stream.id, stream.type, stream.length,
+                    stream.is_closed ? 1 : 0, stream.lifetime.value_or(Millis(-1)).count(),
+                    expiry_of(stream.expires), Bytes{keep(stream.seq + stream.producers)}, Bytes{stream.tail},
+                    stream.retention.limits ? keep(to_string(stream.retention)) : std::string_view("")});
   auto next = std::ranges::lower_bound(stream.chunks, stored, {}, &keys::Chunk::start);
   while (next != stream.chunks.end()) {
     const std::int64_t start = next->start;
@@ -141,7 +154,8 @@ void PartRows::add_stream(const keys::Stream& stream, std::int64_t stored) {
         joined += next++->bytes->bytes();
       bytes = keep(std::move(joined));
     }
-    add_row(chunks, {keep(chunks_name(stream.id)), start, Bytes{bytes}});
+    if (start + std::ssize(bytes) > stream.retention.removed)
+      add_row(chunks, {keep(chunks_name(stream.id)), start, Bytes{bytes}});
   }
 }
 

@@ -135,6 +135,11 @@ std::optional<std::string> percent_decode(std::string_view text) {
   return out;
 }
 
+bool is_plain_target(std::string_view text) noexcept {
+  return text.starts_with('/') &&
+         std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f && c != '#'; });
+}
+
 std::string percent_encode(std::string_view text) {
   std::string out;
   escape(text, out,

@@ -118,6 +118,8 @@ enum class TrailersOf : bool { anybody, app };
 // Like imitates_reserved_name() in names.hpp, but skips the check for fields with a known name.
 [[nodiscard]] bool imitates_reserved_name(const Field&) noexcept;
 
+// Whether the text is a path with an optional query, in printable ASCII.
+[[nodiscard]] bool is_plain_target(std::string_view) noexcept;
 // Percent-decoding of a path segment or query value; nullopt when a % is not followed by two hex digits.
 [[nodiscard]] std::optional<std::string> percent_decode(std::string_view);
 // Percent-decodes into `out`, reusing its memory. Returns false if the text is invalid.

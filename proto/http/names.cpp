@@ -58,6 +58,7 @@ constexpr std::array rows = {
     Row{"range", Name::range, not_in_trailers},
     Row{"retry-after", Name::retry_after, not_in_trailers},
     Row{"ringside-alarm", Name::ringside_alarm, not_in_trailers | single_use},
+    Row{"ringside-effects", Name::ringside_effects, not_in_trailers | single_use},
     Row{"ringside-error", Name::ringside_error, not_in_trailers | single_use},
     Row{"ringside-executed", Name::ringside_executed, not_in_trailers | single_use},
     Row{"ringside-hops", Name::ringside_hops, not_in_trailers | single_use},

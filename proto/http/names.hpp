@@ -60,6 +60,7 @@ enum class Name : std::uint8_t {
   x_request_id,
   // The Ringside-* names must be last, because is_ringside() tests for `>= ringside_alarm`.
   ringside_alarm,
+  ringside_effects,
   ringside_error,
   ringside_executed,
   ringside_hops,

@@ -86,6 +86,8 @@ PARTS = {
                           ["scripts/dev", "test", "tests/cluster/test_dead_messages.py", "-sv"], {"RINGSIDE_DEAD_MESSAGES": "100000"}),
     "cancels": Part("how soon a cancellation at each member closes the app's connection",
                     ["scripts/dev", "test", "tests/cluster/test_job_stops.py", "-sv", "-k", "any_member"], {"RINGSIDE_CANCELS": "200"}),
+    "retention": Part("a stream that keeps 1 MiB takes 1 GB of appends while readers follow, for each store",
+                      ["scripts/dev", "test", "tests/cluster/test_stream_reads.py", "-sv", "-k", "bounds"], {"RINGSIDE_RETAINED_MB": "1000"}),
     "stream-clients": Part("real clients follow a stream of 10,000 messages while its owner is killed 20 times, for each store",
                            ["scripts/dev", "test", "tests/interop/test_stream_clients.py", "-sv"], {"RINGSIDE_STREAM_KILLS": "20"}),
     "citus": Part("the tests of Citus, and those of keyed state with Citus as their store; skipped without RINGSIDE_CITUS",

@@ -9,6 +9,7 @@ the benchmark; a failed request or a wrong account does.
                     the sender's app writes its response, which precedes the commit, so it is an upper bound
   rates             transfers a second, until all are credited and no message is left; beside POST requests that change the state
                     of the same app, in Go and in Node.js
+  effects           the app in Node.js at one member: a message as an effect, beside one by the API. With the daemon's processor time
   restate           the app in Node.js, beside the same with one-way calls between virtual objects on one server of Restate
   waiting           messages that are due next week: the memory and the reads of a member, beside an empty store
   waiting-postgres  the same with PostgreSQL, which counts the rows that it reads
@@ -49,6 +50,7 @@ from writes import anonymous_bytes  # noqa: E402
 
 CLIENTS = 64
 MOST_MS, LEAST_OF_POSTS, LEAST_OF_RESTATE = 3, 0.35, 5
+LEAST_OF_API, MOST_TIME_OF_API = 1.5, 0.85
 WAITING_OF_KEY = 10
 WEEK_MS = 7 * 24 * 3600 * 1000
 
@@ -144,6 +146,21 @@ def rates(_, options):
             results = in_turn({"POST with state": load_of(cluster, options, "-deposits"), "transfers": load_of(cluster, options)}, options)
         measure.report(results, options, functools.partial(rate_table, f"{language}, members: {options.members}, {CLIENTS} clients",
                                                            "POST with state", {"transfers": LEAST_OF_POSTS}))
+
+
+def effects(ends, options):
+    def way(*flags):
+        [host] = start_bank(ends, options, 1, [*bank_hosts.IN_NODE, *flags]).hosts
+        return functools.partial(load, options, [host.daemon], host.api_port)
+
+    measure.report(in_turn({"by the API": way("--api"), "by an effect": way()}, options), options, effects_table)
+
+
+def effects_table(results, options):
+    rate_table(f"transfers in Node.js, {CLIENTS} clients", "by the API", {"by an effect": LEAST_OF_API}, results, options)
+    by_api, by_effect = (measure.median(rounds, "cpu_us") for rounds in results.values())
+    print(f"processor time of ringside for one: {by_effect:.0f} µs against {by_api:.0f} µs, ratio {by_effect / by_api:.2f}   "
+          f"{verdict(by_effect / by_api, MOST_TIME_OF_API, float.__le__)}")
 
 
 def start_restate(ends, options):
@@ -310,9 +327,9 @@ def burst(_, options):
         rate_table, f"{options.due:,} due within a second, three members", base, dict.fromkeys(others, 1)))
 
 
-PARTS = {"latency": latency, "rates": rates, "restate": restate, "waiting": waiting,
+PARTS = {"latency": latency, "rates": rates, "effects": effects, "restate": restate, "waiting": waiting,
          "waiting-postgres": functools.partial(waiting, in_postgres=True), "burst": burst}
-PROGRAMS = {"latency": ["go"], "rates": ["go", "node"], "restate": ["go", "node", "npm"]}
+PROGRAMS = {"latency": ["go"], "rates": ["go", "node"], "effects": ["go", "node"], "restate": ["go", "node", "npm"]}
 
 
 def main():

@@ -1,8 +1,10 @@
 // The app of transfers.go in Node.js, for ringside and for Restate.
 //
 // usage: node transfers.js app API_PORT NAME PORT
+//        node transfers.js --api app API_PORT NAME PORT    sends by a call of the API, in place of an effect
 //        node transfers.js restate PORT COUNT_PORT     COUNT_PORT answers with the number of credits so far
 const http = require("http");
+const byApi = process.argv[2] === "--api", [role, ...parameters] = process.argv.slice(byApi ? 3 : 2);
 
 const histories = () => [[0, 0], [0, 0], [0, 0], [0, 0]];
 const opened = () => ({ balance: 1_000_000_000, outOfOrder: 0, sent: histories(), received: histories() });
@@ -36,6 +38,10 @@ function onRingside(apiPort, _name, port) {
       if (request.url === "/show") return response.end(JSON.stringify(account));
       if (request.url === "/transfer") {
         debit(account, transfer);
+        if (!byApi) {
+          response.setHeader("Ringside-Effects", JSON.stringify([{ send: transfer.to, path: "/credit", json: transfer }]));
+          return commit();
+        }
         const headers = { "Ringside-Call-Chain": request.headers["ringside-call-chain"], "Content-Type": "application/json" };
         return http.request({ host: "127.0.0.1", port: apiPort, method: "POST", path: `/v1/send/${transfer.to}/credit`, headers, agent },
           (sent) => (sent.resume().statusCode === 202 ? commit() : fail())).on("error", fail).end(JSON.stringify(transfer));
@@ -80,4 +86,4 @@ function onRestate(port, countPort) {
   require("http2").createServer(restate.createEndpointHandler({ services: [accounts] })).listen(port, "127.0.0.1");
 }
 
-(process.argv[2] === "restate" ? onRestate : onRingside)(...process.argv.slice(3));
+(role === "restate" ? onRestate : onRingside)(...parameters);

@@ -14,7 +14,7 @@ MISSING, GONE = (404, "no_stream"), (410, "stream_gone")
 
 
 def path_of(key, name=""):
-    return f"/v1/stream/{quote(key, safe='')}" + (f"/{quote(name)}" if name else "")
+    return f"/v1/stream/{quote(key, safe='')}" + (f"/{quote(name, safe='')}" if name else "")
 
 
 def stream(host, key, method="GET", body=None, name="", query="", **headers):

@@ -41,7 +41,7 @@ request.end(require("fs").readFileSync(0));
 """
 WITHOUT_THE_KEY = [b"", b"id=7", b'"text"', b"7", b"{}", b"[]", b'{"params": {}}', b'{"id": "k"}', b'{"params": ["id"]}',
                    b'{"params": {"id": null}}', b'{"params": {"id": ""}}', b'{"params": {"id": "k"}', b'{"params": {"id": "k"}} {}',
-                   b'{"params": {"id": "k"}, "x": "\xff"}', b'{"params": {"id": "k"}, "x": "\\ud800"}']
+                   b'{"params": {"id": "k"}, "x": "\xff"}', b'{"params": {"id": "k\\ud800"}}']
 TWICE = [b'{"params": {"id": "a", "id": "b"}}', b'{"params": {"id": "a", "id": "a"}}', b'{"params": {"id": "a", "\\u0069d": "b"}}',
          b'{"params": {"id": "a"}, "params": {}}', b'{"params": {}, "params": {"id": "b"}}']
 

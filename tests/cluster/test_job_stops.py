@@ -64,6 +64,15 @@ class Stops(OwnMembers):
                 print(f"outbox at {'b' if is_own else 'a'}, handler at b, call at {entry.name}: answered and closed after "
                       f"{statistics.median(times) * 1000:.1f} ms (median), at most {max(times) * 1000:.0f} ms")
 
+    def test_an_erasure_aborts_the_deliveries_of_its_outbox(self):
+        a, b = self.start("ab")
+        for is_own in (True, False):
+            receiver, hold = self.held(b)
+            self.send_from(key := receiver if is_own else self.key(a), receiver, b"m")
+            hold.arrived()
+            self.ringside("state", "rm", "--all", key)
+            self.assert_aborted(hold)
+
     def test_a_cancelled_alarm_is_aborted_and_one_with_the_same_time_is_not(self):
         [a] = self.start()
         (key, hold), (other, other_hold) = self.held(a), self.held(a)

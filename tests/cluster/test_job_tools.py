@@ -3,9 +3,10 @@ import json
 
 import pytest
 
-from senders import Hold, OwnMembers, SharedMembers, SharedMembersOnServer, append, call, cancel, outcome, retry, send
+from keyed import state
+from senders import CRASH, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, append, call, cancel, outcome, retry, send
 from stores import store_of
-from support import ECHO, metric, wait_until
+from support import ECHO, metric, run, wait_until
 from test_jobs import FOR_AN_HOUR
 from test_sends import LATER
 
@@ -102,7 +103,49 @@ class Tools:
 
 
 class InFile(Tools, SharedMembers):
-    pass
+    def dead_with_notice(self):
+        """Returns the sender and the receiver of the dead message "n". Its notice is failing."""
+        key, person = self.key(self.b, lambda _: FOR_AN_HOUR), self.key(handler=by_body)
+        self.send_from(key, person, b"400", Ringside_Name="n", Ringside_On_Dead="/refund")
+        self.wait_states(key, "failing", "dead")
+        return key, person
+
+    def test_a_retry_withdraws_the_notice_of_the_death(self):
+        key, person = self.dead_with_notice()
+        self.apps.handlers[person] = append
+        self.assertEqual(retry(self.a, key, "n").status, 204)
+        self.assertNotIn("/refund", self.listed(key, "path"))
+        self.wait_value(person, b"400")
+
+    def test_an_erasure_names_and_cancels_a_notice_that_has_the_persons_data(self):
+        key, person = self.dead_with_notice()
+        self.assertIn("/refund", self.ringside("state", "rm", "--all", person, code=4))
+        self.ringside("state", "rm", "--all", "--cancel-incoming", person)
+        self.assertEqual(self.listed(key), [])
+
+    def test_a_run_that_dies_is_shown_with_its_own_request(self):
+        key = self.key(handler=(hold := Hold(self, after=lambda _: 400)))
+        for path in ("/old", "/new"):
+            self.sent(send(self.a, key, path=path, Ringside_Name="n", Ringside_Every="1h"))
+            hold.arrived()
+        hold.release()
+        self.wait_states(key, "waiting", "dead")
+        self.assertEqual(self.listed(key, "path"), ["/new", "/old"])
+
+    def test_a_job_survives_the_worker_that_another_one_ends(self):
+        key = self.key(handler=lambda request: CRASH if request.headers["Ringside-Attempt"] == "1" else append(request))
+        self.sent(send(self.a, key, Ringside_Max_Attempts="1"))
+        self.wait_value(key, b"m")
+
+    def test_a_retry_into_a_full_outbox_names_the_pause(self):
+        key = self.key(handler=by_body)
+        dead = self.sent(send(self.a, key, b"400", "/full"))
+        self.wait_states(key, "dead")
+        self.ringside("messages", "--pause", "/full")
+        self.turn(key, lambda _: (200, {"Ringside-Effects": json.dumps([{"send": key, "path": "/full"}] * 500)}))
+        self.assertIn("their path is paused", self.ringside("messages", key, "--retry", dead, code=1))
+        self.ringside("state", "rm", "--all", key)
+        self.ringside("messages", "--resume", "/full")
 
 
 class OnServer(Tools, SharedMembersOnServer):
@@ -133,6 +176,16 @@ class Restarts(OwnMembers):
         self.ringside("messages", "--resume", "/late")
         self.wait_value(late, b"12")
 
+    def test_a_copy_has_the_pauses_and_a_failing_alarm_is_late(self):
+        self.start()
+        state(self.a, self.key(handler=lambda _: 500), "PUT", b"1", Ringside_Alarm="2020-01-01T00:00:00Z")
+        self.ringside("messages", "--pause", "/late")
+        self.a.kill()
+        self.assertEqual(run("state", "copy", store_of(self.folder), copy := f"file:{self.folder}/copy.db")[0], 0)
+        self.start("b", store=copy)
+        wait_until(lambda: "1 message is due" in self.ringside("status"), CENSUS_SECONDS, "the status warns of the alarm", pause=1)
+        self.assertEqual(call(self.a, "GET", "/v1/pauses").json(), {"paths": ["/late"]})
+
     def test_all_calls_work_before_any_app_listens(self):
         self.start()
         self.send_from(key := self.key(handler=by_body), key, b"400", b"400")
@@ -146,6 +199,8 @@ class Restarts(OwnMembers):
                               for host in hosts), "the members have their store, and know each other")
         for host in hosts:
             self.sent(send(host, "job", Ringside_Name="nightly", Ringside_Every="24h"))
+        self.sent(send(b, "person"))
+        self.assertIn("erased 1 message", self.ringside("state", "rm", "--all", "person"))
         [due] = self.listed("job", "due")
         first, second = self.listed(key, "id")
         self.assertIn("status 400", self.ringside("messages", key, "--show", first))

@@ -145,10 +145,10 @@ class Calls(Core, SharedMembers):
         key = self.key(self.b)
         former, foreign = self.create(key, b"1"), self.create(key, name="other")
         stream(self.a, key, "DELETE")
-        own = self.create(key, b'"message"', Content_Type=JSON).partition("_")[0]
+        own = self.create(key, b'"message"', Content_Type=JSON).partition("-")[0]
         reader = self.follow(key, offset="now")
-        for offset, expected in (("0", BAD_OFFSET), (f"{own}_{1000:012x}", BAD_OFFSET), (f"{own}_{3:012x}", BAD_OFFSET),
-                                 (f"{own}_-{1:011x}", BAD_OFFSET), (former, GONE), (foreign, GONE)):
+        for offset, expected in (("0", BAD_OFFSET), (f"{own}-{1000:012x}", BAD_OFFSET), (f"{own}-{3:012x}", BAD_OFFSET),
+                                 (f"{own}--{1:011x}", BAD_OFFSET), (former, GONE), (foreign, GONE)):
             self.assertEqual([self.content(key, offset + live) for live in ("", "&live=long-poll", "&live=sse")], [expected] * 3, offset)
         self.append(key, b"1", Content_Type=JSON)
         reader.expect(b"[1]")
@@ -174,7 +174,7 @@ class Calls(Core, SharedMembers):
     def test_the_client_gets_the_named_stream_with_the_fields_of_the_app(self):
         for owner, status in ((self.a, 200), (self.b, 200), (self.b, 204)):
             key = self.room(owner, status, **{"Ringside-Stream": "a%20b/c", "Content-Type": "text/html", "Cache-Control": "max-age=5"})
-            refusal = call(self.a, "GET", route(key))
+            refusal = call(self.a, "GET", route(key) + "?offset=" + self.append(key, b"1"))
             self.assertEqual((outcome(refusal), {name: refusal[name] for name in OF_APP}), (MISSING, OF_APP))
             self.assertNotEqual(refusal["Cache-Control"], "max-age=5")
             middle, end = self.create(key, b"1", name="a b/c"), self.append(key, b"2", name="a b/c")

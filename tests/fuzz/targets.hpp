@@ -25,6 +25,7 @@ void proxy(const Input&);
 void proxy_protocol(const Input&);
 void websocket(const Input&);
 void api(const Input&);
+void effects(const Input&);
 void config(const Input&);
 void routes(const Input&);
 void templates(const Input&);  // a part of `routes`
@@ -49,6 +50,7 @@ inline constexpr std::array targets{
     Target{"proxy_protocol", proxy_protocol},
     Target{"websocket", websocket},
     Target{"api", api},
+    Target{"effects", effects},
     Target{"config", config},
     Target{"routes", routes},
 };

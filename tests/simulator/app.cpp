@@ -31,6 +31,12 @@ class Handler {
     if (script.writes == Script::Writes::by_header) response.fields["ringside-state"] = to_string(run_.id);
     if (script.alarm > 0s) response.fields["ringside-alarm"] = to_string(script.alarm / 1ms) + "ms";
     if (script.retry_after > 0s) response.fields["retry-after"] = to_string(script.retry_after / 1s);
+    if (!effects_.empty()) response.fields["ringside-effects"] = "[" + effects_.substr(1) + "]";
+    if (!script.streams_to.empty())
+      spawn([self = *this]() mutable {
+        sleep(5s);
+        self.append_live("late", true);
+      });
     if (script.sends_late)
       spawn([self = *this]() mutable {
         Rng& rng = self.process_.chance;
@@ -55,11 +61,16 @@ class Handler {
     const std::string &key = operation_.key, id = to_string(run_.id);
     if (!script.calls.empty()) call_key(script.calls);
     for (const std::string& receiver : script.sends_to)
-      if (!send_to(receiver)) return false;
+      if (!send_to(receiver, script.uses_effects)) return false;
     for (const HttpMessage& request : script.joined_calls)
       if (!joins(request)) return false;
-    if (script.appends &&
-        !joins({"POST", "/v1/stream/" + key, {{"content-type", "text/plain"}}, "r" + id + ";"}))
+    for (int i = 0; i < Script::tokens && !script.streams_to.empty();
+         sleep(between(process_.chance, 0s, 1500ms)))
+      if (!append_live(id + "." + to_string(i++), false)) return false;
+    if (script.appends && script.uses_effects)
+      effects_ += R"(,{"append":"","text":"r)" + id + R"(;"})";
+    else if (script.appends &&
+             !joins({"POST", "/v1/stream/" + key, {{"content-type", "text/plain"}}, "r" + id + ";"}))
       return false;
     return script.writes != Script::Writes::by_call || joins({"PUT", "/v1/state/" + key, {}, id});
   }
@@ -82,11 +93,24 @@ class Handler {
     call({key, called.id}, {reads ? "GET" : "POST", "/v1/route/" + key + "/" + to_string(called.id)});
   }
 
-  bool send_to(const std::string& receiver) {
+  bool append_live(const std::string& token, bool may_fail) {
+    const HttpMessage request{"POST",
+                              "/v1/stream/" + operation_.script.streams_to + "/tokens",
+                              {{"content-type", "text/plain"}, {"ringside-live", "true"}},
+                              token + ";"};
+    return call({.key = operation_.key, .may_fail = may_fail}, request).response.is_success();
+  }
+
+  bool send_to(const std::string& receiver, bool by_effect = false) {
     const Script script{.takes = operation_.script.deliveries_take + between(process_.chance, 0s, 10ms),
                         .failing_runs = process_.chance.chance(1, 10) ? 1 : 0,
                         .failure = std::array{404, 408, 429, 500}[process_.chance.below(4)]};
     Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
+    if (by_effect) {
+      effects_ += R"(,{"send":")" + receiver + R"(","path":"/)" + to_string(message.id) + R"("})";
+      message.promise = Operation::Promise::arrives;
+      return true;
+    }
     const Call& sent = call({operation_.key}, {"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
     message.promise = sent.promise();
     return sent.response.is_success();
@@ -111,7 +135,7 @@ class Handler {
   Process& process_ = Scheduler::current()->process;
   History& history_;
   Operation& operation_;
-  std::string chain_;
+  std::string chain_, effects_ = operation_.script.effects;
   Run& run_;
 };
 

@@ -62,6 +62,10 @@ void Clients::meet_faults() {
       if (fault.lasts < Plan::load_ends - fault.at) begin_at(fault.at + fault.lasts, 4, &Clients::span_move);
     }
     if (plan_.has(Work::state_calls)) begin_at(fault.at - calls_lead(), 3, &Clients::keep_calling);
+    if (plan_.has(Work::streams)) {
+      begin_at(fault.at - 1s, 3, &Clients::stream_tokens);
+      begin_at(fault.at - 2s, 1, &Clients::outgrow_retention);
+    }
     follows_failure |= !fault.is_planned();
     if (follows_failure) continue;  // the remaining stories check only what a planned change promises
     if (plan_.has(Work::jobs))
@@ -119,8 +123,8 @@ void Clients::make_load() {
     offer(plan_.has(Work::timed_messages), 1, {task, true});
   for (const Task task : {&Clients::fan_out, &Clients::fan_in})
     offer(plan_.has(Work::messages), 1, {task, true});
-  for (const Task task : {&Clients::stop_job, &Clients::exhaust_job, &Clients::limit_job,
-                          &Clients::pause_path, &Clients::watch_and_leave})
+  for (const Task task : {&Clients::stop_job, &Clients::exhaust_job, &Clients::compensate_job,
+                          &Clients::limit_job, &Clients::pause_path, &Clients::watch_and_leave})
     offer(plan_.has(Work::jobs), 1, {task, true});
 
   for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.tasks_a_second))) {
@@ -223,6 +227,7 @@ Script Clients::draw_script() {
     script.sends_to.insert(script.sends_to.end(), 1 + rng_.below(2), receiver);
   }
   script.sends_late = sometimes(Work::messages, 2);
+  script.uses_effects = rng_.chance(1, 2);
   return script;
 }
 

@@ -98,10 +98,15 @@ class Clients {
   void fan_out(const std::string& key);
   void fan_in(const std::string& key);
 
+  // --- stories_of_streams.cpp
+  void stream_tokens(const std::string& key);
+  void outgrow_retention(const std::string& key);
+
   // Stories about jobs (stories_of_jobs.cpp).
   Operation* send_job(const std::string& key, Script, Fields = {});
   void stop_job(const std::string& key);
   void exhaust_job(const std::string& key);
+  void compensate_job(const std::string& key);
   void limit_job(const std::string& key);
   void pause_path(const std::string& key);
   void watch_and_leave(const std::string& key);

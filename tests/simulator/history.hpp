@@ -37,6 +37,10 @@ struct Script {
   Duration retry_after{};       // zero: the response has no such field
   bool may_be_aborted = false;  // its calls then fail
   enum class Ends : std::uint8_t { nothing, app, app_and_daemon } ends = Ends::nothing;
+  bool uses_effects = false;  // for `sends_to` and `appends`, in place of calls
+  std::string effects{};      // further ones, each with a comma before it
+  std::string streams_to{};   // the key that gets `tokens` live appends; empty: none
+  static constexpr int tokens = 12;
 };
 
 // One intent, however often it is sent or run.

@@ -75,6 +75,10 @@ void Clients::exhaust_job(const std::string& key) {
   if (history_.is_undisturbed({job->began, now()}) &&
       (runs.size() != 2 || runs[1]->attempt != "2" || runs[1]->span.begin < runs[0]->span.end + 2900ms))
     report("wrong_attempts", job->key, "the job has not had two attempts with Retry-After between them");
+  const auto is_heard = [&] {
+    return history_.run(id_in(cluster_.stored_value(key))).operation == notice.id;
+  };
+  if (!comes_true(10s, is_heard)) return;  // a retry would withdraw the notice
   job->script.status = 200;
   notice.period = 1h;  // after a failure the job may die again, which is another notice
   for (int i = 0; i < 2; ++i)
@@ -86,6 +90,19 @@ void Clients::exhaust_job(const std::string& key) {
       if (retried.response.is_success() && !history_.has_failure({job->began, now()}))
         job->promise = Operation::Promise::arrives;
     });
+}
+
+// The effect has to fetch the dead message from the store, while the response waits.
+void Clients::compensate_job(const std::string& key) {
+  Operation& notice = history_.add({Operation::Kind::message, key, {.effects = R"(,{"cancel":"job"})"}});
+  if (send_job(key, {.status = 400}, {{"ringside-on-dead", "/" + std::to_string(notice.id)}}) == nullptr)
+    return;
+  notice.promise = Operation::Promise::arrives;
+  const auto is_heard = [&] {
+    return history_.run(id_in(cluster_.stored_value(key))).operation == notice.id;
+  };
+  if (comes_true(10s, is_heard) && has_dead(cluster_, key))
+    report("cancelled_message_stays", key, "an effect has cancelled its dead message");
 }
 
 // The limit begins with the turn, and the wait for a busy key is no failure.

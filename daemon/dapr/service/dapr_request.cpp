@@ -5,7 +5,7 @@
 
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/dapr/json_parts.hpp"
+#include "daemon/json/text.hpp"
 #include "daemon/routes/callbacks.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/routes/spellings.hpp"
@@ -337,10 +337,10 @@ void DaprRequest::finish() {
 }
 
 std::string DaprRequest::trouble() const {
-  const auto members = members_of(reply_);
+  const auto members = json::members_of(reply_);
   if (of_ringside_ || target_.what != What::call) {
     const auto text =
-        members ? string_of(member(*members, of_ringside_ ? "detail" : "message")) : std::nullopt;
+        members ? json::string_of(json::member(*members, of_ringside_ ? "detail" : "message")) : std::nullopt;
     return text.value_or(reply_);
   }
   return "error from actor service: (status: " + std::to_string(status_) + ") " + reply_ +
@@ -358,10 +358,10 @@ void DaprRequest::answer_page() {
   if (app != nullptr)
     for (const auto& type : app->types) {
       const auto count = counts.find(type.keys);
-      active += (active.empty() ? R"({"type":)" : R"(,{"type":)") + to_json(type.name) + R"(,"count":)" +
+      active += (active.empty() ? R"({"type":)" : R"(,{"type":)") + json::quoted(type.name) + R"(,"count":)" +
                 std::to_string(count == counts.end() ? 0 : count->second) + "}";
     }
-  answer(200, R"({"id":)" + to_json(api::app_id_of(*context_.view)) + R"(,"runtimeVersion":")" +
+  answer(200, R"({"id":)" + json::quoted(api::app_id_of(*context_.view)) + R"(,"runtimeVersion":")" +
                   std::string(api_version) + R"(","enabledFeatures":[],"components":[],"actors":[)" + active +
                   R"(],"actorRuntime":{"runtimeStatus":"RUNNING","hostReady":)" +
                   (app != nullptr ? "true" : "false") + R"(,"activeActors":[)" + active + "]}}");

@@ -167,10 +167,11 @@ class InstanceStage final : public Stage {
   }
 
   Next on_response(Response& response) override {
-    if (has_entered_)
-      remove_state_fields(exchange_, response.head.fields, "an actor's state is changed by Dapr's API");
+    constexpr std::string_view why_not = "an actor's state is changed by Dapr's API";
+    const bool is_refused = response.head.status < 500 && has_effects(response.head.fields);
+    if (has_entered_) remove_state_fields(exchange_, response.head.fields, why_not);
     leave(response.head.status);
-    return Next::go;
+    return is_refused ? answer(refuse_effects(exchange_, why_not)) : Next::go;
   }
 
   // Ends a call that got no response. If the app certainly has not run the call, Actors is given status 503.

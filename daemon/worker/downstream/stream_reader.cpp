@@ -19,6 +19,10 @@ StreamReader::StreamReader(Context& context, Downstream& client, api::StreamRead
 }
 
 void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
+  // The head has told the client how to decode the events of a stream that was still missing.
+  if (until_ && was_missing_ && keys::media_type(page->stream.type) != keys::media_type(read_.empty_type))
+    return abort();
+  was_missing_ = page->stream.id == 0;
   page_ = std::move(page);
   moved_at_ = Clock::now();
   const bool is_first = !until_;
@@ -36,9 +40,8 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   drained();
 }
 
-// A catch-up read has all of the stream, because the protocol's clients take its first response for that.
 void StreamReader::begin_response() {
-  until_ = read_.mode == Mode::catch_up ? page_->stream.length : page_->end();
+  until_ = api::end_of_read(read_, *page_);
   api::Response response = api::read_response(read_, *page_, *until_);
   // The app's fields replace ours. But a browser obeys each policy, and a middleware must not lift the sandbox.
   for (const auto& field : read_.fields)
@@ -198,8 +201,10 @@ void PageFetch::on_timer() {
 // --- all readers
 
 void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is_first) {
-  const std::string target = std::string(api::stream_prefix) + http::percent_encode(reader.read_.key) + "/" +
-                             http::percent_encode(reader.read_.name) + "?offset=" + std::string(offset);
+  std::string target = std::string(api::stream_prefix) + http::percent_encode(reader.read_.key) + "/" +
+                       http::percent_encode(reader.read_.name) + "?offset=" + std::string(offset);
+  if (is_first && reader.read_.last) target += "&last=" + std::to_string(*reader.read_.last);
+  if (!reader.read_.empty_type.empty()) target += "&empty=" + http::percent_encode(reader.read_.empty_type);
   if (const auto shared = is_first ? fetches_.end() : fetches_.find(target); shared != fetches_.end())
     return shared->second.readers_.push_back(reader);
   // A first page must be as new as its read, so only reads that arrive before it is asked for share it.

@@ -53,6 +53,7 @@ class StreamReader {
   std::string_view unsent_;           // of part_, or of the page's event
   std::optional<std::int64_t> until_;  // where a response without events ends; nullopt: the head is not sent
   std::size_t sent_ = 0, taken_ = 0;   // bytes of the body; the client had read `taken_` at `moved_at_`
+  bool was_missing_ = false;           // the stream did not exist at the last page
   Instant moved_at_ = Clock::now();
   net::Timer timer_;
   Hook in_worker_, in_fetch_;

@@ -58,6 +58,12 @@ inline constexpr http1::Limits http_limits{.request_line = limits::request_line_
                                            .chunk_line = limits::chunk_line_bytes,
                                            .trailer_fields = limits::trailer_fields,
                                            .trailer = limits::trailer_bytes};
+// A field of the app may be longer, because Ringside-Effects has a limit of its own.
+inline constexpr http1::Limits response_limits = [] {
+  http1::Limits wider = http_limits;
+  wider.field_line = wider.head;
+  return wider;
+}();
 
 // Settings of a link between members. Both ends use the same values.
 inline constexpr http2::Settings link_settings{.stream_window = limits::stream_window_bytes,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/api/stream_wire.hpp"
 #include "daemon/api/view.hpp"
 #include "daemon/base/hex.hpp"
 #include "daemon/base/joined.hpp"
@@ -193,6 +194,11 @@ bool IncomingRequest::is_event_stream() const {
   return accept && http::is_event_stream(*accept);
 }
 
+bool IncomingRequest::reads_stream(const Context& context) const {
+  return context.store != nullptr && http().method == "GET" && !metadata.turn && http().upgrade.empty() &&
+         api::has_stream_query(http().target);
+}
+
 bool IncomingRequest::awaits_news() const {
   // A request that its route gives a turn needs a time limit, whatever it asks for.
   if (is_limited() || !http().upgrade.empty() || (metadata.turn && !observes())) return false;
@@ -283,6 +289,8 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
     return problem_of(Code::bad_request, fault);
   if (metadata.has_send_fields && !is_send())
     return problem_of(Code::bad_request, joined(send_fields, ", ") + " are for POST /v1/send/{key}/{path}");
+  if (metadata.has_retention && !(is_stream_call() && is_changing_call()))
+    return problem_of(Code::bad_request, "Ringside-Retention is for a call that creates a stream");
   if (const routes::Callback* callback = forbidden_callback(view))
     return problem_of(Code::reserved_path, callback->refusal());
   if (!overrides.app.empty() && overrides.app != api::app_id_of(view)) {

@@ -85,6 +85,9 @@ struct IncomingRequest {
 
   // --- calls that ringside answers itself (keys/calls.hpp)
   [[nodiscard]] bool is_changing_call() const { return metadata.of_state && !is_read(); }
+  [[nodiscard]] bool is_erasure() const {
+    return metadata.of_state && http().method == "POST" && http().target.starts_with("/v1/state");
+  }
   // Whether this error's `executed: no` also holds for an earlier attempt that was lost in flight.
   [[nodiscard]] bool refuses_all_attempts(api::Code) const;
 
@@ -100,6 +103,8 @@ struct IncomingRequest {
   [[nodiscard]] bool is_stream_call() const {
     return metadata.of_state && http().target.starts_with(api::stream_prefix);
   }
+  // Whether the client expects the app to name a stream. The request then takes no turn, unless its route sets one.
+  [[nodiscard]] bool reads_stream(const Context&) const;
   // Whether a member asks for a page for its readers. It asks again after a failure.
   [[nodiscard]] bool asks_for_page() const {
     return is_stream_call() && is_read() && (is_own_ || from_member);

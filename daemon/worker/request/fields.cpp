@@ -163,8 +163,21 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
   }
 }
 
-bool is_send_field(std::string_view name) {
-  return std::ranges::any_of(send_fields, [name](auto each) { return http::equals_ignore_case(name, each); });
+// Reads a field of a call of the API. Returns false if it stays in the head.
+bool take_call_field(std::string_view name, std::string_view value, Metadata& metadata) {
+  const auto is = [name](std::string_view other) { return http::equals_ignore_case(name, other); };
+  if (is("ringside-call-chain")) {
+    metadata.callers = value;
+  } else if (is("ringside-live")) {
+    metadata.live = value;
+  } else if (is("ringside-retention")) {
+    metadata.has_retention = true;
+    return false;
+  } else if (std::ranges::any_of(send_fields, is)) {
+    metadata.has_send_fields = true;
+    return false;
+  }
+  return true;
 }
 
 // Reads one of the caller's optional override fields.
@@ -293,7 +306,7 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  awaits_news = stays = to_holder = learns = of_state = has_send_fields = false;
+  awaits_news = stays = to_holder = learns = of_state = has_retention = has_send_fields = false;
   stay_time = limits::stay_idle;
   offer.reset();
   direct = Direct::no;
@@ -306,6 +319,7 @@ void Metadata::clear() {
   sender.clear();
   attempt.clear();
   trial.clear();
+  live.clear();
 }
 
 void Overrides::clear() {
@@ -350,10 +364,10 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
       case http::Name::ringside_timeout:
         if (!from_peer && metadata.timeout > Millis::zero())
           metadata.fault = "Ringside-Timeout is there more than once";
-        else if (const auto timeout = parse_limit(value))
-          metadata.timeout = std::min(*timeout, Millis(limits::timeout_max));
+        else if (const auto timeout = parse_timeout(value))
+          metadata.timeout = *timeout;
         else if (!from_peer)
-          metadata.fault = "Ringside-Timeout: " + timeout.error();
+          metadata.fault = timeout.error();
         return true;
       case http::Name::ringside_retry: metadata.retries = parse_retries(value); return true;
       case http::Name::grpc_timeout: grpc_timeout = parse_grpc_timeout(value); return false;
@@ -380,14 +394,10 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
         if (from_peer || overrides != nullptr) metadata.alarm = value;
         return true;
       case http::Name::ringside:
-        // Ringside-Call-Chain is ignored on listen.ingress: a client could use another request's ticket.
-        if ((from_peer || overrides != nullptr) && http::equals_ignore_case(name, "ringside-call-chain"))
-          metadata.callers = value;
         if (from_peer) take_from_entry(name, value, metadata);
         if (overrides != nullptr) take_override(name, value, *overrides);
-        if ((!from_peer && overrides == nullptr) || !is_send_field(name)) return true;
-        metadata.has_send_fields = true;
-        return false;
+        // These are ignored on listen.ingress: a client could use another request's ticket.
+        return (!from_peer && overrides == nullptr) || take_call_field(name, value, metadata);
       default:
         return http::is_of_one_connection(known) || http::is_ringside(known) ||
                (!keep_forwarding && !from_peer && http::is_forwarding(known));
@@ -436,6 +446,9 @@ void fit_head(http::RequestHead& head, std::size_t own) {
       case http::Name::content_type: notes.content_type = value; return false;
       case http::Name::x_request_id: notes.has_request_id = true; return false;
       case http::Name::ringside_served_by: notes.served_by = value; return true;
+      case http::Name::ringside_effects:
+        notes.has_effects = lists_effects(field) || notes.has_effects;
+        return true;
       case http::Name::ringside_hops: notes.hops = value; return true;
       case http::Name::ringside_error: notes.error = value; return true;
       case http::Name::ringside_executed: notes.executed = value; return true;
@@ -464,6 +477,12 @@ Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {
   if (const auto delay = parse_time_left(text)) return now + std::max(*delay, Millis::zero());
   return "'" + std::string(text) + "' is neither a time from now such as 30s, nor one with a zone such as " +
          rfc3339(now) + ", nor off";
+}
+
+Result<Millis, std::string> parse_timeout(std::string_view text) {
+  const auto timeout = parse_limit(text);
+  if (!timeout) return "Ringside-Timeout: " + timeout.error();
+  return std::min(*timeout, Millis(limits::timeout_max));
 }
 
 Result<Millis, std::string> parse_ttl(std::string_view text) {

@@ -2,6 +2,7 @@
 // from a request or response, and which are added for the next ringside, the app and the caller. Pure.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <string>
@@ -92,6 +93,8 @@ struct Metadata {
   std::string message,
       sender;                  // of a delivery: Ringside-Message-Id, and Ringside-Sender if a key has sent it
   std::string attempt, trial;  // of a delivery: Ringside-Attempt unless it is 1, and Ringside-Trial
+  std::string live;            // Ringside-Live of an append (stages/live.hpp); empty: none
+  bool has_retention = false;  // the head has kept Ringside-Retention
   bool has_send_fields = false;  // the head has kept one of send_fields
 
   void clear();  // resets all fields; the strings keep their capacity
@@ -111,7 +114,7 @@ struct Overrides {
 // are trusted. Of a client's Ringside-* fields only Ringside-Timeout and Ringside-Retry are accepted, and its
 // X-Forwarded-* and Forwarded fields are dropped unless `keep_forwarding`. If `overrides` is not null, the
 // client's overrides, Ringside-Call-Chain, Ringside-State-TTL and Ringside-Alarm are read too, and the fields of
-// /v1/send are kept; otherwise they are dropped.
+// /v1/send and /v1/stream are kept; otherwise they are dropped.
 void take_metadata(http::RequestHead&, bool from_peer, Metadata&, bool keep_forwarding = false,
                    Overrides* overrides = nullptr);
 
@@ -140,6 +143,14 @@ inline constexpr std::array<std::size_t, 3> usual_head_limits = {4096, 8192, 163
 // Ringside-Owner-Since, the client's identity).
 void fit_head(http::RequestHead&, std::size_t own);
 
+// An empty list needs no turn, so a middleware can add it to each response.
+[[nodiscard]] inline bool lists_effects(const http::Field& field) {
+  return field.known == http::Name::ringside_effects && field.value != "[]" && !field.value.empty();
+}
+[[nodiscard]] inline bool has_effects(const std::vector<http::Field>& fields) {
+  return std::ranges::any_of(fields, [](const http::Field& field) { return lists_effects(field); });
+}
+
 // The response fields that matter for forwarding, as views into the response head.
 struct ReplyNotes {
   std::string_view content_type;
@@ -149,6 +160,7 @@ struct ReplyNotes {
   std::string_view repeat{};                 // the Ringside-Repeat value that another ringside has set
   std::string_view load{};                   // Ringside-Load, the answer to an offer
   std::string_view holder{};                 // Ringside-Holder, the answer to Ringside-Direct
+  bool has_effects = false;                  // no turn has taken its Ringside-Effects
   bool is_unchecked = false;                 // the response has Ringside-State-Unchecked
   std::optional<std::string_view> stream{};  // Ringside-Stream, of the app or of another ringside
 };
@@ -156,6 +168,8 @@ struct ReplyNotes {
 // Parses Ringside-Alarm: a duration from now (parse_time_left), an RFC 3339 time, or "off". "off" is returned
 // as WallTime{}. An alarm in the past is due at once. On failure, returns a message for the user.
 [[nodiscard]] Result<WallTime, std::string> parse_alarm(std::string_view, WallTime now);
+// Parses Ringside-Timeout. Zero means no limit, and a negative duration gives 1 ms. On failure, returns a message.
+[[nodiscard]] Result<Millis, std::string> parse_timeout(std::string_view);
 // Parses Ringside-State-TTL, a duration (parse_time_left). A negative duration gives 1 ms rather than zero,
 // because zero means "never expires". On failure, returns a message for the user.
 [[nodiscard]] Result<Millis, std::string> parse_ttl(std::string_view);

@@ -52,6 +52,7 @@ GrpcStatus status_of(api::Code code) {
     case api::Code::no_owner:
     case api::Code::app_down:
     case api::Code::app_ended:
+    case api::Code::effect_refused:
     case api::Code::app_error:
     case api::Code::draining:
     case api::Code::name_conflict:

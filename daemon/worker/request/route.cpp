@@ -8,6 +8,7 @@
 
 #include "daemon/api/api.hpp"
 #include "daemon/api/query.hpp"
+#include "daemon/api/stream_wire.hpp"
 #include "daemon/base/network.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/routes/host_names.hpp"
@@ -59,7 +60,8 @@ void by_path(std::string_view target, std::string_view prefix, Route& out) {
                   "the path names no key: " + std::string(prefix) +
                       (prefix == messages_prefix ? "/{key}/{id}" : "/{key}/{path}"));
   if (!rest.starts_with('/')) return;  // e.g. /v1/routes, which is left to the API
-  const auto segment = take_segment(rest);
+  const auto segment =
+      target.starts_with(api::stream_prefix) ? api::stream_path(target).key : take_segment(rest);
   if (!http::percent_decode(segment, out.key))
     return refuse(out, api::Code::bad_key,
                   "the key '" + std::string(segment) + "' holds a % that is not followed by two hex digits");

@@ -89,7 +89,8 @@ class AffinityStage final : public Stage {
         .is_awaited_by_drain =
             metadata.of_state ||
             ((!metadata.callers.empty() || (request_.from_member && context_.view->has_turns)) && app_is_up),
-        .needs_no_app = metadata.of_state && request_.is_message_call() && context_.store != nullptr,
+        .needs_no_app = metadata.of_state && (request_.is_message_call() || request_.is_erasure()) &&
+                        context_.store != nullptr,
         .started = exchange_.started(),
         .offered = metadata.stays ? std::string_view() : offers_.to,
         .holder = metadata.holder == context_.view->name ? std::string_view() : metadata.holder};

@@ -48,7 +48,8 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     // The new sessions of a connection share a key, and behind a load balancer they are many clients.
     const bool is_new_session =
         request_.metadata.session && !request_.metadata.stays && !request_.is_of_session_here();
-    const auto hash = request_.key.empty() || has_queued || is_new_session || request_.metadata.awaits_news
+    const auto hash = request_.key.empty() || has_queued || is_new_session || request_.metadata.awaits_news ||
+                              request_.reads_stream(context_)
                           ? std::nullopt
                           : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {

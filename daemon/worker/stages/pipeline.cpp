@@ -5,6 +5,7 @@
 #include "daemon/worker/stages/admission.hpp"
 #include "daemon/worker/stages/delivery.hpp"
 #include "daemon/worker/stages/learn.hpp"
+#include "daemon/worker/stages/live.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/sessions.hpp"
 #include "daemon/worker/stages/slow_client.hpp"
@@ -69,6 +70,7 @@ class Stages {
         // The stages below act only at the serving member, but that member is not known yet.
         // The exception is before_turn: at any member, it refuses a call if no member hosts the actor.
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
+        !metadata.live.empty() ? &live_ : nullptr,  // also at the entry
         request.metadata.of_state ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
@@ -131,6 +133,7 @@ class Stages {
   OpenEndedStage open_ended_{exchange_, affinity_, tunnel_};
   ReportStage report_{exchange_};
   WaitsStage waits_{exchange_};
+  LiveStage live_{exchange_};
   AppStage app_{exchange_};
   std::unique_ptr<TurnStages> turn_;
   std::unique_ptr<StateApiStage> state_api_;

@@ -28,6 +28,14 @@ inline void remove_state_fields(HttpExchange& exchange, std::vector<http::Field>
   });
 }
 
+// Logs the fault of a response's effects, and returns the error for the client.
+[[nodiscard]] inline api::Problem refuse_effects(HttpExchange& exchange, std::string_view fault) {
+  const std::string cause(fault);
+  warn_of_field(exchange, "Ringside-Effects", "the response is refused: " + cause);
+  return {api::Code::effect_refused,
+          "Ringside-Effects of the app's response: " + cause + "; nothing was stored"};
+}
+
 class ReportStage final : public Stage {
  public:
   using Stage::Stage;
@@ -46,6 +54,8 @@ class ReportStage final : public Stage {
   Next on_response(Response& response) override {
     warn_of_unused(response.head.fields, why_no_state(), response.head.status);
     response.notes = take_reply(response.head);
+    if (response.notes.has_effects && response.head.status < 500)
+      return answer(refuse_effects(exchange_, "effects need a turn, and " + std::string(why_no_state())));
     if (response.notes.stream && !may_name_stream(response.head.status)) response.notes.stream.reset();
     const bool at_app = forwarding_.at_app();
     const std::string_view named = at_app ? context_.view->name : response.notes.served_by;
@@ -87,7 +97,7 @@ class ReportStage final : public Stage {
         warn_of_field(exchange_, field.name,
                       is_state_field(field.known) ? why_not_state
                                                   : "a response can have Ringside-State, Ringside-State-TTL, "
-                                                    "Ringside-Alarm and Ringside-Stream");
+                                                    "Ringside-Alarm, Ringside-Effects and Ringside-Stream");
       else if (!may_name_stream(status))
         warn_of_field(exchange_, field.name,
                       "it is for a response with 200 or 204 to a GET or HEAD with a key");

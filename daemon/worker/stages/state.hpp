@@ -5,7 +5,7 @@
 #include "daemon/worker/stages/affinity.hpp"
 #include "daemon/worker/stages/report.hpp"
 #include "daemon/worker/stages/timing.hpp"
-#include "daemon/worker/state/message_call.hpp"
+#include "daemon/worker/state/message_edit.hpp"
 #include "daemon/worker/state/state_fields.hpp"
 
 namespace ringside::worker {
@@ -38,14 +38,19 @@ class TurnValue {
         affinity_(affinity),
         timing_(timing) {}
 
+  // Returns why the response changes nothing; empty: it may change the key.
+  [[nodiscard]] std::string_view why_void(const http::ResponseHead& head, bool failed) const {
+    if (failed) return "the response is an error, so the key's state stays as it was";
+    return request_.is_delivery() && head.status / 100 != 2
+               ? "the delivery has failed, so the key's state stays as it was"
+               : "";
+  }
+
   // Removes the state fields of a response, and returns the change of the turn: that of those fields,
   // of the app's calls, and the end of a message. A response that has `failed` changes nothing.
   [[nodiscard]] MaybeChange take_change(http::ResponseHead& head, http::Trailers& trailers, bool failed) {
     if (!has_state()) return std::optional<keys::Change>();
-    const std::string_view why_not = failed ? "the response is an error, so the key's state stays as it was"
-                                     : request_.is_delivery() && head.status / 100 != 2
-                                         ? "the delivery has failed, so the key's state stays as it was"
-                                         : "";
+    const std::string_view why_not = why_void(head, failed);
     auto calls = transaction_.seal();
     if (!why_not.empty()) transaction_.release();
     StateFields fields;
@@ -85,10 +90,12 @@ class TurnValue {
     if (!has_state()) return;
     version_ = to_string(seen().version);
     head.add("Ringside-State-Version", version_);
+    is_withheld_ = false;
     if (!seen().value) return;
     const std::string_view text = seen().value->bytes();
-    if (fits_header(text, is_grpc_call(exchange_)))
-      return head.add("Ringside-State", text, http::Name::ringside_state);
+    if (const auto field = in_header(text, is_grpc_call(exchange_), escaped_))
+      return head.add("Ringside-State", *field, http::Name::ringside_state);
+    is_withheld_ = !text.empty();
     length_ = std::to_string(text.size());
     head.add("Ringside-State-Length", length_);
   }
@@ -160,13 +167,10 @@ class TurnValue {
                                          : "Ringside-State-TTL",
                           "changes the key, and the route has turn: none",
                           "Let the handler send its key a message."};
-    const keys::ValuePtr& former = seen().value;
-    const bool was_withheld = change.value && former && !former->bytes().empty() &&
-                              !fits_header(former->bytes(), is_grpc_call(exchange_));
-    if (was_withheld && !lease_.was_shown())
+    if (change.value && is_withheld_ && !lease_.was_shown())
       return RefusedField{
           "Ringside-State",
-          "would replace a value of " + std::to_string(former->bytes().size()) +
+          "would replace a value of " + std::to_string(seen().value->bytes().size()) +
               " bytes that the app has not seen, because it fits no header (Ringside-State-Length)",
           "Let the app read the value first, by GET /v1/state/{key} with the Ringside-Call-Chain of its "
           "request, or change it by PUT or DELETE."};
@@ -186,7 +190,8 @@ class TurnValue {
   keys::TurnLease& transaction_;
   AffinityStage& affinity_;
   const TimingStage& timing_;
-  std::string version_, length_;  // memory for the values of added fields
+  bool is_withheld_ = false;                // the app has got only the length of the value
+  std::string version_, length_, escaped_;  // memory for the values of added fields
 };
 
 }  // namespace ringside::worker

@@ -24,14 +24,14 @@ class StateApiStage final : public Stage {
     if (request_.is_changing_call())
       keep_body();
     else if (request_.is_stream_call() && !request_.from_member && !request_.is_own())
-      return stream_.serve(api::encoded_stream_name(request_.http().target));
-    if (request_.from_member || request_.metadata.callers.empty() || !request_.has_key() ||
-        context_.store == nullptr || !request_.http().target.starts_with("/v1/"))
+      return stream_.serve(api::stream_path(request_.http().target).name);
+    if (request_.from_member || request_.metadata.callers.empty() || !request_.metadata.live.empty() ||
+        !request_.has_key() || context_.store == nullptr || !request_.http().target.starts_with("/v1/"))
       return Next::go;
     const std::uint64_t ticket = keys::last_ticket(request_.metadata.callers);
     const State state = context_.key_service->with_turn(ticket, [this](keys::Transaction& turn) {
       scope_.key = turn_key_ = turn.key;
-      scope_.of = turn.of;
+      scope_.of = turn.terms.of;
     });
     if (scope_.of == keys::Transaction::Of::observer && scope_.key == request_.key && !request_.is_read() &&
         !request_.is_message_call() && !request_.is_stream_call())

@@ -17,7 +17,7 @@ class StreamStage final : public Stage {
   }
 
   // `fields` are added to the response, also to a refusal: a page of another origin could not see it otherwise.
-  Next serve(std::string_view encoded_name, api::Fields fields = {}) {
+  Next serve(std::string_view encoded_name, api::Fields fields = {}, std::string_view empty_type = {}) {
     const auto name = api::stream_name(request_.key, encoded_name);
     auto read = name ? api::parse_stream_read(request_.http()) : name.error();
     if (context_.store == nullptr) read = no_store();
@@ -29,6 +29,7 @@ class StreamStage final : public Stage {
       return answer(std::move(refusal));
     }
     std::tie(read->key, read->name, read->fields) = std::tie(request_.key, *name, fields);
+    read->empty_type = empty_type;
     read->timeout = request_.is_limited() ? request_.metadata.timeout : limits::stream_retry_time;
     exchange_.finish();
     if (read->offset == api::last_event)
@@ -39,6 +40,11 @@ class StreamStage final : public Stage {
   }
 
  private:
+  // A browser hides any other from a page of another origin. With credentials, a `*` does not count.
+  static constexpr std::string_view exposed_fields =
+      "Stream-Next-Offset, Stream-Up-To-Date, Stream-Closed, Stream-Cursor, Stream-TTL, Stream-Expires-At, "
+      "Stream-SSE-Data-Encoding, ETag";
+
   // The client gets the app's fields, such as cookies and those of CORS, except those that describe its body.
   [[gnu::noinline]] Next follow(Response& response) {
     if (request_.from_member) {
@@ -53,7 +59,13 @@ class StreamStage final : public Stage {
                                is_it))
         fields.emplace_back(field.name, field.value);
     }
-    return serve(*response.notes.stream, std::move(fields));
+    if (http::find(response.head.fields, "access-control-allow-origin"))
+      fields.emplace_back("Access-Control-Expose-Headers", exposed_fields);
+    const std::string_view named = *response.notes.stream, mark = "; type=";
+    const auto at = named.find(mark);
+    return serve(
+        named.substr(0, at), std::move(fields),
+        at == named.npos ? "application/json" : named.substr(at + mark.size(), limits::stream_field_bytes));
   }
 };
 

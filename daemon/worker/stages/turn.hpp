@@ -18,7 +18,7 @@
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/waits.hpp"
 #include "daemon/worker/state/delivery_call.hpp"
-#include "daemon/worker/state/row_edit.hpp"
+#include "daemon/worker/state/turn_effects.hpp"
 
 namespace ringside::worker {
 
@@ -33,6 +33,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   // Gives up the turn without a commit.
   void release() {
     check_.cancel();
+    if (effects_) effects_->cancel();
     transaction_.release();
     lease_.release();
     turn_.released();
@@ -119,7 +120,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   }
 
   void on_client_left(std::optional<Instant>& until) override {
-    if (is_running() && (exchange_.body_finished() || (!gathers() && exchange_.attempt().break_off_body())))
+    if (is_running() && (exchange_.body_finished() || (!pending_ && exchange_.attempt().break_off_body())))
       until = end_of_turn(Clock::now());
     const bool is_replying = forwarding_.is<forward::Replying>();
     if (until || !heir_.is_active() || !exchange_.attempt().active() || !exchange_.body_finished()) return;
@@ -158,7 +159,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     replay_.end();
     gather_timer_.cancel();
     pending_.reset();
-    if (lasts_for_body()) {
+    if (lasts_for_body() || effects_) {
       resume_.cancel();
       heir_.release();
     }
@@ -178,6 +179,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
       return drop_if_unwanted(response);
     if (turn_.responded(head.status, !response.end && is_grpc(head.fields)))
       return gather(head, response.end);
+    if (has_effects(head.fields) && turn_.has_state()) {
+      keep_pending({OwnedReply(head)}, response.end);
+      return conclude(response.end ? Replayable::yes : Replayable::stream);
+    }
 
     http::Trailers none;
     const auto change = value_.take_change(head, none, is_failure(head, response.end ? &none : nullptr));
@@ -232,14 +237,16 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   struct Pending : WholeResponse {
     bool is_bodyless = false;
     bool is_broken = false;
-    std::string_view repeat{};  // the Ringside-Repeat value to send; empty: none
+    http::Trailers own_trailers{};  // until the commit: views of the trailers in which state fields count
+    std::string_view repeat{};      // the Ringside-Repeat value to send; empty: none
     [[nodiscard]] bool has_ended() const { return is_bodyless || trailers; }
   };
 
   [[nodiscard]] bool gathers() const { return turn_.is(State::gathering); }
   [[nodiscard]] bool lasts_for_body() const { return request_.metadata.turn == routes::TurnMode::body; }
   [[nodiscard]] bool is_running() const {
-    return turn_.occupies_app(forwarding_.is<forward::Attempting>() && exchange_.attempt().sent());
+    return turn_.occupies_app((forwarding_.is<forward::Attempting>() && exchange_.attempt().sent()) ||
+                              pending_);
   }
   [[nodiscard]] Instant end_of_turn(Instant now) const {
     return turn_.ends_at(now, forwarding_.deadline(), length_of_turn(), context_.config.forward.timeout);
@@ -249,7 +256,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
 
   Next acquire() {
     const bool has_store = context_.store != nullptr;
-    if (auto objection = has_store ? objection_to_key(exchange_) : std::nullopt)
+    if (auto objection = has_store ? objection_to_key(exchange_.upstream_head().key()) : std::nullopt)
       return answer(std::move(*objection));
 
     const keys::Turn::Rules& rules = turn_.rules();
@@ -258,7 +265,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
         .ticket = rules.chain_ticket != 0 ? rules.chain_ticket : transaction_.new_ticket(),
         .is_own_message = is_own_message_,
         .is_read = request_.is_read(),
-        .awaits_news = metadata.awaits_news,
+        .awaits_news = metadata.awaits_news || request_.reads_stream(context_),
         .observes = request_.observes()};
     // Reads do not share if the operator has set a limit for a key's requests.
     asked.runs_alone =
@@ -345,12 +352,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
       lease_.set_ticket(turn_.request().ticket);
       waits_.watch(turn_.request().ticket);
     }
-    using Of = keys::Transaction::Of;
     if (turn_.has_state())
       transaction_.open(turn_.request().ticket, request_.key, *turn_.seen(),
-                        request_.observes()       ? Of::observer
-                        : turn_.request().message ? Of::delivery
-                                                  : Of::request);
+                        turn_.terms(lasts_for_body(), !request_.metadata.callers.empty(),
+                                    context_.config.app.key_concurrency));
     if (!turn_.request().takes_turn())
       transaction_.confirm();  // it has no turn, so its calls are stored on their own
     chain_ = request_.metadata.callers;
@@ -429,11 +434,36 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   Next end_gathering(Replayable replayable) {
     turn_.gathering_ended();
     gather_timer_.cancel();
+    return conclude(replayable);
+  }
+
+  // --- the end of the turn of a pending response
+
+  // State fields in trailers count only for gRPC. Other responses must have them in the head.
+  Next conclude(Replayable replayable) {
     http::ResponseHead& head = pending_->head.get();
-    // State fields in trailers count only for gRPC. Other responses must have them in the head.
-    const bool takes_trailers = pending_->trailers && is_grpc(head.fields);
-    http::Trailers trailers = takes_trailers ? pending_->trailers->get() : http::Trailers();
+    if (pending_->trailers && is_grpc(head.fields)) pending_->own_trailers = pending_->trailers->get();
+    http::Trailers& trailers = pending_->own_trailers;
     const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
+    if (!(has_effects(head.fields) || has_effects(trailers)) || !value_.why_void(head, failed).empty())
+      return commit_response(replayable, failed);
+    if (!turn_.has_state() || !turn_.request().takes_turn())
+      return answer(refuse_effects(exchange_,
+                                   "effects need a turn with state, which a long poll, a reader of a stream "
+                                   "and a route with turn: none do not have"));
+    if (!effects_) effects_ = std::make_unique<TurnEffects>(context_, request_);
+    effects_->apply(
+        turn_.request().ticket, head.fields, trailers, [this, replayable](const std::string& fault) {
+          fault.empty() ? commit_response(replayable, false) : answer(refuse_effects(exchange_, fault));
+          if (exchange_.active() && !pending_) resume_.after({});  // the app may have been paused meanwhile
+        });
+    return Next::stop;
+  }
+
+  Next commit_response(Replayable replayable, bool failed) {
+    http::ResponseHead& head = pending_->head.get();
+    http::Trailers trailers = std::move(pending_->own_trailers);
+    const bool takes_trailers = !trailers.empty();
     auto change = value_.take_change(head, trailers, failed);
     if (!change) return answer(change.error());
     if (takes_trailers) {
@@ -529,8 +559,9 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   keys::Lease heir_{*context_.leases, *this};   // never waits, so it gets no events
   TurnValue value_{exchange_, turn_, lease_, transaction_, affinity_, timing_};
   Replay replay_{exchange_, turn_, timing_, [this](WholeResponse stored) { send_stored(std::move(stored)); }};
-  std::unique_ptr<Pending> pending_;  // null: no response waits
-  std::string chain_;                 // the value of Ringside-Call-Chain
+  std::unique_ptr<TurnEffects> effects_;  // null until a response has some
+  std::unique_ptr<Pending> pending_;      // null: no response waits
+  std::string chain_;                     // the value of Ringside-Call-Chain
   net::Timer check_{context_.timers, [this] { check(); }};
   // Limits the gathering. When it fires, an incomplete response counts as a stream.
   net::Timer gather_timer_{context_.timers, [this] {

@@ -30,8 +30,8 @@ api::Problem no_store() {
           .remedy = "Set state.store, or start the app with `ringside run --state`."};
 }
 
-std::optional<api::Problem> objection_to_key(const HttpExchange& exchange) {
-  if (exchange.upstream_head().key().size() <= limits::state_key_bytes) return std::nullopt;
+std::optional<api::Problem> objection_to_key(std::string_view encoded) {
+  if (encoded.size() <= limits::state_key_bytes) return std::nullopt;
   return api::Problem{.code = api::Code::bad_key,
                       .detail = "keys with state have at most " + std::to_string(limits::state_key_bytes) +
                                 " bytes in Ringside-Key"};
@@ -44,7 +44,8 @@ keys::OwnCallId call_id_of(HttpExchange& exchange) {
 }
 
 void KeyCall::serve(const CallScope& scope) {
-  if (auto objection = objection_to_key(owner_)) return owner_.answer(std::move(*objection));
+  if (auto objection = objection_to_key(owner_.upstream_head().key()))
+    return owner_.answer(std::move(*objection));
   if (context_.store == nullptr) return owner_.answer(no_store());
   attach(owner_.attempt());
   scope_ = scope;

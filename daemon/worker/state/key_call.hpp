@@ -71,7 +71,7 @@ class KeyCall : public Upstream {
 [[nodiscard]] Result<int, api::Problem> page_limit(const api::Query&);  // the parameter `limit` of a list
 
 [[nodiscard]] api::Problem no_store();  // the error for a call that needs state.store
-// Returns the error for a request whose key is too long for the store.
-[[nodiscard]] std::optional<api::Problem> objection_to_key(const HttpExchange&);
+// Returns the error for a key that is too long for the store. It is `encoded` as in Ringside-Key.
+[[nodiscard]] std::optional<api::Problem> objection_to_key(std::string_view encoded);
 
 }  // namespace ringside::worker

@@ -61,6 +61,7 @@ keys::Message notice_of_death(const std::string& key, const keys::Message& dead,
   const std::string body = api::whole_message({key, std::make_shared<const keys::Message>(dead)}, {});
   keys::Message notice{.id = keys::message_id(dead.attempts.last, key, rng),
                        .receiver = key,
+                       .name = dead.notice_name(),
                        .target = dead.options().on_dead,
                        .body = keys::Value::make(body, "application/json"),
                        .trace = dead.trace,
@@ -470,6 +471,8 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
     const auto before = seen.message(due.key, due.message->id);
     if (!before) return std::nullopt;
     keys::Message after = after_attempt(delivery, *before, result);
+    if (after.is_dead())
+      std::tie(after.target, after.body) = std::tie(due.message->target, due.message->body);
     keys::Change change{.messages = {{after.id, after}}};
     if (after.is_dead()) after = after.buried();
     if (after.is_dead() && !after.options().on_dead.empty())

@@ -7,21 +7,30 @@
 #include "daemon/base/hex.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/json/text.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 
-bool fits_header(std::string_view value, bool is_grpc_call) noexcept {
-  if (is_grpc_call && !std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; })) return false;
-  return !value.empty() && value.size() <= limits::state_header_bytes &&
-         http::all_of(value, http::value_byte) && http::trim(value).size() == value.size();
+std::optional<std::string_view> in_header(std::string_view value, bool is_grpc_call, std::string& memory) {
+  if (value.empty() || value.size() > limits::state_header_bytes || http::trim(value).size() != value.size())
+    return std::nullopt;
+  const auto is_plain = [is_grpc_call](char c) {
+    return (c >= ' ' && c <= '~') || (c == '\t' && !is_grpc_call);
+  };
+  if (std::ranges::all_of(value, is_plain)) return value;
+  if (!json::is_valid(value)) return std::nullopt;
+  memory = json::in_ascii(value);
+  if (memory.size() > limits::state_header_bytes || !std::ranges::all_of(memory, is_plain))
+    return std::nullopt;
+  return memory;
 }
 
 void StateFields::read(const std::vector<http::Field>& fields) {
   for (const auto& field : fields) {
-    if (!is_state_field(field.known)) continue;
+    if (!is_state_field(field.known) || field.known == http::Name::ringside_effects) continue;
     auto& known = field.known == http::Name::ringside_state   ? value
                   : field.known == http::Name::ringside_alarm ? alarm
                                                               : ttl;

@@ -14,14 +14,14 @@
 
 namespace ringside::worker {
 
-// Whether the value is sent to the app in Ringside-State. It must have 1 to limits::state_header_bytes bytes
-// that are valid in a field (RFC 9110 5.5), and for a gRPC request only printable ASCII. Any other value is
-// announced by Ringside-State-Length.
-[[nodiscard]] bool fits_header(std::string_view value, bool is_grpc_call) noexcept;
+// Returns the value as Ringside-State has it: 1 to limits::state_header_bytes bytes of ASCII, because servers decode
+// other bytes in different ways. JSON gets escapes, in `memory`. nullopt: Ringside-State-Length announces the value.
+[[nodiscard]] std::optional<std::string_view> in_header(std::string_view value, bool is_grpc_call,
+                                                        std::string& memory);
 
 [[nodiscard]] constexpr bool is_state_field(http::Name name) noexcept {
   return name == http::Name::ringside_state || name == http::Name::ringside_state_ttl ||
-         name == http::Name::ringside_alarm;
+         name == http::Name::ringside_alarm || name == http::Name::ringside_effects;
 }
 
 // The values of the state fields of one response, as views into the fields that were passed to read().

@@ -29,13 +29,16 @@ void StreamCall::send_end(const http::Trailers&) {
     return refuse({.code = api::Code::body_too_large,
                    .detail = "an append has at most " + print_size(limits::stream_append_bytes),
                    .remedy = "Send the data in several appends."});
-  auto name = api::stream_name(request().key, api::encoded_stream_name(head.target));
-  auto change = name ? api::parse_stream_change(head, std::move(body)) : name.error();
+  auto name = api::stream_name(request().key, api::stream_path(head.target).name);
+  auto change = name ? api::parse_stream_change(head, std::move(body),
+                                                scope_.ticket != 0 || !request().metadata.live.empty())
+                     : name.error();
   if (!change) return refuse(change.error());
 
   const auto& settings = context_.config.state;
   change_ = std::move(*change);
   change_.name = std::move(*name);
+  change_.turn = keys::parse_live_writer(request().metadata.live);
   change_.length_max = settings.stream_max;
   record_ = {.id = settings.answer_ttl > Millis::zero() ? repeat_id(head, request().key) : keys::RepeatId(),
              .expires = context_.key_service->now().wall + settings.answer_ttl};
@@ -80,14 +83,13 @@ void StreamCall::recall(keys::CallResult result) {
 
 std::optional<keys::Change> StreamCall::edit(const keys::Seen& seen) {
   const WallTime now = context_.key_service->now().wall;
-  const keys::StreamPtr meant = keys::find_stream(streams_ = seen.streams, change_.name, now);
-  change_.id = meant ? meant->id : static_cast<std::int64_t>(context_.rng.next() >> 1);
+  const keys::StreamChange change = keys::aimed(change_, streams_ = seen.streams, now, context_.rng);
   earlier_ = seen.response;
-  verdict_ = earlier_ ? keys::StreamVerdict::repeated : keys::judge(streams_, change_, now);
+  verdict_ = earlier_ ? keys::StreamVerdict::repeated : keys::judge(streams_, change, now);
   if (verdict_ != keys::StreamVerdict::applies) return std::nullopt;
   return keys::Change{
       .response = record_.id ? std::make_shared<const keys::StoredResponse>(record_) : nullptr,
-      .streams = {change_},
+      .streams = {change},
       .streams_after = &streams_};
 }
 
@@ -127,11 +129,15 @@ PageCall::PageCall(HttpExchange& owner)
 
 // The watch begins before the read, so that no change falls between them.
 void PageCall::start(const IncomingRequest& call, bool) {
-  auto name = api::stream_name(call.key, api::encoded_stream_name(call.http().target));
+  auto name = api::stream_name(call.key, api::stream_path(call.http().target).name);
   auto wanted = name ? api::parse_stream_read(call.http()) : name.error();
   if (!wanted) return refuse(wanted.error());
   name_ = std::move(*name);
   offset_ = std::move(wanted->offset);
+  last_ = wanted->last;
+  missed_.reset();
+  const auto query = query_of(call.http().target);
+  empty_type_ = query ? query->get("empty").value_or("") : "";
   if (call.metadata.awaits_news) watch_.watch(call.key, name_);
   read(RowEdit::Kind::read);
 }
@@ -151,18 +157,20 @@ void PageCall::read(RowEdit::Kind kind) {
 }
 
 void PageCall::on_row(RowEdit::Kind kind) {
-  const keys::StreamPtr stream = std::move(stream_);
+  keys::StreamPtr stream = std::move(stream_);
   if (is_unchecked_) return end(store_unavailable(context_, request().key));
-  const auto from = api::position_in(stream, offset_);
+  if (!stream && !empty_type_.empty() && api::parse_offset(offset_).value_or(api::StreamOffset()).id == 0)
+    stream = std::make_shared<const keys::Stream>(keys::Stream{.type = empty_type_});
+  const WallTime now = context_.key_service->now().wall;
+  const auto from = api::position_in(stream, offset_, now);
   // A refusal ends the reader, so it must not come from a stale row. Kind::change reads the row again.
   if (!from) return kind == RowEdit::Kind::read ? read(RowEdit::Kind::change) : end(from.error());
-  if (*from < stream->memory_start()) return read_chunks(stream, *from);
+  if (last_) return search(stream, {*stream, *last_, now});
   const bool is_idle = *from == stream->length && !stream->is_closed;
   if (is_idle && has_news_) return read(RowEdit::Kind::read);
-  if (!is_idle || !watch_.is_active()) return end(api::page_response(*stream, stream->chunks, *from));
+  if (!is_idle || !watch_.is_active()) return send_page(stream, *from);
   // The next request renews the stream, or finds that it has expired.
-  const Millis left =
-      stream->lifetime ? *stream->lifetime / 3 : stream->expires - context_.key_service->now().wall;
+  const Millis left = stream->lifetime ? *stream->lifetime / 3 : stream->expires - now;
   waits_until_ = Clock::now() + std::min<Millis>(limits::stream_watch_time, left);
   wait();
 }
@@ -179,10 +187,29 @@ void PageCall::wait() {
   timer_.at(std::min(waits_until_, now + limits::stream_pause_max));
 }
 
-void PageCall::read_chunks(const keys::StreamPtr& stream, std::int64_t from) {
-  on_chunks_ = std::make_shared<OnChunks>([this, stream, from](const auto& chunks) {
+void PageCall::search(const keys::StreamPtr& stream, api::LastSearch last) {
+  while (!last.is_done() && last.position() >= stream->memory_start())
+    if (auto problem = last.take(*stream, stream->chunks)) return end(std::move(*problem));
+  if (last.is_done()) return send_page(stream, last.position());
+  read_chunks(stream, last.position(), [this, stream, last](Chunks chunks) mutable {
+    auto problem = last.take(*stream, chunks);
+    problem ? end(std::move(*problem)) : search(stream, last);
+  });
+}
+
+void PageCall::send_page(const keys::StreamPtr& stream, std::int64_t from) {
+  const auto send = [this, stream, from](Chunks chunks) { end(api::page_response(*stream, chunks, from)); };
+  from < stream->memory_start() ? read_chunks(stream, from, send) : send(stream->chunks);
+}
+
+// The retention may remove the chunks meanwhile. A read that has named no offset then begins later.
+void PageCall::read_chunks(const keys::StreamPtr& stream, std::int64_t from,
+                           std::function<void(Chunks)> then) {
+  on_chunks_ = std::make_shared<OnChunks>([this, stream, from, then](const auto& chunks) {
     if (!chunks) return end(api::Problem{api::Code::store_unreachable, chunks.error().text});
-    end(api::page_response(*stream, *chunks, from));
+    const bool is_overtaken =
+        chunks->empty() && stream->retention.limits && std::exchange(missed_, from) != from;
+    is_overtaken ? read(RowEdit::Kind::read) : then(*chunks);
   });
   context_.store->read_chunks(request().key, stream, from,
                               [weak = std::weak_ptr(on_chunks_), &batch = context_.batch](auto found) {

@@ -41,6 +41,7 @@ class PageCall final : public KeyCall, keys::Lease::Listener {
   explicit PageCall(HttpExchange& owner);
 
  private:
+  using Chunks = std::span<const keys::Chunk>;
   using OnChunks = std::function<void(const store::Answer<std::vector<keys::Chunk>>&)>;
 
   void start(const IncomingRequest&, bool end) override;
@@ -50,7 +51,9 @@ class PageCall final : public KeyCall, keys::Lease::Listener {
 
   void read(RowEdit::Kind);
   void on_row(RowEdit::Kind);
-  void read_chunks(const keys::StreamPtr&, std::int64_t from);
+  void search(const keys::StreamPtr&, api::LastSearch);
+  void send_page(const keys::StreamPtr&, std::int64_t from);
+  void read_chunks(const keys::StreamPtr&, std::int64_t from, std::function<void(Chunks)> then);
   void end(Result<api::Response, api::Problem>);
   void wait();
 
@@ -59,8 +62,10 @@ class PageCall final : public KeyCall, keys::Lease::Listener {
   void on_settled(const keys::Settled&) override;
   void on_ring_change(bool) override;
 
-  std::string name_, offset_;
-  keys::StreamPtr stream_;  // of the read in progress
+  std::string name_, offset_, empty_type_;  // as in api::StreamRead
+  std::optional<std::int64_t> last_;        // likewise
+  std::optional<std::int64_t> missed_;      // the last byte that the store did not have
+  keys::StreamPtr stream_;                  // of the read in progress
   bool is_unchecked_ = false;
   bool has_news_ = false;  // the stream has changed since that read began
   RowEdit row_;

@@ -36,7 +36,7 @@ bool has_unusual_body(const http::RequestHead& head) {
 }  // namespace
 
 AppConnection::AppConnection(Context& context, AppPool& pool, int moves)
-    : context_(context), pool_(pool), moves_(moves), parser_(http_limits), timer_(context.timers, [this] {
+    : context_(context), pool_(pool), moves_(moves), parser_(response_limits), timer_(context.timers, [this] {
         out_of_time();
       }) {}
 

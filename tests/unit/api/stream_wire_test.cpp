@@ -75,10 +75,10 @@ std::string offset(std::int64_t position, std::int64_t id = 1) {
 }  // namespace
 
 TEST_CASE("an offset has one spelling, sorts by position, and is valid only in its stream") {
-  CHECK(offset(255) == "0000000000000001_0000000000ff");
-  CHECK(offset(limits::state_stream_max - 1) < offset(limits::state_stream_max));
-  for (const char* text : {"", "1_ff", "0000000000000001_0000000000FF", "0000000000000001_0000000000ff_",
-                           "0000000000000001_-00000000001", "ffffffffffffffff_000000000000"}) {
+  CHECK(offset(255) == "0000000000000001-0000000000ff");
+  CHECK(offset(limits::state - stream - max - 1) < offset(limits::state - stream - max));
+  for (const char* text : {"", "1-ff", "0000000000000001-0000000000FF", "0000000000000001-0000000000ff-",
+                           "0000000000000001--00000000001", "ffffffffffffffff-000000000000"}) {
     CAPTURE(text);
     CHECK_FALSE(api::parse_offset(text).has_value());
   }
@@ -112,11 +112,12 @@ TEST_CASE("after copies of the store an offset is right up to where its stream h
   CHECK(position(stream.offset_id(), 30) == "30");
 }
 
-TEST_CASE("the name of a stream is the decoded rest of its path") {
+TEST_CASE("the name of a stream is the decoded last segment of its path") {
   const std::string longest = "/" + std::string(limits::stream_field_bytes, 'n'), longer = longest + "n";
   const std::string_view cases[][2] = {{"?a=/b", ""},
                                        {"/", ""},
-                                       {"/a/b%20c?d", "a/b c"},
+                                       {"/a%2Fb%20c?d", "a/b c"},
+                                       {"/a/b", "b"},
                                        {"/%ff", "bad_request"},
                                        {"/%0a", "bad_request"},
                                        {"/%4", "bad_request"},
@@ -127,7 +128,7 @@ TEST_CASE("the name of a stream is the decoded rest of its path") {
   for (const auto& [rest, expected] : cases) {
     const std::string target = "/v1/stream/k"s.append(rest);
     CAPTURE(target);
-    const auto name = api::stream_name("k", api::encoded_stream_name(target));
+    const auto name = api::stream_name("k", api::stream_path(target).name);
     CHECK((name ? *name : code_of(name.error())) == expected);
   }
 }

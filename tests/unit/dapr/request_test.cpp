@@ -5,8 +5,8 @@
 
 #include "daemon/dapr/app_config.hpp"
 #include "daemon/dapr/bodies.hpp"
-#include "daemon/dapr/json_parts.hpp"
 #include "daemon/dapr/rpc.hpp"
+#include "daemon/json/text.hpp"
 
 namespace ringside::dapr_request_test {
 
@@ -171,19 +171,19 @@ TEST_CASE("messages that are malformed or of other services are refused") {
 }
 
 TEST_CASE("JSON members and elements are returned as slices of the original text") {
-  const auto members = members_of(R"( { "a" : [ 1, {"b":"}"} ] , "c":-1.50, "a":"last" , "e":"\\" } )");
+  const auto members = json::members_of(R"( { "a" : [ 1, {"b":"}"} ] , "c":-1.50, "a":"last" , "e":"\\" } )");
   REQUIRE(members);
   CHECK(members->size() == 4);
   CHECK(members->front().second == R"([ 1, {"b":"}"} ])");
-  CHECK(member(*members, "a") == R"("last")");
-  CHECK(member(*members, "c") == "-1.50");
-  CHECK(member(*members, "e") == R"("\\")");
-  CHECK(member(*members, "none").empty());
-  CHECK(elements_of("[ ]")->empty());
-  CHECK(elements_of("[1, [2] ,3]") == std::vector<std::string_view>{"1", "[2]", "3"});
-  CHECK_FALSE(elements_of("[1,]"));
-  CHECK_FALSE(elements_of(std::string_view("[1]\0[2]", 7)));
-  CHECK_FALSE(members_of("[]"));
+  CHECK(json::member(*members, "a") == R"("last")");
+  CHECK(json::member(*members, "c") == "-1.50");
+  CHECK(json::member(*members, "e") == R"("\\")");
+  CHECK(json::member(*members, "none").empty());
+  CHECK(json::elements_of("[ ]")->empty());
+  CHECK(json::elements_of("[1, [2] ,3]") == std::vector<std::string_view>{"1", "[2]", "3"});
+  CHECK_FALSE(json::elements_of("[1,]"));
+  CHECK_FALSE(json::elements_of(std::string_view("[1]\0[2]", 7)));
+  CHECK_FALSE(json::members_of("[]"));
 }
 
 TEST_CASE("an app's config lists its actor types, and a per-type entry inherits nothing from the top level") {

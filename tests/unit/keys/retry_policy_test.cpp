@@ -75,7 +75,8 @@ TEST_CASE("each outcome of an attempt has its effect under each suspicion") {
         const Suspicion unmarked = before == none && mark == watched ? inherited : before;
         CHECK(job.message.attempts == Attempts{row.after.value_or(unmarked), row.runs, row.crashes,
                                                row.outcome == no_handler ? job.pause() : 0ms,
-                                               row.failures > 0 ? job.now : WallTime{}});
+                                               row.failures > 0 ? job.now : WallTime{}, row.outcome == closed,
+                                               row.outcome == busy ? start : WallTime{}});
         CHECK(job.message.failures == row.failures);
         CHECK(job.message.cause == (row.failures > 0 ? "why" : ""));
         CHECK(job.message.is_dead() == row.dies);
@@ -208,6 +209,24 @@ TEST_CASE_METHOD(Job, "a closed connection ends the last attempt only if that ha
   CHECK(message.attempts.suspicion == Suspicion::cut_off);
   attempt({.outcome = Outcome::closed, .before = Suspicion::cut_off});
   CHECK(message.is_dead());
+}
+
+TEST_CASE_METHOD(Job, "the pauses after closed connections in a row grow to 17 minutes") {
+  for (const auto least : {1s, 4s, 16s, 64s, 256s, 1024s, 1024s}) {
+    attempt({Outcome::closed});
+    CHECK(pauses_for(least));
+  }
+  attempt({Outcome::failed});
+  attempt({Outcome::closed});
+  CHECK(pauses_for(240s));
+}
+
+TEST_CASE_METHOD(Job, "a message that waits for a busy receiver stays due since its time") {
+  repeat(Outcome::busy, 10min);
+  CHECK(message.due_since() == start);
+  CHECK(parse_attempts(to_string(message.attempts)) == message.attempts);
+  attempt({Outcome::failed});
+  CHECK(message.due_since() == message.due);
 }
 
 TEST_CASE_METHOD(Job, "a timeout neither raises nor clears a suspicion") {

@@ -153,6 +153,7 @@ TEST_CASE("a JSON pointer gives the value in a request's body") {
       {"/id", R"({"id": "a"} 1)", "MISSING"},
       {"/id", R"({"id": "a"}{"id": "b"})", "MISSING"},
       {"/id", R"({"id": "\ud800"})", "MISSING"},
+      {"/id", R"({"cut": "\ud83d", "id": "k"})", "k"},
       {"/id", "{\"id\": \"\xFF\"}", "MISSING"},
       {"/id", R"({"id": "a", "id": "a"})", "BAD"},
       {"/id", R"({"id": null, "i\u0064": "b"})", "BAD"},

@@ -1,12 +1,15 @@
-#include "daemon/dapr/json_parts.hpp"
+#include "daemon/json/text.hpp"
 
 #include <algorithm>
+#include <boost/locale/utf.hpp>
 #include <cassert>
+#include <charconv>
 #include <nlohmann/json.hpp>
 
+#include "daemon/base/hex.hpp"
 #include "proto/http/message.hpp"
 
-namespace ringside::dapr {
+namespace ringside::json {
 namespace {
 
 constexpr std::string_view spaces = " \t\r\n";
@@ -16,7 +19,6 @@ constexpr std::string_view spaces = " \t\r\n";
 std::optional<std::string_view> inside_of(std::string_view json, char bracket) {
   const std::size_t at = json.find_first_not_of(spaces);
   if (at == json.npos || json[at] != bracket) return std::nullopt;
-  if (json.find('\0') != json.npos) return std::nullopt;  // the JSON validator stops checking at a NUL
   return json.substr(json.find_first_not_of(spaces, at + 1));
 }
 
@@ -42,14 +44,60 @@ std::string_view take_value(std::string_view& rest) {
   return value;
 }
 
+constexpr std::size_t escape_bytes = 6;  // \uXXXX
+constexpr unsigned high_half = 0xd800, low_half = 0xdc00;
+
+// Returns high_half or low_half if the text begins with the escape of one.
+unsigned half_at(std::string_view text) {
+  unsigned unit = 0;
+  if (text.size() >= escape_bytes && text.starts_with("\\u"))
+    std::from_chars(&text[2], &text[2] + 4, unit, 16);
+  return unit & 0xfc00;
+}
+
 }  // namespace
 
+std::optional<std::string> without_lone_surrogates(std::string_view json) {
+  std::optional<std::string> mended;
+  for (auto at = json.find('\\'); at != json.npos; at = json.find('\\', at + 2)) {
+    const unsigned half = half_at(json.substr(at));
+    if (half == high_half && half_at(json.substr(at + escape_bytes)) == low_half)
+      at += escape_bytes;
+    else if (half == high_half || half == low_half)
+      (mended ? *mended : mended.emplace(json)).replace(at, escape_bytes, "\\ufffd");
+  }
+  return mended;
+}
+
+// The library would skip a byte order mark, and all that follows a NUL.
+bool is_valid(std::string_view json) {
+  if (json.starts_with('\xef') || json.find('\0') != json.npos) return false;
+  const auto mended = without_lone_surrogates(json);
+  return nlohmann::ordered_json::accept(mended ? std::string_view(*mended) : json);
+}
+
+std::string in_ascii(std::string_view json) {
+  namespace utf = boost::locale::utf;
+  std::string ascii;
+  for (auto at = json.begin(); at != json.end();) {
+    const utf::code_point point = utf::utf_traits<char>::decode(at, json.end());
+    if (point <= '~') {
+      ascii += static_cast<char>(point);
+      continue;
+    }
+    std::u16string units;
+    utf::utf_traits<char16_t>::encode(point, std::back_inserter(units));
+    for (const char16_t unit : units) append_hex(ascii.append("\\u"), unit, 4);
+  }
+  return ascii;
+}
+
 std::optional<Members> members_of(std::string_view json) {
-  return nlohmann::ordered_json::accept(json) ? members_of_part(json) : std::nullopt;
+  return is_valid(json) ? members_of_part(json) : std::nullopt;
 }
 
 std::optional<Members> members_of_part(std::string_view json) {
-  assert(json.empty() || nlohmann::ordered_json::accept(json));
+  assert(json.empty() || is_valid(json));
   auto rest = inside_of(json, '{');
   if (!rest) return std::nullopt;
   Members members;
@@ -61,7 +109,11 @@ std::optional<Members> members_of_part(std::string_view json) {
 }
 
 std::optional<std::vector<std::string_view>> elements_of(std::string_view json) {
-  auto rest = nlohmann::ordered_json::accept(json) ? inside_of(json, '[') : std::nullopt;
+  return is_valid(json) ? elements_of_part(json) : std::nullopt;
+}
+
+std::optional<std::vector<std::string_view>> elements_of_part(std::string_view json) {
+  auto rest = inside_of(json, '[');
   if (!rest) return std::nullopt;
   std::vector<std::string_view> elements;
   while (!rest->starts_with(']')) elements.push_back(take_value(*rest));
@@ -78,13 +130,14 @@ std::string_view member(const Members& members, std::string_view name) {
 std::optional<std::string> string_of(std::string_view json) {
   if (!json.starts_with('"')) return std::nullopt;
   if (json.size() >= 2 && json.find('\\') == json.npos) return std::string(json.substr(1, json.size() - 2));
-  auto text = nlohmann::ordered_json::parse(json, nullptr, false);
+  const auto mended = without_lone_surrogates(json);
+  auto text = nlohmann::ordered_json::parse(mended ? std::string_view(*mended) : json, nullptr, false);
   if (!text.is_string()) return std::nullopt;
   return std::move(text.get_ref<std::string&>());
 }
 
-std::string to_json(std::string_view text) {
+std::string quoted(std::string_view text) {
   return nlohmann::ordered_json(text).dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
-}  // namespace ringside::dapr
+}  // namespace ringside::json

@@ -1,0 +1,152 @@
+#include "daemon/api/effects.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/text.hpp"
+#include "daemon/json/text.hpp"
+#include "proto/http/message.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::api {
+namespace {
+
+constexpr std::array<std::string_view, 4> effect_verbs{"send", "cancel", "append",
+                                                       "close"};  // by Effect::Kind
+
+struct EffectOption {
+  Effect::Kind kind;
+  std::string_view name, field;
+};
+constexpr EffectOption effect_options[] = {{Effect::Kind::send, "type", "Content-Type"},
+                                           {Effect::Kind::send, "name", "Ringside-Name"},
+                                           {Effect::Kind::send, "delay", "Ringside-Delay"},
+                                           {Effect::Kind::send, "every", "Ringside-Every"},
+                                           {Effect::Kind::send, "cron", "Ringside-Cron"},
+                                           {Effect::Kind::send, "timeout", "Ringside-Timeout"},
+                                           {Effect::Kind::send, "max_attempts", "Ringside-Max-Attempts"},
+                                           {Effect::Kind::send, "on_dead", "Ringside-On-Dead"},
+                                           {Effect::Kind::append, "type", "Content-Type"},
+                                           {Effect::Kind::append, "seq", "Stream-Seq"},
+                                           {Effect::Kind::append, "ttl", "Stream-TTL"},
+                                           {Effect::Kind::append, "expires_at", "Stream-Expires-At"},
+                                           {Effect::Kind::append, "retention", "Ringside-Retention"}};
+
+// Reads the members of one effect. Each function returns what is wrong with the member; empty: nothing.
+class EffectReader {
+ public:
+  explicit EffectReader(Effect& effect) : effect_(effect) {}
+
+  std::string read(std::string_view name, std::string_view value) {
+    using enum Effect::Kind;
+    const Effect::Kind kind = effect_.kind;
+    if (name == effect_verbs[static_cast<std::size_t>(kind)]) return read_text(value, effect_.subject);
+    if ((kind == send || kind == append) && (name == "json" || name == "text" || name == "base64"))
+      return read_body(name, value);
+    if (kind == send && name == "path") return read_path(value);
+    if (kind == cancel && name == "receiver") return read_text(value, effect_.receiver);
+    if (kind == cancel && name == "if_exists") return read_flag(value, effect_.if_exists);
+    if (kind == append && name == "close") return read_flag(value, closes_);
+    for (const EffectOption& option : effect_options)
+      if (option.kind == kind && option.name == name) return read_field(option.field, value);
+    return "is not a member of such an effect";
+  }
+
+  // A stream that is closed before its first append has the type that its readers have seen so far.
+  void finish() {
+    if (closes_) effect_.fields.emplace_back("Stream-Closed", "true");
+    if (closes_ && type_.empty()) type_ = "application/json";
+    if (!type_.empty() && std::ranges::count(effect_.fields, "Content-Type", &Fields::value_type::first) == 0)
+      effect_.fields.emplace_back("Content-Type", type_);
+  }
+
+ private:
+  static std::string read_text(std::string_view value, std::string& into) {
+    auto text = json::string_of(value);
+    if (!text) return "must be a string";
+    into = std::move(*text);
+    return {};
+  }
+
+  static std::string read_flag(std::string_view value, bool& into) {
+    into = value == "true";
+    return into || value == "false" ? "" : "must be true or false";
+  }
+
+  std::string read_body(std::string_view form, std::string_view value) {
+    if (!type_.empty()) return "is a second body; give one of json, text and base64";
+    if (form == "json") {
+      type_ = "application/json";
+      effect_.body = value;
+      return {};
+    }
+    type_ = form == "text" ? "text/plain; charset=utf-8" : "application/octet-stream";
+    if (auto fault = read_text(value, effect_.body); !fault.empty() || form == "text") return fault;
+    auto bytes = decode_base64(effect_.body);
+    if (!bytes) return "is not base64";
+    effect_.body = std::move(*bytes);
+    return {};
+  }
+
+  std::string read_path(std::string_view value) {
+    if (auto fault = read_text(value, effect_.path); !fault.empty()) return fault;
+    return http::is_plain_target(effect_.path) ? ""
+                                               : "must be a percent-encoded path, such as /deposit?from=ann";
+  }
+
+  std::string read_field(std::string_view field, std::string_view value) {
+    std::string text(value);
+    if (value.front() < '0' || value.front() > '9')
+      if (auto fault = read_text(value, text); !fault.empty()) return fault + " or a number from 0 on";
+    if (!http::all_of(text, http::value_byte) || http::trim(text) != text)
+      return "has a control character, or a space at one end";
+    effect_.fields.emplace_back(field, std::move(text));
+    return {};
+  }
+
+  Effect& effect_;
+  std::string_view type_;  // of the body; empty: there is none
+  bool closes_ = effect_.kind == Effect::Kind::close;
+};
+
+Result<Effect, std::string> read_effect(std::string_view text, std::size_t index) {
+  const json::Members members = json::members_of_part(text).value_or(json::Members());
+  const auto count = [&members](std::string_view name) {
+    return std::ranges::count(members, name, &json::Members::value_type::first);
+  };
+  const auto verb = std::ranges::find_if(effect_verbs, count);
+  if (verb == effect_verbs.end())
+    return "effect " + std::to_string(index + 1) + " must be an object with send, cancel, append or close";
+  Effect effect{.kind = static_cast<Effect::Kind>(verb - effect_verbs.begin())};
+  EffectReader reader(effect);
+  for (const auto& [name, value] : members)
+    if (const std::string fault = count(name) > 1 ? "is there twice" : reader.read(name, value);
+        !fault.empty())
+      return name_of(effect, index) + ": " + quote(name) + " " + fault;
+  reader.finish();
+  return effect;
+}
+
+}  // namespace
+
+Result<void, std::string> parse_effects(std::string_view value, std::vector<Effect>& into) {
+  const std::string all = "[" + std::string(value) + "]";
+  const auto lists = json::elements_of(all);
+  if (!lists) return std::string("the header is not JSON in ASCII or UTF-8");
+  for (const std::string_view list : *lists) {
+    const auto elements = json::elements_of_part(list);
+    if (!elements) return std::string("the header is not a JSON array");
+    for (const std::string_view element : *elements) {
+      auto effect = read_effect(element, into.size());
+      if (!effect) return std::move(effect).error();
+      into.push_back(std::move(*effect));
+    }
+  }
+  return {};
+}
+
+std::string name_of(const Effect& effect, std::size_t index) {
+  return "effect " + std::to_string(index + 1) + " (" +
+         std::string(effect_verbs[static_cast<std::size_t>(effect.kind)]) + ")";
+}
+
+}  // namespace ringside::api

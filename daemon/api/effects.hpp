@@ -1,0 +1,31 @@
+// Reads Ringside-Effects (proto/spec/forwarding.md, "Effects"). Pure.
+//
+// An effect is another spelling of a call of the API. So this only translates it into the parts of that call, and the
+// code of the call checks their values (decisions/0115).
+#pragma once
+
+#include "daemon/api/problem.hpp"
+#include "daemon/base/result.hpp"
+
+namespace ringside::api {
+
+struct Effect {
+  enum class Kind : std::uint8_t { send, cancel, append, close };
+
+  Kind kind = Kind::send;
+  std::string subject{};  // the receiver, the id or name of the message, or the name of the stream
+  Fields fields{};        // of the call; each value is valid in a header
+  std::string body{};
+  std::string path = "/";  // of `send`; valid as the target of a request
+  std::string receiver{};  // of `cancel`; empty: any
+  bool if_exists = false;  // of `cancel`: a missing message is no error
+};
+
+// Adds the effects of one field. It has JSON arrays with commas between them, because a server may join repeated
+// fields (RFC 9110 5.3). The error names the effect by its position in `into`.
+[[nodiscard]] Result<void, std::string> parse_effects(std::string_view value, std::vector<Effect>& into);
+
+// Returns a text such as "effect 2 (send)". It has no key, which could be a secret.
+[[nodiscard]] std::string name_of(const Effect&, std::size_t index);
+
+}  // namespace ringside::api

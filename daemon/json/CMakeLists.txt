@@ -1,0 +1,1 @@
+ringside_library(ringside_json LINK ringside_base proto_http nlohmann_json::nlohmann_json)

@@ -1,0 +1,39 @@
+// Checks JSON text (RFC 8259), and extracts its parts verbatim. Values belong to the app: parsing and serializing them
+// again would lose digits of numbers and the order of keys. Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace ringside::json {
+
+// JSON.stringify escapes half of a surrogate pair, which the grammar allows and nlohmann/json refuses. Returns the text
+// with the escape of U+FFFD in place of each; nullopt: it has none.
+[[nodiscard]] std::optional<std::string> without_lone_surrogates(std::string_view json);
+// Whether the text is one value in UTF-8, without a byte order mark and without a number beyond a double.
+[[nodiscard]] bool is_valid(std::string_view json);
+// Returns the same value with escapes for all characters above `~`. Requires is_valid().
+[[nodiscard]] std::string in_ascii(std::string_view json);
+
+// An object's members: the decoded name and a view of the value. nullopt: not a JSON object (RFC 8259).
+using Members = std::vector<std::pair<std::string, std::string_view>>;
+[[nodiscard]] std::optional<Members> members_of(std::string_view json);
+// Like members_of(), but skips validation. `json` must be a result of member() or elements_of().
+[[nodiscard]] std::optional<Members> members_of_part(std::string_view json);
+
+// Returns views of an array's elements. nullopt: not a JSON array.
+[[nodiscard]] std::optional<std::vector<std::string_view>> elements_of(std::string_view json);
+[[nodiscard]] std::optional<std::vector<std::string_view>> elements_of_part(std::string_view json);
+
+// Returns the value of the last JSON member called `name`, ignoring case as Go does; empty: there is none.
+[[nodiscard]] std::string_view member(const Members&, std::string_view name);
+
+// Decodes a JSON string, with U+FFFD for a lone surrogate; nullopt: the text is not a string.
+[[nodiscard]] std::optional<std::string> string_of(std::string_view json);
+// Encodes the text as a JSON string. Invalid UTF-8 is replaced.
+[[nodiscard]] std::string quoted(std::string_view text);
+
+}  // namespace ringside::json

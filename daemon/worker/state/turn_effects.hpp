@@ -1,0 +1,43 @@
+// Adds the effects of a response to its open turn, by the edits that the calls of the API use (decisions/0115).
+#pragma once
+
+#include "daemon/api/effects.hpp"
+#include "daemon/worker/exchange/incoming_request.hpp"
+#include "daemon/worker/state/message_edit.hpp"
+
+namespace ringside::worker {
+
+class TurnEffects {
+ public:
+  using OnEnd = std::function<void(const std::string& fault)>;  // empty: the turn has all effects
+
+  TurnEffects(Context&, const IncomingRequest&);
+
+  // Takes Ringside-Effects out of both lists. `on_end` is called before this returns, unless the cancellation of a dead
+  // message has to ask the store. After a fault the turn may have some of the effects, so it must be aborted.
+  void apply(std::uint64_t ticket, std::vector<http::Field>& head, http::Trailers&, OnEnd on_end);
+  void cancel();
+
+ private:
+  void read(std::vector<http::Field>& head, http::Trailers&);
+  void run();
+  void send(const api::Effect&);
+  void cancel_message(const api::Effect&);
+  void append(api::Effect&);
+  void ended(const std::optional<api::Problem>& refusal = {});  // the edit of the next effect
+  const http::RequestHead& call_of(const api::Effect&);
+
+  Context& context_;
+  const IncomingRequest& request_;
+  MessageEdit::Scope scope_;
+  std::vector<api::Effect> effects_;
+  std::size_t next_ = 0;
+  bool is_in_run_ = false;
+  std::string fault_;
+  OnEnd on_end_;
+  http::RequestHead call_;
+  MessageEdit messages_;
+  RowEdit row_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,187 @@
+"""Ringside-Effects, live appends, and the characters of Ringside-State (config/guide/effects.md)."""
+import json
+import socket
+import threading
+
+import pytest
+
+from followers import JSON, MISSING, Follower, StreamSteps, in_turn, path_of, stream
+from keyed import WAIT_SECONDS, state
+from senders import PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, cancel, outcome, send
+from support import fetch, free_port, metric, route
+
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
+REFUSED, ABORTED = (502, "effect_refused"), (409, "turn_aborted")
+
+
+def effects(*listed, status=200):
+    """A handler that also sets the value."""
+    return lambda _: (status, {"Ringside-State": "v", "Ringside-Effects": json.dumps(listed)})
+
+
+def live(request, key, body, **headers):
+    return outcome(stream(request.host, key, "POST", body, Ringside_Live="true", **request.chain, **headers))
+
+
+class Core(StreamSteps):
+    """These cases run with a file and with PostgreSQL."""
+
+    def test_effects_are_stored_with_the_value_and_once(self):
+        key, receiver = self.key(self.b), self.key(self.a)
+        handler = effects({"send": receiver, "path": "/in?a=1", "json": 30}, {"append": "a/b", "json": [1, {"a": 2}]},
+                          {"append": "a/b", "json": 3}, {"close": "a/b"}, {"append": "", "base64": "AP8="}, {"close": "empty"})
+        for repeat in (None, "replayed"):
+            answer = self.turn(key, handler, Idempotency_Key="1")
+            self.assertEqual((answer.status, answer["Ringside-Repeat"], answer["Ringside-Effects"]), (200, repeat, None))
+        self.wait_states(key)
+        [got] = self.apps.requests[receiver]
+        self.assertEqual((got.path, got.body, got.headers["Content-Type"], got.headers["Ringside-Sender"]), ("/in?a=1", b"30", JSON, key))
+        self.assertEqual([(each.json(), each["Stream-Closed"]) for each in (stream(self.a, key, name=name) for name in ("a/b", "empty"))],
+                         [([1, {"a": 2}, 3], "true"), ([], "true")])
+        self.assertEqual((self.content(key), self.value(key)), (b"\0\xff", b"v"))
+
+    def test_the_notice_of_a_death_cancels_the_dead_message(self):
+        def compensate(request):
+            return effects({"cancel": "none", "if_exists": True}, {"cancel": json.loads(request.body)["id"]}, {"append": "", "text": "undone"})(request)
+
+        key = self.key(self.b, compensate)
+        self.turn(key, effects({"send": self.key(handler=lambda _: 400), "on_dead": "/undo"}))
+        self.wait_states(key)
+        self.assertEqual(self.content(key), b"undone")
+
+
+class CoreOnServer(Core, SharedMembersOnServer):
+    pass
+
+
+class Effects(Core, SharedMembers):
+    def test_a_send_has_the_options_and_the_trace_of_the_same_call(self):
+        key, receiver = self.key(), self.key()
+        options = {"name": "n", "delay": "2040-01-01T00:00:00Z", "cron": "0 2 * * *", "timeout": "5m", "max_attempts": 3, "on_dead": "/d"}
+        self.turn(key, effects({"send": receiver, "path": "/in", "text": "m", "type": "a/b", **options}))
+        by_effect = call(self.a, "GET", f"/v1/messages/{key}/n").json()
+        self.assertEqual((self.turn(key, effects({"cancel": "n", "receiver": receiver})).status, self.listed(key)), (200, []))
+        self.send_from(key, receiver, b"m", Content_Type="a/b", **{f"Ringside_{name}": str(value) for name, value in options.items()})
+        self.assertEqual({**by_effect, "id": 0}, {**call(self.a, "GET", f"/v1/messages/{key}/n").json(), "id": 0})
+        trace = {"traceparent": f"00-{'1' * 32}-{'2' * 16}-01", "tracestate": "a=1", "baggage": "b=2"}
+        self.turn(key, effects({"send": receiver, "text": "m"}), **trace)
+        self.wait_value(receiver, b"m")
+        self.assertEqual({name: self.apps.requests[receiver][0].headers[name] for name in trace}, trace)
+
+    def test_a_wrong_effect_fails_the_whole_turn_and_is_named(self):
+        key, receiver = self.key(self.b), self.key()
+        self.create(key, name="closed", Stream_Closed="true")
+        for wrong, word in (
+                (7, "an object"), ({"send": "k", "dealy": "1s"}, "dealy"), ({"send": "k", "append": "s"}, "'append'"), ({"send": ""}, "bad_key"),
+                ({"send": "k" * 3000}, "bad_key"), ({"send": 7}, "string"), ({"send": "k", "path": "/a b"}, "path"), ({"send": "k", "type": "a\nb"}, "control"),
+                ({"send": "k", "path": "/alarm"}, "reserved_path"), ({"send": "k", "delay": "soon"}, "Delay"), ({"send": "k", "timeout": "-1s"}, "Timeout"),
+                ({"send": "k", "json": 1, "text": ""}, "second body"), ({"send": "k", "base64": "?"}, "base64"), ({"cancel": "none"}, "not_found"),
+                ({"append": "closed", "text": "1"}, "stream_conflict"), ({"append": "s", "json": []}, "needs data")):
+            answer = self.turn(key, effects({"send": receiver}, {"append": "", "text": "1"}, wrong))
+            self.assertEqual(outcome(answer), REFUSED, wrong)
+            self.assertRegex(answer.json()["detail"], f"effect 3.*{word}")
+        for text in ("[", "{}", '[{"send": "a", "send": "b"}]', '[{"send": "\xe4"}]'):
+            self.assertEqual(outcome(self.turn(key, lambda _: (200, {"Ringside-Effects": text}))), REFUSED, text)
+        self.assertEqual(self.turn(key, effects({"send": receiver}, status=500)).status, 500)
+        self.assertEqual((self.value(key), self.content(key)), (None, MISSING))
+        self.assert_nothing_sent(key, receiver)
+
+    def test_effects_follow_the_calls_in_the_order_of_their_fields_up_to_32_kib(self):
+        def handler(request):
+            self.assertEqual(in_turn(request, "POST", b"0").status, 202)
+            return 200, {"Ringside-Effects": first, "ringside-effects": '[{"append":"","text":"3"}' + " " * (size - len(first) - 26) + "]"}
+
+        first = '[{"append":"","text":"ä"}], [{"append":"","text":"2"}]'.encode().decode("latin-1")
+        for size, status, content in ((32768, 200, "0ä23".encode()), (32769, 502, MISSING)):
+            key = self.key(self.b)
+            self.assertEqual((self.turn(key, handler).status, self.content(key)), (status, content))
+
+    def test_a_turn_has_the_limit_of_its_calls(self):
+        answer = self.turn(self.key(), effects(*[{"send": "k"}] * 1001))
+        self.assertRegex(answer.json()["detail"], "effect 1001 .*outbox_full")
+
+    def test_effects_need_a_turn(self):
+        key = self.key(self.b, effects({"append": "", "text": "1"}))
+        self.assertEqual(outcome(call(self.a, "GET", route(key), Accept="text/event-stream")), REFUSED)
+        self.apps.handlers[""] = lambda request: (200, {"Ringside-Effects": request.body.decode()})
+        self.addCleanup(self.apps.handlers.pop, "")
+        self.assertEqual([call(self.a, "POST", "/v1/local/", body).status for body in ('[{"send": "k"}]', "[]")], [502, 200])
+        self.assertEqual((self.value(key), self.content(key)), (None, MISSING))
+
+    def test_a_delivery_with_a_wrong_effect_fails(self):
+        key = self.key(handler=effects({"cancel": "none"}))
+        self.sent(send(self.a, key, Ringside_Max_Attempts="1"))
+        self.assertEqual(self.wait_failures(key)["cause"], "effect_refused")
+
+    def test_a_value_reaches_the_app_in_ascii_or_is_announced(self):
+        for value, expected in (('["Käse 😀", 1.50, "\\ud83d"]', '["K\\u00e4se \\ud83d\\ude00", 1.50, "\\ud83d"]'), ("Käse", None), (f'"{"ä" * 1000}"', None)):
+            key = self.key(handler=lambda _: (200, {"Ringside-State": "v"}))
+            state(self.a, key, "PUT", value.encode())
+            status, headers = self.post(key).status, self.apps.requests[key][0].headers
+            self.assertEqual((status, headers["Ringside-State"], headers["Ringside-State-Length"]),
+                             (200, expected, None) if expected else (502, None, str(len(value.encode()))))
+
+    # --- live appends
+
+    def test_a_live_append_is_stored_at_once_and_only_during_its_turn(self):
+        def handler(request):
+            for target in (key, other):
+                self.assertEqual([live(request, target, body) for body in (b"1", b"2")], [(204, None)] * 2)
+                self.assertEqual(self.content(target), b"12")
+            return status, {"Ringside-State": "v"}
+
+        for status in (200, 500):
+            key, other = self.key(self.a), self.key(self.b)
+            self.assertEqual(self.turn(key, handler).status, status)
+            self.assertEqual([(live(self.apps.requests[key][0], each, b"3"), self.content(each)) for each in (key, other)], [(ABORTED, b"12")] * 2)
+
+    def test_a_live_append_may_create_the_stream_of_the_turns_own_appends(self):
+        def handler(request):
+            self.assertEqual([in_turn(request, "POST", b"2").status, in_turn(request, "POST", b"3").status, live(request, key, b"1")[0]], [202, 202, 204])
+
+        key = self.key()
+        self.assertEqual((self.turn(key, handler).status, self.content(key)), (200, b"123"))
+
+    def test_a_live_append_whose_turn_is_cancelled_during_its_upload_stores_nothing(self):
+        for owner in (self.a, self.b):
+            hold = Hold(self)
+            key, other = self.key(self.a, hold), self.key(owner)
+            sent, request = self.sent(send(self.a, key)), hold.arrived()
+            with socket.create_connection(("127.0.0.1", self.a.api_port), WAIT_SECONDS) as client:
+                client.sendall(f"POST {path_of(other)} HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n"
+                               f"Ringside-Live: true\r\nRingside-Call-Chain: {request.headers['Ringside-Call-Chain']}\r\n\r\n1".encode())
+                self.wait(lambda: metric(self.a, "ringside_requests_in_flight") == 2, "the append has begun")
+                cancel(self.a, key, sent)
+                self.assertTrue(request.is_closed())
+                client.sendall(b"2")
+                self.assertEqual((client.recv(12), self.content(other)), (b"HTTP/1.1 409", MISSING))
+
+    def test_reads_that_share_a_turn_append_side_by_side(self):
+        def handler(request):
+            for _ in range(2):
+                together.wait(WAIT_SECONDS)
+                self.assertEqual(live(request, key, b"1"), (204, None))
+
+        key, together = self.key(handler=handler), threading.Barrier(2)
+        self.assertEqual([each.result().status for each in [self.in_background(call, self.a, "GET", route(key)) for _ in range(2)]], [200] * 2)
+
+    def test_only_an_append_with_a_chain_can_be_live(self):
+        key, chain = self.key(), {"Ringside_Call_Chain": "1" * 16}
+        answers = [stream(self.a, key, "POST", b"1", Ringside_Live="true"), stream(self.a, key, "POST", b"1", Ringside_Live="yes", **chain),
+                   stream(self.a, key, "PUT", Ringside_Live="true", **chain), send(self.a, key, Ringside_Live="true", **chain)]
+        self.assertEqual([outcome(each) for each in answers], [(400, "bad_request")] * 4)
+        self.assertEqual(outcome(stream(self.a, key, "POST", b"1")), MISSING)
+
+
+class Routes(StreamSteps, OwnMembers):
+    def test_a_turn_lasts_as_long_as_its_route_says(self):
+        port = free_port()
+        self.start("a", *PATIENT, "--listen-ingress", f"127.0.0.1:{port}", "--routes", json.dumps(
+            [{"match": f"/{turn}/{{id}}", "key": "{id}", "turn": turn} for turn in ("exclusive", "body", "none")]))
+        for turn, expected in (("exclusive", ABORTED), ("body", (204, None)), ("none", ABORTED)):
+            hold = Hold(self, lambda request: request.connection.sendall(b"HTTP/1.1 200 -\r\nContent-Type: text/event-stream\r\n\r\n"))
+            key = self.key(handler=hold)
+            Follower(self, port, f"/{turn}/{key}")
+            self.assertEqual(live(hold.arrived(), key, b"1"), expected, turn)
+        key = self.key(handler=lambda _: (200, {"Ringside-Effects": '[{"send": "k"}]'}))
+        self.assertEqual(outcome(fetch(port, f"/none/{key}", "POST")), REFUSED)
