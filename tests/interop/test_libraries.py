@@ -27,6 +27,7 @@ APPS, CLIENTS = peers.HERE / "libraries", ROOT / "proto" / "clients"
 VECTORS = [json.loads(re.sub(r"<(\d+) (.)>", lambda match: match[2] * int(match[1]), line))
            for line in (ROOT / "proto" / "vectors" / "clients" / "turns.jsonl").read_text(encoding="utf-8").splitlines()]
 KEY = "ж/é ?%"
+BY_API = [["append", "large", "x" * 40_000, {}]]  # the effects before this step do not fit into the header
 
 
 def present(headers):
@@ -74,7 +75,7 @@ class JavaScript(Installed):
     @classmethod
     def install(cls):
         packages = peers.need("libraries/js") / "node_modules"
-        cls.shell("npm init -y && npm install --offline --no-audit --install-links ./clone")
+        cls.shell("npm init -y && npm install --offline --no-audit ./$(npm pack --silent ./clone)")
         for package in packages.glob("[!.]*"):
             (cls.home / "node_modules" / package.name).symlink_to(package)
         shutil.copy(APPS / "scripted.mjs", cls.home)
@@ -116,8 +117,8 @@ class Turns:
                 reply = test.replies[len(test.calls) - 1]
                 status, code = reply.get("error", (200, None))
                 self.send_response(status)
-                for name, text in present({"Ringside-Error": code, **reply.get("reply_headers", {})}).items():
-                    self.send_header(name, text)
+                if code:
+                    self.send_header("Ringside-Error", code)
                 self.end_headers()
                 self.wfile.write(json.dumps(reply.get("reply")).encode())
 
@@ -145,6 +146,15 @@ class Turns:
             headers = of_ringside(answer.headers)
             self.assertEqual(json.loads(headers.pop("ringside-effects", "null")), vector.get("effects"), name)
             self.assertEqual(headers, present(vector.get("response", {})), name)
+
+    def test_a_change_in_place_after_the_head_is_logged(self):
+        app, log = self.start_app(""), self.folder / "app.log"
+        for key, late, status in (("early", [["get"]], 200), ("failed", [], 503), ("late", [["push", 3]], 200)):
+            script = json.dumps({"steps": [["push", 2]], "late": late, "respond": status})
+            answer = fetch(self.port, "/run", "POST", {"Ringside-Key": key, "Ringside-State": "[1]"}, script, WAIT_SECONDS)
+            self.assertEqual(answer.status, status)
+        wait_until(lambda: re.search("key .late. has changed", log.read_text()), WAIT_SECONDS, "the change is logged", [app])
+        self.assertEqual(log.read_text().count("is not stored"), 1)
 
     def turn(self, *steps, key=KEY, status=200):
         answer = self.host.get(route(key, "/run"), method="POST", body=json.dumps({"steps": steps}, ensure_ascii=False).encode(), timeout=WAIT_SECONDS)
@@ -195,6 +205,13 @@ class Turns:
         self.turn(["close", ""], ["append", "large", "x" * 40_000, {}])
         self.turn(["live", "b", "é/s", 1, {}], ["append", "lost", 1, {}], ["fail"], status=500)
         self.assertEqual(self.turn(["read", "b", "é/s", 0], ["read", KEY, "lost", 0]), [[1], []])
+        for name, filler in (("closed by the header", []), ("closed by the API", BY_API)):
+            self.turn(["close", name], *filler)
+            self.assertEqual(self.host.get(f"/v1/stream/{quote(KEY, safe='')}/{quote(name)}")["Content-Type"], "application/json", name)
+        entries = [f"{number}{'x' * 200_000}" for number in range(25)]
+        for entry in entries:
+            self.turn(["live", "b", "long", entry, {}])
+        self.assertTrue(self.turn(["read", "b", "long", 0], ["read", "b", "long", 24]) == [entries, entries[1:]])
 
     def check_messages(self):
         def names():
@@ -204,11 +221,11 @@ class Turns:
         self.turn(*(["send", "ü", "/run", {"steps": [["push", number]], "filler": "x" * 5000}, {}] for number in range(12)))
         wait_until(lambda: not names(), WAIT_SECONDS, "the messages are delivered")
         self.assertEqual(self.value("ü"), list(range(12)))
-        by_api = [["append", "large", "x" * 40_000, {}]]
-        for sending, cancelling in (([], by_api), (by_api, [])):
+        for sending, cancelling in (([], BY_API), (BY_API, [])):
             self.turn(["send", "ü", "/run", None, {"name": "ж, é", "delay": "1h"}], *sending)
+            self.turn(["cancel", "ж, é", {}], ["cancel", "missing", {"if_exists": False}], *cancelling, status=500 if cancelling else 502)
             self.assertEqual(names(), ["ж, é"])
-            self.turn(["cancel", "missing", {}], ["cancel", "ж, é", {"receiver": "ü"}], *cancelling)
+            self.turn(["cancel", "missing", {}], ["cancel", "ж, é", {"receiver": "ü", "if_exists": False}], *cancelling)
             self.assertEqual(names(), [])
 
     def test_a_send_waits_for_a_daemon_that_starts_on_a_unix_socket(self):
@@ -234,6 +251,10 @@ class FastApi(Python, Turns, ClusterTest):
         self.shell(f"{sys.executable} -m mypy --strict clone/ringside && {sys.executable} -m mypy shop.py")
         self.shell(f"{sys.executable} -m pytest test_shop.py")
 
+    def test_a_misspelt_field_is_refused(self):
+        with self.assertRaisesRegex(AssertionError, "AttributeError"):
+            self.shell(f"""{sys.executable} -c 'import ringside; ringside.Turn("k").state = 1'""")
+
 
 class Flask(Python, Turns, ClusterTest):
     command = f"{GUNICORN} 'scripted:with_flask()'"
@@ -255,6 +276,10 @@ class Express(JavaScript, Turns, ClusterTest):
         self.shell("node node_modules/typescript/bin/tsc --noEmit --checkJs --module nodenext --maxNodeModuleJsDepth 0 *.mjs")
         self.shell("node --test cart.test.mjs")
 
+    def test_what_only_javascript_has(self):
+        shutil.copy(APPS / "library.test.mjs", self.home)
+        self.shell("node --test library.test.mjs")
+
 
 class NodeHttp(JavaScript, Turns, ClusterTest):
     command = "node scripted.mjs listener"
@@ -270,3 +295,6 @@ class NetHttp(Go, Turns, ClusterTest):
     def test_the_types_and_the_readme_are_right(self):
         self.save_readme()
         self.shell('test -z "$(gofmt -l .)" && go mod tidy && go vet . ringside && go test .')
+
+    def test_what_only_go_has(self):
+        self.shell(f"go test '{APPS}/library_test.go'")

@@ -44,7 +44,7 @@ var optionHeaders = map[string]map[string]string{
 	"send": {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
 		"timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead"},
 	"append": {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
-	"cancel": {"receiver": ""},
+	"cancel": {"receiver": "", "if_exists": ""},
 }
 
 // A Turn is what one request reads and changes. A test makes one as a literal, and needs no daemon.
@@ -61,6 +61,7 @@ type Turn[V any] struct {
 	Streams           map[string][]any // only in tests, by "KEY/NAME": what Read and AppendLive use
 
 	chain, stored     string
+	sent              [3]string // the value, the lifetime and the alarm when the head left
 	isServed, hasLeft bool
 }
 
@@ -70,6 +71,7 @@ func (t *Turn[V]) Send(key, path string, body any, options ...Options) {
 }
 
 // Cancel cancels this key's messages with that name or id, if there are any. A running delivery is aborted.
+// With the option {"if_exists": false}, a missing message fails the turn.
 func (t *Turn[V]) Cancel(name string, options ...Options) {
 	t.add(Effect{"cancel": name, "if_exists": true}.with("cancel", options))
 }
@@ -93,10 +95,11 @@ func (t *Turn[V]) Follow(stream string) {
 // AppendLive appends at once, to a stream of any key. The error wraps ErrTurnAborted once the turn has ended.
 func (t *Turn[V]) AppendLive(key, stream string, data any, options ...Options) error {
 	text := encode(data)
+	effect := Effect{"append": stream, "json": text}.with("append", options)
 	if !hasEntries(text) {
 		return nil
 	} else if t.isServed {
-		return Effect{"append": stream, "json": text}.with("append", options).apply(key, t.chain, fields{"Ringside-Live": "true"})
+		return effect.apply(key, t.chain, fields{"Ringside-Live": "true"})
 	} else if text[0] != '[' {
 		text = encode([]any{text})
 	}
@@ -111,22 +114,15 @@ func (t *Turn[V]) AppendLive(key, stream string, data any, options ...Options) e
 
 // Read decodes the last stored entries of a JSON stream into a pointer to a slice. 0 reads all. A missing stream is empty.
 func (t *Turn[V]) Read(key, stream string, last int, into any) error {
-	entries, query := append([]any{}, t.Streams[key+"/"+stream]...), "offset=-1"
+	entries, query := append([]any{}, t.Streams[key+"/"+stream]...), "?offset=-1"
 	if last > 0 {
-		query = "last=" + strconv.Itoa(last)
+		query = "?last=" + strconv.Itoa(last)
 	}
-	for hasMore := t.isServed; hasMore; {
-		var page []json.RawMessage
-		header, err := call("GET", pathOf("stream", key, stream)+"?"+query, t.chain, nil, nil, &page)
-		if except(err, "no_stream") != nil {
+	if t.isServed {
+		if err := call("GET", pathOf("stream", key, stream)+query, t.chain, nil, nil, into); !errors.Is(err, Error("no_stream")) {
 			return err
 		}
-		for _, entry := range page {
-			entries = append(entries, entry)
-		}
-		hasMore, query = err == nil && header.Get("Stream-Up-To-Date") == "", "offset="+escape(header.Get("Stream-Next-Offset"))
-	}
-	if last > 0 && last < len(entries) {
+	} else if last > 0 && last < len(entries) {
 		entries = entries[len(entries)-last:]
 	}
 	return json.Unmarshal(encode(entries), into)
@@ -162,16 +158,23 @@ func Handle[V any](handler func(*Turn[V], http.ResponseWriter, *http.Request) er
 		}()
 		must(t.begin(r.Header))
 		must(handler(t, held, r))
+		if held.isReleased && held.status < 500 && t.sent != [3]string{ascii(t.Value), t.TTL, t.Alarm} {
+			log.Printf("ringside: the key %q has changed after the head of the response; the change is not stored", t.Key)
+		}
 		held.release()
 	}
 }
 
 // HandleJSON is Handle for a handler that takes a JSON body and responds with an empty 200, as that of a message does.
-// An empty body gives the zero value. One that is malformed or exceeds 1 MiB gets 400.
+// An empty body gives the zero value. One that is malformed or exceeds 1 MiB gets 400. GET and HEAD get 405.
 func HandleJSON[V, B any](handler func(*Turn[V], B) error) http.HandlerFunc {
 	return Handle(func(t *Turn[V], w http.ResponseWriter, r *http.Request) error {
 		var body B
-		if err := json.NewDecoder(io.LimitReader(r.Body, 1<<20)).Decode(&body); err != nil && err != io.EOF {
+		if r.Method == "GET" || r.Method == "HEAD" {
+			w.Header().Set("Allow", "POST")
+			w.WriteHeader(http.StatusMethodNotAllowed)
+			return nil
+		} else if err := json.NewDecoder(io.LimitReader(r.Body, 1<<20)).Decode(&body); err != nil && err != io.EOF {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return nil
 		}
@@ -198,7 +201,7 @@ func (t *Turn[V]) begin(header http.Header) (err error) {
 	if !utf8.ValidString(t.Key) || !utf8.ValidString(t.Sender) {
 		return errors.New("a key is not UTF-8") // JSON would turn it into another key
 	} else if header.Get("Ringside-State-Length") != "" {
-		_, err = call("GET", pathOf("state", t.Key, ""), t.chain, nil, nil, &t.Value)
+		err = call("GET", pathOf("state", t.Key, ""), t.chain, nil, nil, &t.Value)
 	} else if state := header.Get("Ringside-State"); state != "" {
 		err = json.Unmarshal([]byte(state), &t.Value)
 	}
@@ -212,6 +215,7 @@ func (t *Turn[V]) finish(status int, header http.Header) {
 		return
 	}
 	state, added := ascii(t.Value), fields{"Ringside-State-TTL": t.TTL, "Ringside-Alarm": t.Alarm}
+	t.sent = [3]string{state, t.TTL, t.Alarm}
 	switch {
 	case t.Key == "" && (state != t.stored || t.TTL+t.Alarm != "" || t.Effects != nil || t.Followed != nil):
 		panic("the request has no Ringside-Key, so it cannot change a key")
@@ -221,8 +225,7 @@ func (t *Turn[V]) finish(status int, header http.Header) {
 	case len(state) <= stateBytes:
 		added["Ringside-State"] = state
 	default:
-		_, err := call("PUT", pathOf("state", t.Key, ""), t.chain, encode(t.Value), fields{"Ringside-State-TTL": t.TTL}, nil)
-		must(err)
+		must(call("PUT", pathOf("state", t.Key, ""), t.chain, encode(t.Value), fields{"Ringside-State-TTL": t.TTL}, nil))
 		delete(added, "Ringside-State-TTL")
 	}
 	// ringside applies the header after the calls, so the header gets the last effects.
@@ -297,6 +300,8 @@ func (e Effect) with(kind string, options []Options) Effect {
 		for name, option := range each {
 			if _, isKnown := optionHeaders[kind][name]; !isKnown {
 				panic("unknown option: " + name)
+			} else if duration, ok := option.(time.Duration); ok {
+				option = duration.String() // JSON would have nanoseconds
 			}
 			e[name] = option
 		}
@@ -305,7 +310,7 @@ func (e Effect) with(kind string, options []Options) Effect {
 }
 
 // apply makes the call of the API that equals the effect.
-func (e Effect) apply(key, chain string, header fields) (err error) {
+func (e Effect) apply(key, chain string, header fields) error {
 	for member, option := range e {
 		if name := optionHeaders["send"][member] + optionHeaders["append"][member]; name != "" {
 			header[name] = fmt.Sprint(option)
@@ -313,17 +318,18 @@ func (e Effect) apply(key, chain string, header fields) (err error) {
 	}
 	body, _ := e["json"].(json.RawMessage)
 	if receiver, ok := e["send"].(string); ok {
-		_, err = call("POST", pathOf("send", receiver, "")+e["path"].(string), chain, body, header, nil)
+		return call("POST", pathOf("send", receiver, "")+e["path"].(string), chain, body, header, nil)
 	} else if stream, ok := e["append"].(string); ok {
-		_, err = call("POST", pathOf("stream", key, stream), chain, body, header, nil)
+		return call("POST", pathOf("stream", key, stream), chain, body, header, nil)
 	} else if stream, ok := e["close"].(string); ok {
-		_, err = call("POST", pathOf("stream", key, stream), chain, nil, fields{"Stream-Closed": "true"}, nil)
-	} else {
-		path := pathOf("messages", key, e["cancel"].(string))
-		if receiver, ok := e["receiver"].(string); ok {
-			path += "?receiver=" + escape(receiver)
-		}
-		_, err = call("DELETE", path, chain, nil, nil, nil)
+		return call("POST", pathOf("stream", key, stream), chain, nil, fields{"Stream-Closed": "true", "Content-Type": "application/json"}, nil)
+	}
+	path := pathOf("messages", key, e["cancel"].(string))
+	if receiver, ok := e["receiver"].(string); ok {
+		path += "?receiver=" + escape(receiver)
+	}
+	err := call("DELETE", path, chain, nil, nil, nil)
+	if e["if_exists"] == true {
 		return except(err, "not_found")
 	}
 	return err
@@ -340,16 +346,16 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-func call(method, path, chain string, body []byte, header fields, into any) (http.Header, error) {
+func call(method, path, chain string, body []byte, header fields, into any) error {
 	address := strings.TrimSuffix(os.Getenv("RINGSIDE_ADDR"), "/")
 	if strings.HasPrefix(address, "unix://") {
 		address = "http://localhost"
 	} else if !strings.HasPrefix(address, "http://") {
-		return nil, errors.New("RINGSIDE_ADDR must be http://HOST:PORT or unix://PATH")
+		return errors.New("RINGSIDE_ADDR must be http://HOST:PORT or unix://PATH")
 	}
 	request, err := http.NewRequest(method, address+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	header.addTo(request.Header)
 	fields{"Ringside-Call-Chain": chain}.addTo(request.Header)
@@ -362,7 +368,7 @@ func call(method, path, chain string, body []byte, header fields, into any) (htt
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer response.Body.Close()
 	data, err := io.ReadAll(response.Body)
@@ -371,7 +377,7 @@ func call(method, path, chain string, body []byte, header fields, into any) (htt
 	} else if err == nil && into != nil && len(data) > 0 {
 		err = json.Unmarshal(data, into)
 	}
-	return response.Header, err
+	return err
 }
 
 // fields are headers. The empty ones are not sent.

@@ -26,7 +26,7 @@ export interface StreamOptions {
   retention?: string;
 }
 
-/** What one request reads and changes. A change after the head of the response throws. */
+/** What one request reads and changes. A change after the head of the response throws, or is logged if it is in place. */
 export class Turn<Value = any> {
   /** Makes a turn for a test. It needs no daemon. */
   constructor(key: string, value?: Value, message?: {sender?: string; messageId?: string; attempt?: number});
@@ -53,8 +53,8 @@ export class Turn<Value = any> {
 
   /** Sends a message if the turn is stored. `path` is percent-encoded, and `body` becomes JSON. */
   send(key: string, path: string, body?: unknown, options?: SendOptions): void;
-  /** Cancels this key's messages with that name or id, if there are any. A running delivery is aborted. */
-  cancel(name: string, options?: {receiver?: string}): void;
+  /** Cancels this key's messages with that name or id, and aborts their delivery. With `ifExists: false`, a missing one fails the turn. */
+  cancel(name: string, options?: {receiver?: string; ifExists?: boolean}): void;
   /** Appends to a JSON stream of this key if the turn is stored. An array is several entries. */
   append(stream: string, data: unknown, options?: StreamOptions): void;
   /** Ends a stream of this key if the turn is stored. */

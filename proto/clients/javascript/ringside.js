@@ -12,7 +12,7 @@ const SEND_HEADERS = {
   timeout: "Ringside-Timeout", max_attempts: "Ringside-Max-Attempts", on_dead: "Ringside-On-Dead",
 };
 const STREAM_HEADERS = {ttl: "Stream-TTL", expires_at: "Stream-Expires-At", retention: "Ringside-Retention"};
-const BEGIN = Symbol("begin"), FINISH = Symbol("finish");
+const BEGIN = Symbol("begin"), FINISH = Symbol("finish"), END = Symbol("end");
 // The global agent may use a proxy. This one also closes an idle connection before ringside does.
 const agent = new http.Agent({keepAlive: true, timeout: 2000});
 
@@ -34,18 +34,21 @@ class Turn {
   streams = {};
   #chain; // undefined in tests
   #stored;
+  #sent; // the value and its JSON when the head left, unless the turn has failed
   #hasLeft = false;
+  #hasEnded = false;
 
   constructor(key, value, {sender = "", messageId = "", attempt = 0} = {}) {
     Object.assign(this, {key, value, sender, messageId, attempt});
+    Object.preventExtensions(this); // a misspelt field would store nothing
   }
 
   send(key, path, body, options) {
     this.#add(message(key, path, body, options));
   }
 
-  cancel(name, {receiver} = {}) {
-    this.#add({cancel: name, if_exists: true, receiver: receiver || undefined});
+  cancel(name, {ifExists = true, ...options} = {}) {
+    this.#add({cancel: name, if_exists: ifExists, ...members(options, {receiver: ""})});
   }
 
   append(stream, data, options) {
@@ -70,13 +73,8 @@ class Turn {
   async read(stream, {key, last = 0} = {}) {
     key ||= this.key;
     if (this.#chain === undefined) return (this.streams[`${key}/${stream}`] ?? []).slice(-last);
-    const pages = [];
-    for (let query = last ? `last=${last}` : "offset=-1"; ; ) {
-      const {text, headers} = await call("GET", `${pathOf("stream", key, stream)}?${query}`, this.#chain, {accepted: "no_stream"});
-      pages.push(JSON.parse(text || "[]"));
-      if (!text || headers["stream-up-to-date"]) return pages.flat();
-      query = `offset=${encodeURIComponent(headers["stream-next-offset"])}`;
-    }
+    const query = last ? `?last=${last}` : "?offset=-1";
+    return JSON.parse(await call("GET", pathOf("stream", key, stream) + query, this.#chain, {accepted: "no_stream"}) || "[]");
   }
 
   #add(effect) {
@@ -93,7 +91,7 @@ class Turn {
     });
     turn.#chain = field("ringside-call-chain") ?? "";
     let state = field("ringside-state");
-    if (field("ringside-state-length")) state = (await call("GET", pathOf("state", turn.key), turn.#chain, {accepted: "no_state"})).text;
+    if (field("ringside-state-length")) state = await call("GET", pathOf("state", turn.key), turn.#chain, {accepted: "no_state"});
     turn.value = JSON.parse(state || "null") ?? undefined;
     turn.#stored = ascii(turn.value ?? null); // another writer's spelling of the same value is no change
     return turn;
@@ -104,13 +102,18 @@ class Turn {
     this.#hasLeft = true;
     for (const name of ["value", "ttl", "alarm", "followed"]) {
       const last = this[name];
-      Object.defineProperty(this, name, {get: () => last, set: refuseChange});
+      const get = () => {
+        if (this.#hasEnded) setImmediate(() => this[END]()); // a handler may go on after its response
+        return last;
+      };
+      Object.defineProperty(this, name, {get, set: refuseChange});
     }
     if (status >= 500) return [];
     const state = ascii(this.value ?? null), isChanged = state !== this.#stored;
     if (!this.key && (isChanged || this.ttl || this.alarm || this.effects.length || this.followed !== undefined)) {
       throw new Error("the request has no Ringside-Key, so it cannot change a key");
     }
+    this.#sent = {value: this.value ?? null, state};
     const headers = [];
     if (isChanged && state.length > STATE_BYTES) {
       await call("PUT", pathOf("state", this.key), this.#chain, {json: this.value, headers: {"Ringside-State-TTL": this.ttl}});
@@ -126,6 +129,18 @@ class Turn {
     if (this.alarm) headers.push(["Ringside-Alarm", this.alarm]);
     if (this.followed !== undefined) headers.push(["Ringside-Stream", encodeURIComponent(this.followed) || "/"]);
     return headers;
+  }
+
+  // An assignment after the head throws, but only a comparison finds a change in place.
+  [END]() {
+    this.#hasEnded = true;
+    try {
+      if (!this.#sent || ascii(this.#sent.value) === this.#sent.state) return;
+    } catch {
+      // The value is no longer JSON, so it has changed.
+    }
+    this.#sent = undefined;
+    console.error(`ringside: the key ${ascii(this.key)} has changed after the head of the response; the change is not stored`);
   }
 }
 
@@ -144,7 +159,9 @@ function fetchHandler(handler) {
     const turn = await Turn[BEGIN]((name) => request.headers.get(name));
     const response = await handler(request, turn, ...rest);
     const headers = [...response.headers, ...await turn[FINISH](response.status)]; // those of a redirect cannot be changed
-    return new Response(response.body, {status: response.status, statusText: response.statusText, headers});
+    const body = response.body?.pipeThrough(new TransformStream({flush: () => turn[END]()}));
+    if (!body) turn[END]();
+    return new Response(body, {status: response.status, statusText: response.statusText, headers});
   };
 }
 
@@ -173,6 +190,7 @@ async function attach(request, response) {
   const {writeHead, flushHeaders, write, end} = response;
   const queue = [];
   let phase = "holding";
+  response.once("close", () => turn[END]());
 
   async function release(status) {
     Object.defineProperty(response, "headersSent", {value: true, configurable: true});
@@ -230,9 +248,10 @@ function apply(effect, key, chain, headers = {}) {
   for (const [member, name] of Object.entries({...SEND_HEADERS, ...STREAM_HEADERS})) headers[name] = effect[member];
   if ("send" in effect) return call("POST", pathOf("send", effect.send) + effect.path, chain, {json: effect.json, headers});
   if ("append" in effect) return call("POST", pathOf("stream", key, effect.append), chain, {json: effect.json, headers});
-  if ("close" in effect) return call("POST", pathOf("stream", key, effect.close), chain, {headers: {"Stream-Closed": "true"}});
+  const closing = {"Stream-Closed": "true", "Content-Type": "application/json"};
+  if ("close" in effect) return call("POST", pathOf("stream", key, effect.close), chain, {headers: closing});
   const query = effect.receiver ? `?receiver=${encodeURIComponent(effect.receiver)}` : "";
-  return call("DELETE", pathOf("messages", key, effect.cancel) + query, chain, {accepted: "not_found"});
+  return call("DELETE", pathOf("messages", key, effect.cancel) + query, chain, {accepted: effect.if_exists ? "not_found" : undefined});
 }
 
 // The error `accepted` gives an empty text. ringside limits the time of each call.
@@ -253,7 +272,7 @@ async function call(method, path, chain, {json, headers, accepted}) {
   if (response.statusCode >= 300 && code !== accepted) {
     throw new (code === "turn_aborted" ? TurnAborted : RingsideError)(response.statusCode, code, text);
   }
-  return {text: code === accepted ? "" : text, headers: response.headers};
+  return code === accepted ? "" : text;
 }
 
 module.exports = {Turn, RingsideError, TurnAborted, send, middleware, listener, fetchHandler};

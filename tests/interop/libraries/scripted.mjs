@@ -22,7 +22,7 @@ async function run(turn, steps) {
     effects: () => results.push(turn.effects),
     send: (key, path, body, options) => turn.send(key, path, body, camel(options)),
     outside: (key, path, body, options) => send(key, path, body, camel(options)),
-    cancel: (name, options) => turn.cancel(name, options),
+    cancel: (name, {if_exists, ...rest}) => turn.cancel(name, {ifExists: if_exists, ...rest}),
     append: (stream, data, {expires_at, ...rest}) => turn.append(stream, data, {expiresAt: expires_at, ...rest}),
     close: (stream) => turn.close(stream),
     follow: (stream) => turn.follow(stream),
@@ -49,7 +49,7 @@ if (process.argv[2] === "express") {
     const body = await text(request);
     const [status, first, rest] = await play(body, request.turn);
     if (first !== "head ") return response.status(status).send(first);
-    response.type("text").write(first);
+    response.status(status).type("text").write(first);
     Readable.from([await rest()]).pipe(response);
   }).listen(port, hostname);
 } else if (process.argv[2] === "listener") {

@@ -5,6 +5,7 @@ import contextvars
 import functools
 import http.client
 import json
+import logging
 import os
 import pathlib
 import re
@@ -56,9 +57,12 @@ class TurnAborted(Error):
 class Turn:
     """What one request reads and changes. A turn that a test makes needs no daemon, and `with turn:` makes it current."""
 
-    _has_left = False
+    # A misspelt field raises AttributeError, because it would store nothing.
+    __slots__ = ("key", "sender", "message_id", "attempt", "value", "ttl", "alarm", "effects", "followed", "streams",
+                 "_chain", "_stored", "_sent", "_has_left", "_token")
 
     def __init__(self, key: str, value: Any = None, *, sender: str = "", message_id: str = "", attempt: int = 0):
+        self._has_left = False
         self.key, self.sender, self.message_id, self.attempt = key, sender, message_id, attempt
         self.value = value  # anything that JSON can hold; None: the key has no value
         self.ttl = ""  # the lifetime of the value: "30m"
@@ -68,9 +72,11 @@ class Turn:
         self.streams: dict[str, list[Any]] = {}  # only in tests, by "KEY/NAME": what `read` and `append_live` use
         self._chain: str | None = None  # None in tests
         self._stored = "null"
+        self._sent = ""  # the value when the head left, unless the turn has failed
 
     def __setattr__(self, name: str, value: Any) -> None:
-        self._check_open()
+        if not name.startswith("_"):
+            self._check_open()
         super().__setattr__(name, value)
 
     def __enter__(self) -> Self:
@@ -84,9 +90,9 @@ class Turn:
         """Sends a message if the turn is stored. `path` is percent-encoded, and `body` becomes JSON."""
         self._add(_message(key, path, body, options))
 
-    def cancel(self, name: str, *, receiver: str = "") -> None:
-        """Cancels this key's messages with that name or id, if there are any. A running delivery is aborted."""
-        self._add({"cancel": name, "if_exists": True, **({"receiver": receiver} if receiver else {})})
+    def cancel(self, name: str, *, receiver: str = "", if_exists: bool = True) -> None:
+        """Cancels this key's messages with that name or id, and aborts their delivery. Without `if_exists`, a missing one fails the turn."""
+        self._add({"cancel": name, "if_exists": if_exists, **({"receiver": receiver} if receiver else {})})
 
     def append(self, stream: str, data: Any, **options: Unpack[StreamOptions]) -> None:
         """Appends to a JSON stream of this key if the turn is stored. A list is several entries."""
@@ -103,23 +109,18 @@ class Turn:
 
     def append_live(self, stream: str, data: Any, *, key: str = "", **options: Unpack[StreamOptions]) -> None:
         """Appends at once, to a stream of any key. Raises TurnAborted once the turn has ended."""
+        effect = {"append": stream, "json": data, **_known(options, StreamOptions)}
         if self._chain is None:
             self.streams.setdefault(f"{key or self.key}/{stream}", []).extend(json.loads(_ascii(_entries(data))))
         elif _entries(data):
-            effect = {"append": stream, "json": data, **_known(options, StreamOptions)}
             _apply(effect, key or self.key, self._chain, {"Ringside-Live": "true"})
 
     def read(self, stream: str, *, key: str = "", last: int = 0) -> list[Any]:
         """The stored entries of a JSON stream of any key: all, or the last ones. A missing stream is empty."""
         if self._chain is None:
             return self.streams.get(f"{key or self.key}/{stream}", [])[-last:]
-        entries, query = [], f"last={last}" if last else "offset=-1"
-        while True:
-            page, headers = _call("GET", f"{_path('stream', key or self.key, stream)}?{query}", self._chain, accepted="no_stream")
-            entries += json.loads(page or "[]")
-            if not page or "Stream-Up-To-Date" in headers:
-                return entries
-            query = f"offset={quote(headers['Stream-Next-Offset'])}"
+        query = f"?last={last}" if last else "?offset=-1"
+        return list(json.loads(_call("GET", _path("stream", key or self.key, stream) + query, self._chain, accepted="no_stream") or "[]"))
 
     async def append_live_async(self, stream: str, data: Any, *, key: str = "", **options: Unpack[StreamOptions]) -> None:
         """`append_live` for `async def`."""
@@ -133,18 +134,23 @@ class Turn:
         if self._has_left:
             raise RuntimeError("the head of the response has left, so the turn cannot change")
 
+    def _report_late_change(self) -> None:
+        """An assignment raises, but only a comparison finds a change in place."""
+        if self._sent and self._sent != _ascii(self.value):
+            logging.getLogger("ringside").error("the key %r has changed after the head of the response; the change is not stored", self.key)
+
     def _add(self, effect: dict[str, Any]) -> None:
         self._check_open()
         self.effects.append(json.loads(_ascii(effect)))  # a copy, because the handler may change the data later
 
     def _finish(self, status: int) -> tuple[list[tuple[str, str]], list[Callable[[], object]]]:
         """The headers of the response, and the calls that must precede it."""
-        vars(self)["_has_left"] = True  # WSGI may begin a second response after an error
+        self._has_left = True
         if status >= 500:
             return [], []
         headers = {name: text for name, text in (("Ringside-State-TTL", self.ttl), ("Ringside-Alarm", self.alarm)) if text}
         calls: list[Callable[[], object]] = []
-        state = _ascii(self.value)
+        state = self._sent = _ascii(self.value)
         if state != self._stored and len(state) <= _STATE_BYTES:
             headers["Ringside-State"] = "" if self.value is None else state
         elif state != self._stored:
@@ -212,6 +218,8 @@ class ASGI:
                     raise
                 await send({"type": "http.response.start", "status": 500})
                 await send({"type": "http.response.body"})
+            finally:
+                turn._report_late_change()
 
 
 class WSGI:
@@ -230,7 +238,23 @@ class WSGI:
             return start_response(status, [*own, *headers], exc_info)
 
         with turn:
-            return self.app(environ, start_with_changes)
+            body = self.app(environ, start_with_changes)
+        return body if turn._sent == "null" else _Body(body, turn)  # a wrapper keeps the server from using sendfile
+
+
+class _Body:
+    """A body of WSGI that checks the turn at its end. A generator would miss a `close` before its first part."""
+
+    def __init__(self, body: Any, turn: Turn):
+        self.body, self.turn = body, turn
+
+    def __iter__(self) -> Any:
+        return iter(self.body)
+
+    def close(self) -> None:
+        if hasattr(self.body, "close"):
+            self.body.close()
+        self.turn._report_late_change()
 
 
 def _begin(fields: Mapping[str, str]) -> Turn:
@@ -238,7 +262,7 @@ def _begin(fields: Mapping[str, str]) -> Turn:
     turn = Turn(key, sender=sender, message_id=fields.get("ringside-message-id", ""), attempt=int(fields.get("ringside-attempt", 0)))
     turn._chain = fields.get("ringside-call-chain", "")
     is_large = "ringside-state-length" in fields
-    state = _call("GET", _path("state", key), turn._chain, accepted="no_state")[0] if is_large else fields.get("ringside-state")
+    state = _call("GET", _path("state", key), turn._chain, accepted="no_state") if is_large else fields.get("ringside-state")
     turn.value = json.loads(state or "null")
     turn._stored = _ascii(turn.value)  # another writer's spelling of the same value is no change
     return turn
@@ -282,14 +306,14 @@ def _apply(effect: dict[str, Any], key: str, chain: str | None, headers: dict[st
     elif "append" in effect:
         _call("POST", _path("stream", key, effect["append"]), chain, body, headers)
     elif "close" in effect:
-        _call("POST", _path("stream", key, effect["close"]), chain, headers={"Stream-Closed": "true"})
+        _call("POST", _path("stream", key, effect["close"]), chain, headers={"Stream-Closed": "true", "Content-Type": "application/json"})
     else:
         query = f"?receiver={quote(effect['receiver'], safe='')}" if "receiver" in effect else ""
-        _call("DELETE", _path("messages", key, effect["cancel"]) + query, chain, accepted="not_found")
+        _call("DELETE", _path("messages", key, effect["cancel"]) + query, chain, accepted="not_found" if effect["if_exists"] else None)
 
 
 def _call(method: str, path: str, chain: str | None, body: bytes = b"", headers: Mapping[str, str] | None = None,
-          accepted: str | None = None) -> tuple[bytes, http.client.HTTPMessage]:
+          accepted: str | None = None) -> bytes:
     """The error `accepted` gives an empty body. ringside limits the time of each call. http.client uses no proxy."""
     fields = {"Ringside-Call-Chain": chain, "Content-Type": "application/json" if body else "", **(headers or {})}
     if file := os.environ.get("RINGSIDE_API_TOKEN_FILE"):
@@ -307,4 +331,4 @@ def _call(method: str, path: str, chain: str | None, body: bytes = b"", headers:
         data, code = response.read(), response.headers.get("Ringside-Error", "")
     if response.status >= 300 and code != accepted:
         raise (TurnAborted if code == "turn_aborted" else Error)(response.status, code, data.decode(errors="replace"))
-    return b"" if code == accepted else data, response.headers
+    return b"" if code == accepted else data
