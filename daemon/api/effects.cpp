@@ -51,10 +51,8 @@ class EffectReader {
     return "is not a member of such an effect";
   }
 
-  // A stream that is closed before its first append has the type that its readers have seen so far.
   void finish() {
     if (closes_) effect_.fields.emplace_back("Stream-Closed", "true");
-    if (closes_ && type_.empty()) type_ = "application/json";
     if (!type_.empty() && std::ranges::count(effect_.fields, "Content-Type", &Fields::value_type::first) == 0)
       effect_.fields.emplace_back("Content-Type", type_);
   }
@@ -94,6 +92,7 @@ class EffectReader {
   }
 
   std::string read_field(std::string_view field, std::string_view value) {
+    if (value == "null") return {};
     std::string text(value);
     if (value.front() < '0' || value.front() > '9')
       if (auto fault = read_text(value, text); !fault.empty()) return fault + " or a number from 0 on";
@@ -133,6 +132,7 @@ Result<void, std::string> parse_effects(std::string_view value, std::vector<Effe
   const auto lists = json::elements_of(all);
   if (!lists) return std::string("the header is not JSON in ASCII or UTF-8");
   for (const std::string_view list : *lists) {
+    if (list == "null") continue;  // an empty slice of Go
     const auto elements = json::elements_of_part(list);
     if (!elements) return std::string("the header is not a JSON array");
     for (const std::string_view element : *elements) {

@@ -56,6 +56,14 @@ bool holds_text(std::string_view type) {
   return holds_json(type) || keys::media_type(type).starts_with("text/");
 }
 
+// Whether the byte continues a character of the stream's text.
+bool is_inside_character(const keys::Stream& stream, char byte) {
+  const std::string_view type = stream.type;
+  const auto charset = type.find('=');
+  return (byte & 0xc0) == 0x80 && holds_text(type) &&
+         (charset == type.npos || http::equals_ignore_case(type.substr(charset + 1), "utf-8"));
+}
+
 // Returns the lines for a body, which keep the spelling of its numbers and strings. Empty: the body is `[]`.
 std::optional<std::string> json_lines(std::string body) {
   if (!json::is_valid(body)) return std::nullopt;
@@ -259,7 +267,8 @@ Result<StreamChange, Problem> parse_stream_change(const http::RequestHead& head,
   change.seq = http::find(head.fields, "stream-seq").value_or("");
   change.closes = http::equals_ignore_case(http::find(head.fields, "stream-closed").value_or(""), "true");
   const auto type = http::find(head.fields, http::Name::content_type);
-  change.type = type.value_or("application/octet-stream");
+  // A stream that is closed before its first append gets the type that its readers have assumed.
+  change.type = type.value_or(change.creates ? "application/json" : "application/octet-stream");
   if (!std::ranges::all_of(change.type, [](char c) { return c >= ' ' && c <= '~'; }))
     return malformed_call("the Content-Type of a stream is printable ASCII");
   if (body.empty() && (change.kind == create || change.closes)) return change;
@@ -392,15 +401,17 @@ LastSearch::LastSearch(const keys::Stream& stream, std::int64_t count, WallTime 
           start_,
           stream.length - (holds_json(stream.type) && count > 0 ? limits::stream_page_bytes / 4 : count))),
       until_(holds_text(stream.type) ? stream.length : from_),
-      ends_(count + 1) {}
+      ends_(count + 1) {
+  if (count >= stream.length - start_) from_ = until_ = start_;
+}
 
 std::optional<Problem> LastSearch::take(const keys::Stream& stream, std::span<const keys::Chunk> chunks) {
   char before = 0;
   const auto bytes = bytes_at(stream, chunks, from_, before);
   if (!bytes) return bytes.error();
-  if (!holds_json(stream.type)) {  // a text begins with a whole character of UTF-8
-    until_ = from_ +=
-        std::ranges::find_if(*bytes, [](char c) { return (c & 0xc0) != 0x80; }) - bytes->begin();
+  if (!holds_json(stream.type)) {
+    for (std::size_t i = 0; i < 3 && from_ > start_ && is_inside_character(stream, (*bytes)[i]); ++i) ++from_;
+    until_ = from_;
     return std::nullopt;
   }
   if (from_ + std::ssize(*bytes) < until_) return lost_part();
@@ -450,7 +461,13 @@ std::int64_t next_cursor(std::int64_t sent, WallTime now, Rng& rng) {
 std::int64_t end_of_read(const StreamRead& read, const StreamPage& page) {
   const std::int64_t most = read.mode == StreamRead::Mode::catch_up ? page.stream.length : page.end();
   if (!read.limit) return most;
-  if (!holds_json(page.stream.type)) return std::min(most, page.start + *read.limit);
+  if (!holds_text(page.stream.type) || most - page.start <= *read.limit)
+    return std::min(most, page.start + *read.limit);
+  if (!holds_json(page.stream.type)) {  // a client may decode each response by itself
+    auto size = std::min(page.bytes.size(), static_cast<std::size_t>(*read.limit));
+    for (int i = 0; i < 3 && size > 1 && is_inside_character(page.stream, page.bytes[size]); ++i) --size;
+    return page.start + static_cast<std::int64_t>(size);
+  }
   std::int64_t left = *read.limit;
   const auto last = std::ranges::find_if(page.bytes, [&left](char c) { return c == '\n' && --left == 0; });
   return std::min(page.end(), page.start + (last - page.bytes.begin()) + 1);

@@ -450,8 +450,9 @@ inline constexpr std::int64_t state_stream_max = std::int64_t{1} << 40;
 // Messages, among them alarms and reminders
 inline constexpr std::size_t message_bytes = 256 * 1024;  // of a body
 inline constexpr std::size_t message_target_bytes = 2048;
-inline constexpr std::size_t message_field_bytes = 256;  // of a name, a Content-Type, or a failure's cause
-inline constexpr std::size_t effects_bytes = 32 << 10;   // of all Ringside-Effects of a response
+inline constexpr std::size_t message_field_bytes = 256;     // of a name, a Content-Type, or a failure's cause
+inline constexpr std::size_t message_context_bytes = 1024;  // of tracestate, and of baggage
+inline constexpr std::size_t effects_bytes = 32 << 10;      // of all Ringside-Effects of a response
 inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
 // Most living messages of one key, and their memory. Each change of an outbox copies its list.
 inline constexpr std::size_t outbox_messages = 2000;
@@ -502,7 +503,7 @@ inline constexpr std::size_t stream_field_bytes = 256;       // of a name, a Con
 inline constexpr std::size_t stream_append_bytes = 2 << 20;  // the protocol's producers send about 1 MiB
 inline constexpr std::size_t stream_producers_bytes = 32 << 10;  // beyond this the least recent are forgotten
 inline constexpr std::int64_t stream_live_keys = 16;         // a stream knows the last turn of so many keys
-inline constexpr std::int64_t stream_last_bytes = 64 << 20;  // most that are searched for the last messages
+inline constexpr std::int64_t stream_last_bytes = 16 << 20;  // most that are searched for the last messages
 inline constexpr std::size_t stream_tail_bytes = 1024;       // a longer tail becomes a chunk
 inline constexpr std::size_t streams_cached_bytes = 128 << 10;   // stored chunks of one key in memory
 inline constexpr std::size_t streams_unstored_bytes = 32 << 20;  // with more chunks a key refuses appends

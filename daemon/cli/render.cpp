@@ -268,6 +268,8 @@ std::string render_self(const Json& json) {
   if (json.contains("config_digest"))
     rows.push_back(
         {"config", "digest " + text_at(json, "config_digest") + "; " + features(json.at("features"))});
+  if (ring.at("members") == 0 && json.at("app").value("state", "") == "down")
+    rows.push_back({"warning", "no member has an app that is up, so requests fail and messages wait"});
   for (const Json& warning : json.at("warnings")) rows.push_back({"warning", text_at(warning, "detail")});
   return table(rows);
 }

@@ -225,8 +225,9 @@ void Table::read(std::span<const Loaded> rows, Now now, ServerId server) {
   auto row = rows.begin();
   for (Key* key : std::exchange(queue.reading, {})) {
     const StreamsPtr before = key->stored_streams();
+    const bool was_known = key->known;
     key->read(*row++, now, context_);
-    if (before) end_watches(key->name, before, key->stored_streams());
+    if (before || (was_known && key->row.streams)) end_watches(key->name, before, key->stored_streams());
     rest(*key);
   }
 }

@@ -105,6 +105,8 @@ class Table {
   [[nodiscard]] bool is_in_use(std::string_view key) const;
   // Whether a request that is neither a read nor a message has the turn. Those two may come before an app names a new key.
   [[nodiscard]] bool has_client_turn(std::string_view key) const;
+  // Whether the request with this ticket is running, and nothing is known that makes all its changes stale.
+  [[nodiscard]] bool keeps_turn(std::string_view key, std::uint64_t ticket) const;
   // Whether one of these Access::callers is running for the key.
   [[nodiscard]] bool has_caller(std::string_view key, std::string_view callers) const;
   // The key has left, so a Release follows when it is no longer in use.

@@ -42,6 +42,13 @@ bool Table::has_caller(std::string_view name, std::string_view callers) const {
   return traffic_of(name).queue.find_caller(callers) != nullptr;
 }
 
+bool Table::keeps_turn(std::string_view name, std::uint64_t ticket) const {
+  return std::ranges::any_of(traffic_of(name).queue.running, [ticket](const TurnQueue::Running& run) {
+    return run.ticket == ticket && !run.is_released && run.changed != TurnQueue::Changed::elsewhere &&
+           (!run.is_erased || run.has_erased());
+  });
+}
+
 bool Table::has_client_turn(std::string_view name) const {
   const TurnQueue& queue = traffic_of(name).queue;
   return !queue.has_own_message && std::ranges::any_of(queue.running, [](const TurnQueue::Running& run) {

@@ -69,6 +69,12 @@ std::string Transaction::live_writer(std::uint64_t ticket, std::size_t stream) c
          std::to_string(std::ranges::count(live_streams, stream));
 }
 
+bool Transaction::replaces_stream(std::string_view name) const {
+  return change && std::ranges::any_of(change->streams, [name](const StreamChange& each) {
+           return each.name == name && each.kind != StreamChange::Kind::append;
+         });
+}
+
 void Transaction::note_live_append(std::size_t stream) {
   if (live_streams.size() < limits::turn_appends && std::ranges::count(live_streams, stream) == 0)
     live_streams.push_back(stream);

@@ -43,6 +43,7 @@ struct Transaction {
   [[nodiscard]] bool runs() const { return state == State::open || terms.lasts_for_body; }
   // Returns the text of StreamChange::turn for the next append to the stream with this hash.
   [[nodiscard]] std::string live_writer(std::uint64_t ticket, std::size_t stream) const;
+  [[nodiscard]] bool replaces_stream(std::string_view name) const;  // it has a PUT or DELETE of that stream
   void note_live_append(std::size_t stream);
 };
 [[nodiscard]] std::optional<Producer> parse_live_writer(std::string_view);

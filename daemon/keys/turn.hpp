@@ -37,8 +37,11 @@ class Turn {
     bool awaits_news = false;  // the request waits for a change, so it must not block that change
     bool runs_alone = false;   // even if it is a read
     bool observes = false;     // it sees the value beside the turns of others, and changes nothing
+    bool is_reader =
+        false;  // its query is that of a stream. If it changes the key, it runs again with a turn
 
-    [[nodiscard]] bool takes_turn() const { return !awaits_news && !observes; }
+    [[nodiscard]] bool has_transaction() const { return !awaits_news && !observes; }
+    [[nodiscard]] bool takes_turn() const { return has_transaction() && !is_reader; }
   };
 
   // --- actions
@@ -118,7 +121,7 @@ class Turn {
   }
   // Returns whether the attempt could share its turn. The next one runs alone.
   [[nodiscard]] bool conflicted() {
-    const bool has_shared = may_share();
+    const bool has_shared = may_share() || request_.is_reader;
     has_had_conflict_ = true;
     return has_shared;
   }
@@ -149,7 +152,8 @@ class Turn {
                   : request_.message ? delivery
                                      : request,
             .lasts_for_body = lasts_for_body,
-            .is_alone = !is_call && !may_share() && (request_.message || concurrency <= 1)};
+            .is_alone =
+                !is_call && request_.takes_turn() && !may_share() && (request_.message || concurrency <= 1)};
   }
   // Whether the app may be working on the request in its turn. `is_sent`: an attempt awaits its response.
   [[nodiscard]] bool occupies_app(bool is_sent) const {

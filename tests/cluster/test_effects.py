@@ -1,5 +1,6 @@
 """Ringside-Effects, live appends, and the characters of Ringside-State (config/guide/effects.md)."""
 import json
+import signal
 import socket
 import threading
 
@@ -68,6 +69,26 @@ class Effects(Core, SharedMembers):
         self.wait_value(receiver, b"m")
         self.assertEqual({name: self.apps.requests[receiver][0].headers[name] for name in trace}, trace)
 
+    def test_a_long_baggage_of_the_client_does_not_reach_the_receiver(self):
+        receiver = self.key()
+        self.turn(self.key(), effects({"send": receiver, "text": "m"}), baggage="a=1,b=" + "x" * 2000, tracestate="c=" + "x" * 2000)
+        self.wait_value(receiver, b"m")
+        self.assertEqual([self.apps.requests[receiver][0].headers[name] for name in ("baggage", "tracestate")], ["a=1", None])
+
+    def test_a_get_with_the_query_of_a_reader_changes_its_key_only_in_a_turn(self):
+        def read(request):
+            self.assertEqual(request.state("PUT", request.value + "2").status, 202)
+            return 200, {"Ringside-Effects": '[{"append": "/", "text": "x"}]'}
+
+        hold = Hold(self)
+        key = self.key(self.b, lambda request: (hold if request.method == "POST" else read)(request))
+        posted = self.in_background(self.post, key, b"1")
+        hold.arrived()
+        got = self.in_background(call, self.a, "GET", route(key, "/?offset=-1"))
+        self.wait(lambda: len(self.apps.requests[key]) == 2 and "turn" in self.steps(key), "the GET has run, and waits")
+        hold.release()
+        self.assertEqual((posted.result().status, got.result().status, self.value(key), self.content(key)), (200, 200, b"12", b"x"))
+
     def test_a_wrong_effect_fails_the_whole_turn_and_is_named(self):
         key, receiver = self.key(self.b), self.key()
         self.create(key, name="closed", Stream_Closed="true")
@@ -105,7 +126,7 @@ class Effects(Core, SharedMembers):
         self.assertEqual(outcome(call(self.a, "GET", route(key), Accept="text/event-stream")), REFUSED)
         self.apps.handlers[""] = lambda request: (200, {"Ringside-Effects": request.body.decode()})
         self.addCleanup(self.apps.handlers.pop, "")
-        self.assertEqual([call(self.a, "POST", "/v1/local/", body).status for body in ('[{"send": "k"}]', "[]")], [502, 200])
+        self.assertEqual([call(self.a, "POST", "/v1/local/", body).status for body in ('[{"send": "k"}]', "[]", "null")], [502, 200, 200])
         self.assertEqual((self.value(key), self.content(key)), (None, MISSING))
 
     def test_a_delivery_with_a_wrong_effect_fails(self):
@@ -156,6 +177,16 @@ class Effects(Core, SharedMembers):
                 client.sendall(b"2")
                 self.assertEqual((client.recv(12), self.content(other)), (b"HTTP/1.1 409", MISSING))
 
+    def test_a_live_append_is_refused_if_its_turn_would_undo_it_or_its_key_is_erased(self):
+        def handler(request):
+            self.assertEqual([in_turn(request, "PUT", name="own").status, live(request, key, b"1", name="own")], [202, (409, "stream_conflict")])
+            self.assertEqual(live(request, key, b"1"), (204, None))
+            call(self.a, "POST", f"/v1/state/{key}?erase=true")
+            self.assertEqual(live(request, key, b"2"), ABORTED)
+
+        self.turn(key := self.key(self.b), handler)
+        self.assertEqual(self.content(key), MISSING)
+
     def test_reads_that_share_a_turn_append_side_by_side(self):
         def handler(request):
             for _ in range(2):
@@ -173,7 +204,19 @@ class Effects(Core, SharedMembers):
         self.assertEqual(outcome(stream(self.a, key, "POST", b"1")), MISSING)
 
 
-class Routes(StreamSteps, OwnMembers):
+class Members(StreamSteps, OwnMembers):
+    def test_a_turn_whose_key_was_taken_during_a_pause_appends_no_more(self):
+        _, b, c = self.start("abc", *PATIENT)
+        key, other = self.key(b, hold := Hold(self)), self.key(c)
+        self.in_background(call, b, "POST", route(key))
+        self.assertEqual(live(hold.arrived(), key, b"1"), (204, None))
+        b.daemon.child.send_signal(signal.SIGSTOP)
+        self.addCleanup(b.daemon.child.send_signal, signal.SIGCONT)
+        self.wait(lambda: "b" not in (self.a.owner(key), c.owner(key)), "the key has moved")
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 204)
+        b.daemon.child.send_signal(signal.SIGCONT)
+        self.assertEqual([(live(hold.arrived(), each, b"2"), self.content(each)) for each in (other, key)], [(ABORTED, MISSING)] * 2)
+
     def test_a_turn_lasts_as_long_as_its_route_says(self):
         port = free_port()
         self.start("a", *PATIENT, "--listen-ingress", f"127.0.0.1:{port}", "--routes", json.dumps(

@@ -16,7 +16,7 @@ from keyed import state
 from senders import call, cancel, send
 from store_case import keys_of
 from stores import sql
-from support import fetch, free_port, wait_until
+from support import fetch, free_port, run, wait_until
 from test_sends import seconds_of
 
 pytestmark = [pytest.mark.keyed, pytest.mark.early]
@@ -100,6 +100,7 @@ class OfApp(Cases, JobHosts):
         self.assertEqual(send(self.a, "image", path="/poison", Ringside_Name="big").status, 202)
         self.wait(lambda: not any(host.app.running() or host.ready() for host in hosts), "all apps have ended")
         self.assertTrue(self.logged("message_", "key=image "))
+        self.wait(lambda: "no member has an app" in run("status", "--addr", self.a.api_address)[1], "the status warns")
         self.assertGreater(self.get("/v1/messages/image/big").json()["failures"], 0)
         self.assertEqual((cancel(self.a, "image", "big").status, self.get("/v1/messages").json()), (204, {"messages": []}))
 

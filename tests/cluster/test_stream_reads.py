@@ -85,15 +85,17 @@ class Reads(Core, SharedMembers):
         key = self.key()
         self.create(key, "aäb".encode())
         self.create(key, "aäb".encode(), name="raw", Content_Type="a/b")
-        self.assertEqual([self.content(key, "-1&last=2"), self.content(key, "-1&last=2", name="raw"), self.content(key, "-1&limit=1")], [b"b", b"\xa4b", b"a"])
+        self.assertEqual([self.content(key, "-1&last=2"), self.content(key, "-1&last=2", name="raw"), self.content(key, "-1&limit=2")], [b"b", b"\xa4b", b"a"])
         self.assertEqual({self.content(key, "-1&" + wrong) for wrong in ("last=-1", "last=", "limit=0")}, {(400, "bad_request")})
+        self.create(key, b"a\xbfb", name="latin", Content_Type="text/plain; charset=ISO-8859-1")
+        self.assertEqual(self.content(key, "-1&last=2", name="latin"), b"\xbfb")
         reader = self.follow(key, offset="now&last=1")
         self.append(key, b"cd")
         reader.expect(b"bcd")
 
     def test_a_missing_stream_is_served_as_an_empty_one(self):
         for owner in (self.a, self.b):
-            key = self.key(owner, lambda request: (200, {"Ringside-Stream": "/; type=text/plain" if request.path == "/text" else "/"}))
+            key = self.key(owner, lambda request: (200, {"Ringside-Stream": "/;type=text/plain" if request.path == "/text" else "/"}))
             empty, reader, misled = call(self.a, "GET", route(key)), *(Follower(self, self.a.api_port, route(key, path)) for path in ("/text", "/"))
             self.assertEqual((empty.json(), call(self.a, "GET", route(key, "/text")).body, self.content(key)), ([], b"", MISSING))
             self.assertEqual(self.sql(f"SELECT count(*) FROM ringside_state WHERE key = '{key}'"), "0")

@@ -63,7 +63,7 @@ class Page:
 
 
 def position(offset):
-    return int(offset.partition("_")[2], 16)
+    return int(offset.partition("-")[2], 16)
 
 
 def pages_in(answer):
@@ -95,7 +95,7 @@ class Log:
 
     def __init__(self, key, name, content_type, is_mortal):
         self.key, self.type, self.is_mortal = key, content_type, is_mortal
-        self.name = "/" + urllib.parse.quote(name)
+        self.name = "/" + urllib.parse.quote(name, safe="")
         self.path = f"/v1/stream/{key}{self.name if name else ''}"
         self.settings = []  # fields of its PUT
         self.expires = math.inf  # by the wall clock
@@ -113,7 +113,7 @@ class Log:
         return self.appends[number]
 
     def life_of(self, offset):
-        return self.lives[offset.partition("_")[0]]
+        return self.lives[offset.partition("-")[0]]
 
     def note_end(self, offset, is_closed=False):
         life, end = self.life_of(offset), position(offset)

@@ -260,7 +260,7 @@ class Streams:
                                                self.pick(rng, "read_path") != PLAIN, **self.manners(rng, ODD_CLIENT)))
 
     async def read_wrongly(self, rng, log):
-        beyond = [(f"offset={offset.partition('_')[0]}_{'f' * 12}", "bad_offset") for offset in log.offsets[-1:]]
+        beyond = [(f"offset={offset.partition('-')[0]}-{'f' * 12}", "bad_offset") for offset in log.offsets[-1:]]
         query, deserved = rng.choice([*INVALID_QUERIES.items(), *beyond])
 
         def note(script, answer):

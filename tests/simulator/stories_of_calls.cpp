@@ -23,7 +23,7 @@ void Clients::keep_calling(const std::string& key) {
     if (!stored || stored->length != length)
       return report("wrong_stream", key, "a confirmed append is not stored exactly once");
     if (response.status != (length == 1 ? 201 : 204) ||
-        std::stoll(offset.substr(offset.find('_') + 1), nullptr, 16) != length)
+        std::stoll(offset.substr(offset.find('-') + 1), nullptr, 16) != length)
       return report("wrong_response", key, "an append has got " + response.outcome() + " with " + offset);
   }
 }

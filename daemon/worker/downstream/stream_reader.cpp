@@ -20,7 +20,8 @@ StreamReader::StreamReader(Context& context, Downstream& client, api::StreamRead
 
 void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   // The head has told the client how to decode the events of a stream that was still missing.
-  if (until_ && was_missing_ && keys::media_type(page->stream.type) != keys::media_type(read_.empty_type))
+  if (until_ && was_missing_ && !(page->is_last() && page->bytes.empty()) &&
+      keys::media_type(page->stream.type) != keys::media_type(read_.empty_type))
     return abort();
   was_missing_ = page->stream.id == 0;
   page_ = std::move(page);

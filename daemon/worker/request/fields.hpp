@@ -145,7 +145,8 @@ void fit_head(http::RequestHead&, std::size_t own);
 
 // An empty list needs no turn, so a middleware can add it to each response.
 [[nodiscard]] inline bool lists_effects(const http::Field& field) {
-  return field.known == http::Name::ringside_effects && field.value != "[]" && !field.value.empty();
+  return field.known == http::Name::ringside_effects && field.value != "[]" && field.value != "null" &&
+         !field.value.empty();
 }
 [[nodiscard]] inline bool has_effects(const std::vector<http::Field>& fields) {
   return std::ranges::any_of(fields, [](const http::Field& field) { return lists_effects(field); });

@@ -4,6 +4,7 @@
 // names its turn, and the stream refuses it once a later turn of the same key has appended (keys::StreamChange::turn).
 #pragma once
 
+#include "daemon/api/stream_wire.hpp"
 #include "daemon/worker/state/key_call.hpp"
 
 namespace ringside::worker {
@@ -20,35 +21,71 @@ class LiveStage final : public Stage {
       return answer({api::Code::bad_request,
                      "a live append is a POST to /v1/stream/{key}/{name} with Ringside-Live: true and the "
                      "Ringside-Call-Chain of a running request"});
-    with_turn(
-        [this](keys::Transaction& turn) { request_.metadata.live = turn.live_writer(ticket(), stream()); });
-    return check();
+    const auto name = api::stream_name(request_.key, api::stream_path(request_.http().target).name);
+    if (!name) return answer(name.error());
+    stream_ = std::hash<std::string>()(request_.key + "\n" + *name);
+    bool is_replaced = false;
+    with_turn([&](keys::Transaction& turn) {
+      request_.metadata.live = turn.live_writer(ticket(), stream_);
+      turn_key_ = turn.key;
+      is_replaced = turn.key == request_.key && turn.replaces_stream(*name);
+    });
+    if (!is_replaced) return check();
+    return answer(
+        {.code = api::Code::stream_conflict,
+         .detail = "the turn creates or deletes this stream when it ends, which would undo the append",
+         .remedy = "Send that PUT or DELETE without Ringside-Call-Chain."});
   }
 
   Next on_app() override { return check(); }
   Next on_body_end() override { return forwarding_.has_response() ? Next::go : check(); }
   Next on_action(const forward::Action& action) override {
-    return std::holds_alternative<forward::SendToPeer>(action) ? check() : Next::go;
+    row_.cancel();
+    const bool is_attempt = std::holds_alternative<forward::SendToPeer>(action) ||
+                            std::holds_alternative<forward::SendToApp>(action);
+    if (!is_attempt || request_.from_member) return Next::go;
+    return std::exchange(has_read_, true) ? check() : read_row();
   }
 
   void on_forward(UpstreamHead& head) override { head.add("Ringside-Live", request_.metadata.live); }
 
   Next on_response(Response& response) override {
     if (!request_.from_member && response.head.status / 100 == 2)
-      with_turn([this](keys::Transaction& turn) { turn.note_live_append(stream()); });
+      with_turn([this](keys::Transaction& turn) { turn.note_live_append(stream_); });
     return Next::go;
+  }
+
+  void on_end() override {
+    row_.cancel();
+    has_read_ = false;
   }
 
  private:
   [[nodiscard]] std::uint64_t ticket() const { return keys::last_ticket(request_.metadata.callers); }
-  [[nodiscard]] std::size_t stream() const { return std::hash<std::string_view>()(request_.http().target); }
   void with_turn(const auto& use) { static_cast<void>(context_.key_service->with_turn(ticket(), use)); }
+
+  // After a pause of this member only the store can tell that another has taken the turn's key. Usually the row is cached.
+  Next read_row() {
+    row_.start(
+        turn_key_, RowEdit::Kind::read, [](const keys::Seen&) { return std::nullopt; },
+        [this](const RowEdit::End& end) {
+          if (!end) return void(answer(end.error()));
+          exchange_.renew_routing();
+          act(forwarding_.start(exchange_.facts()));
+        },
+        {.awaits_store = false});
+    return Next::stop;
+  }
 
   Next check() {
     if (request_.from_member) return Next::go;
     bool runs = false;
     with_turn([&runs](keys::Transaction& turn) { runs = turn.runs(); });
-    if (runs) return Next::go;
+    const auto keeps_turn = [this](const keys::Table& table) {
+      return table.keeps_turn(turn_key_, ticket());
+    };
+    if (runs && context_.view->has_joined && context_.key_service->with_key(turn_key_, keeps_turn))
+      return Next::go;
     return answer(
         {.code = api::Code::turn_aborted,
          .detail = "the last request of Ringside-Call-Chain has no running turn at this member",
@@ -56,6 +93,11 @@ class LiveStage final : public Stage {
              "End the handler. A turn ends with the head of its response, unless its route has turn: body.",
          .has_reached_app = forwarding_.routing().executed_maybe()});
   }
+
+  std::string turn_key_;
+  std::size_t stream_ = 0;  // a hash of its key and name
+  bool has_read_ = false;
+  RowEdit row_{context_};
 };
 
 }  // namespace ringside::worker

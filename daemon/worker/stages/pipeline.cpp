@@ -70,7 +70,7 @@ class Stages {
         // The stages below act only at the serving member, but that member is not known yet.
         // The exception is before_turn: at any member, it refuses a call if no member hosts the actor.
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
-        !metadata.live.empty() ? &live_ : nullptr,  // also at the entry
+        !metadata.live.empty() ? &live() : nullptr,  // also at the entry
         request.metadata.of_state ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
@@ -106,6 +106,11 @@ class Stages {
     return *state_api_;
   }
 
+  LiveStage& live() {
+    if (!live_) live_ = std::make_unique<LiveStage>(exchange_);
+    return *live_;
+  }
+
   RoomStage& room() {
     if (!room_) room_ = std::make_unique<RoomStage>(exchange_, affinity_.offers());
     return *room_;
@@ -133,10 +138,10 @@ class Stages {
   OpenEndedStage open_ended_{exchange_, affinity_, tunnel_};
   ReportStage report_{exchange_};
   WaitsStage waits_{exchange_};
-  LiveStage live_{exchange_};
   AppStage app_{exchange_};
   std::unique_ptr<TurnStages> turn_;
   std::unique_ptr<StateApiStage> state_api_;
+  std::unique_ptr<LiveStage> live_;
   std::unique_ptr<RoomStage> room_;
   std::unique_ptr<LearnStage> learn_;
   std::unique_ptr<TraceStage> trace_;

@@ -10,12 +10,13 @@
 namespace ringside::worker {
 
 // Logs a field of the app's response that has no effect. The key is not logged: it may be a session's secret.
-inline void warn_of_field(HttpExchange& exchange, std::string_view name, std::string_view cause) {
+inline void warn_of_field(HttpExchange& exchange, std::string_view name, std::string_view cause,
+                          std::string_view event = "response_field_ignored") {
   const std::hash<std::string_view> hash;
   const auto kind = cause.substr(0, cause.find(':'));  // details after ':' vary, defeating the rate limit
   auto& paces = exchange.context().response_fields;
   if (!paces[(hash(name) ^ hash(kind)) % paces.size()].due(Clock::now())) return;
-  obs::log(obs::Level::warn, "response_field_ignored",
+  obs::log(obs::Level::warn, event,
            {{"field", name}, {"cause", cause}, {"request_id", exchange.request().metadata.request_id}});
 }
 
@@ -31,7 +32,7 @@ inline void remove_state_fields(HttpExchange& exchange, std::vector<http::Field>
 // Logs the fault of a response's effects, and returns the error for the client.
 [[nodiscard]] inline api::Problem refuse_effects(HttpExchange& exchange, std::string_view fault) {
   const std::string cause(fault);
-  warn_of_field(exchange, "Ringside-Effects", "the response is refused: " + cause);
+  warn_of_field(exchange, "Ringside-Effects", "the response is refused: " + cause, "effect_refused");
   return {api::Code::effect_refused,
           "Ringside-Effects of the app's response: " + cause + "; nothing was stored"};
 }
@@ -93,6 +94,7 @@ class ReportStage final : public Stage {
     if (!forwarding_.at_app() || request_.metadata.of_state || request_.for_other_app) return;
     for (const auto& field : fields) {
       if (!http::is_ringside(field.known)) continue;
+      if (field.known == http::Name::ringside_effects && !lists_effects(field)) continue;
       if (!http::equals_ignore_case(field.name, "ringside-stream"))
         warn_of_field(exchange_, field.name,
                       is_state_field(field.known) ? why_not_state

@@ -5,6 +5,7 @@
 #include "daemon/api/stream_wire.hpp"
 #include "daemon/worker/exchange/own_response.hpp"
 #include "daemon/worker/state/key_call.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 
@@ -61,11 +62,14 @@ class StreamStage final : public Stage {
     }
     if (http::find(response.head.fields, "access-control-allow-origin"))
       fields.emplace_back("Access-Control-Expose-Headers", exposed_fields);
-    const std::string_view named = *response.notes.stream, mark = "; type=";
-    const auto at = named.find(mark);
-    return serve(
-        named.substr(0, at), std::move(fields),
-        at == named.npos ? "application/json" : named.substr(at + mark.size(), limits::stream_field_bytes));
+    std::string_view type = *response.notes.stream;
+    const std::string_view name = http::trim(take_until(type, ';'));
+    type = http::trim(type);
+    if (!type.empty() &&
+        (!take_prefix(type, "type=") || type.empty() || type.size() > limits::stream_field_bytes))
+      return answer(
+          {api::Code::app_error, "Ringside-Stream of the app's response must be NAME, or NAME; type=TYPE"});
+    return serve(name, std::move(fields), type.empty() ? "application/json" : type);
   }
 };
 

@@ -265,8 +265,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
         .ticket = rules.chain_ticket != 0 ? rules.chain_ticket : transaction_.new_ticket(),
         .is_own_message = is_own_message_,
         .is_read = request_.is_read(),
-        .awaits_news = metadata.awaits_news || request_.reads_stream(context_),
+        .awaits_news = metadata.awaits_news,
         .observes = request_.observes()};
+    asked.is_reader = asked.is_read && asked.has_transaction() && rules.has_state_fields &&
+                      !turn_.has_had_conflict() && request_.reads_stream(context_);
     // Reads do not share if the operator has set a limit for a key's requests.
     asked.runs_alone =
         !request_.http().upgrade.empty() || metadata.turn || context_.config.app.key_concurrency != 0;
@@ -356,7 +358,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
       transaction_.open(turn_.request().ticket, request_.key, *turn_.seen(),
                         turn_.terms(lasts_for_body(), !request_.metadata.callers.empty(),
                                     context_.config.app.key_concurrency));
-    if (!turn_.request().takes_turn())
+    if (!turn_.request().has_transaction())
       transaction_.confirm();  // it has no turn, so its calls are stored on their own
     chain_ = request_.metadata.callers;
     if (!chain_.empty()) chain_ += ' ';
@@ -447,10 +449,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
     if (!(has_effects(head.fields) || has_effects(trailers)) || !value_.why_void(head, failed).empty())
       return commit_response(replayable, failed);
-    if (!turn_.has_state() || !turn_.request().takes_turn())
-      return answer(refuse_effects(exchange_,
-                                   "effects need a turn with state, which a long poll, a reader of a stream "
-                                   "and a route with turn: none do not have"));
+    if (!turn_.has_state() || !turn_.request().has_transaction())
+      return answer(refuse_effects(
+          exchange_,
+          "effects need a turn, which a long poll, an EventSource and a route with turn: none do not have"));
     if (!effects_) effects_ = std::make_unique<TurnEffects>(context_, request_);
     effects_->apply(
         turn_.request().ticket, head.fields, trailers, [this, replayable](const std::string& fault) {
@@ -490,9 +492,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     // Neither a long poll nor a turn at an outvoted member keeps its key. The new owner does not expect their changes.
     const bool is_late = change && (turn_.request().awaits_news || !context_.view->has_joined) &&
                          !forwarding_.routing().is_ours(exchange_.facts().cluster);
-    if (is_late) lease_.release();
+    const bool needs_turn = is_late || (change && turn_.request().is_reader);
+    if (needs_turn) lease_.release();
     const keys::Committed committed =
-        is_late ? keys::Committed::changed : lease_.commit(change ? &*change : nullptr);
+        needs_turn ? keys::Committed::changed : lease_.commit(change ? &*change : nullptr);
     const End end = turn_.committed(committed);
     switch (end) {
       case End::pass_on: transaction_.confirm(); break;

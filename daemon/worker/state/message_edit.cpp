@@ -99,6 +99,11 @@ void inherit_trace_context(keys::MessageOptions& options, const http::RequestHea
     for (const http::Field& field : head.fields)
       if (http::equals_ignore_case(field.name, name))
         list.append(list.empty() ? "" : ",").append(field.value);
+    // These may come from a stranger, and an app that refuses the head of a delivery makes the message dead.
+    if (list.size() <= limits::message_context_bytes) return;
+    const std::size_t last = list.rfind(',', limits::message_context_bytes);
+    list.resize(last == list.npos ? 0 : last);
+    list.shrink_to_fit();
   };
   inherit(options.tracestate, "tracestate");
   inherit(options.baggage, "baggage");
@@ -198,8 +203,7 @@ std::optional<keys::Change> MessageEdit::add(const keys::Seen& seen, keys::Repea
   const std::size_t factor = scope_.has_reserve ? limits::outbox_reserve_factor : 1;
   if (!keys::has_room(seen.outbox, change.messages, factor)) {
     refusal_ = {api::Code::outbox_full,
-                "the key " + quote(scope_.key) + " can have " +
-                    std::to_string(factor * limits::outbox_messages) + " messages with " +
+                "an outbox can have " + std::to_string(factor * limits::outbox_messages) + " messages with " +
                     print_size(static_cast<std::int64_t>(factor * limits::outbox_bytes)) + " in all"};
     return std::nullopt;
   }

@@ -104,7 +104,8 @@ void TurnEffects::cancel_message(const api::Effect& effect) {
 }
 
 void TurnEffects::append(api::Effect& effect) {
-  const auto name = api::stream_name(request_.key, http::percent_encode(effect.subject));
+  const auto name =
+      api::stream_name(request_.key, effect.subject == "/" ? "" : http::percent_encode(effect.subject));
   auto wanted = name ? api::parse_stream_change(call_of(effect), std::move(effect.body), true) : name.error();
   if (!wanted) return ended(wanted.error());
   wanted->name = *name;
