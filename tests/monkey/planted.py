@@ -46,7 +46,7 @@ FAULTS = {
     "a response with 5xx changes the value": [
         ("worker/state/state_fields.cpp", "if (head.status >= 500 ||", "if ((!PLANTED && head.status >= 500) ||")],
     "a response replaces a value that the app has not seen": [
-        ("worker/stages/state.hpp", "if (was_withheld &&", "if (!PLANTED && was_withheld &&")],
+        ("worker/stages/state.hpp", "if (change.value && is_withheld_ &&", "if (!PLANTED && change.value && is_withheld_ &&")],
     "a repeat with another body gets the stored response": [
         ("worker/stages/replay.hpp", "if (body && *body !=", "if (!PLANTED && body && *body !=")],
     "a response leaves before its change is stored": [

@@ -18,6 +18,7 @@ from script import STAY_ROUTES, TURN_ROUTES, plain_script
 
 OWN_KEYS = "story-stream"
 ERRANDS, ERRANDS_AT_ONCE, LOGS_AT_ONCE = 16, 30, 8  # the first for each key
+MISSING_OFFSET = f"{0:016}-{0:012}"  # of the empty stream that Ringside-Stream serves in place of a missing one
 ODD_NAMES = ["a/b", "a b?%2F", "%%1", "é", "n" * 256]
 SIZES = {PLAIN: (0, 200), "near-tail": (900, 1100), "some-chunks": (2000, 70000), "beyond-cache": (128000, 200000)}
 # What a stream's state can answer to a change. A change that ringside has repeated may have been stored in an earlier state.
@@ -31,7 +32,7 @@ INVALID = [*(({"fields": fields}, "bad_request") for fields in (
            ({"content": b""}, "bad_request"), ({"content_type": JSON, "content": b"[1,"}, "bad_request"),
            ({"content_type": "image/png"}, "stream_conflict"), ({"content": b"1" * ((2 << 20) + 1)}, "body_too_large")]
 INVALID_QUERIES = {"offset=0": "bad_offset", "offset=": "bad_offset", "offset=-1&offset=-1": "bad_request", "live=sse": "bad_request",
-                   "offset=-1&live=yes": "bad_request", f"offset={1:016}_{0:012}&live=sse": "stream_gone"}
+                   "offset=-1&live=yes": "bad_request", f"offset={1:016}-{0:012}&live=sse": "stream_gone"}
 ODD_CLIENT, ODD_APP = ("client", "timeout", "caller"), ("app", "interim", "size", "answer")  # groups of choices.REQUEST
 
 
@@ -108,6 +109,7 @@ class Streams:
             is_accepted, offset = 200 <= answer.status < 300, answer.fields.get("stream-next-offset")
             require(not (deserved and is_accepted), f"a change that deserves {deserved} was accepted")
             excuses = {"no_stream": True, "turn_aborted": run, "answer_not_kept": log.is_mortal,
+                       "bad_request": run and log.settings and script.verb == "POST",  # after its turn it can create no stream
                        "stream_conflict": log.may_be_closed or (is_producer and log.is_mortal), deserved: True}
             # A reset can overtake an early refusal.
             self.expect(excuses.get(answer.error) if answer.error else is_accepted or deserved, script, answer, "a change of a stream has failed")
@@ -149,7 +151,9 @@ class Streams:
         append, manner = self.draw_append(rng, log, run=run, is_late=is_late), PLAIN if is_late else self.pick(rng, "appending")
         fixed = {"nonce": f"{rng.getrandbits(32):08x}"}
         if manner == "invalid-append":
-            flaw, deserved = rng.choice(INVALID)
+            may_create = run and (log.is_mortal or not log.lives)  # a new stream can have any type
+            flaw, deserved = rng.choice([(flaw, error) for flaw, error in INVALID
+                                         if not (may_create and error == "stream_conflict") and not (run and "Stream-TTL" in str(flaw))])
             fixed.update(flaw, deserved=deserved)
         elif manner == "appended-twice":
             fixed["repeat"] = "idempotency"
@@ -157,6 +161,8 @@ class Streams:
             fixed["fields"] = [("Stream-Closed", "true")]
         elif manner == "odd-type":
             fixed["content_type"] = f"{log.type.upper()} ; charset=utf-8"
+        if run:
+            fixed["fields"] = [*fixed.get("fields", []), *log.settings]
         # The turn of a random request may be committed between two calls, and its repeats are known only until then.
         times = 1 + (manner == "appended-twice" and not (run and run.number is None))
         return await self.repeat(rng, times, log, append, run, **fixed)
@@ -214,11 +220,16 @@ class Streams:
                 require(answer.error != "bad_offset" and (log.is_mortal or answer.error != "stream_gone"), "a stream's own offset is refused")
                 self.expect(answer.error in ("no_stream", "stream_gone"), script, answer, "a read of a stream has failed")
                 return
-            require(not has_expired, "a stream is read after its expiry")
             require("ringside-stream" not in answer.fields and "ringside-state" not in answer.fields, "a reader got the app's fields for ringside")
             require(not by_app or answer.fields.get("x-nonce") == script.nonce, "a reader lacks the fields of the app's response")
             self.context.counts["reads through apps" if by_app else "reads of streams"] += 1
             at, found = "now" if mode == "metadata" else offset, pages_in(answer)
+            while found and found[0].end == MISSING_OFFSET:
+                require(by_app and b"[]".startswith(found.pop(0).data), "a missing stream is served without an app, or has data")
+                if not log.is_mortal and log.first_seen_at < script.sent_at:
+                    self.context.fail_if_calm(script.sent_at, f"a reader has missed {log.path}", script)
+                at = "-1"
+            require(not (found and has_expired), "a stream is read after its expiry")
             for page in found:
                 for append in log.note_page(at, page):
                     self.context.counts["appends read"] += 1
@@ -244,7 +255,7 @@ class Streams:
         is_own = log.key.startswith(OWN_KEYS)
         route = rng.choice([PLAIN, PLAIN, "held", *TURN_ROUTES, rng.choice(STAY_ROUTES) if is_own else PLAIN])
         listener, path = ("api", f"/v1/route/{log.key}/x") if route == PLAIN and rng.random() < 0.5 else ("ingress", f"/{route}/{log.key}")
-        return {"listener": listener, "route": route, "path": path, "stream": log.name, "code": rng.choice([200, 204]), "is_odd": True,
+        return {"listener": listener, "route": route, "path": path, "stream": f"{log.name}; type={log.type}", "code": rng.choice([200, 204]), "is_odd": True,
                 "state": "state" if is_own and rng.random() < 0.3 else PLAIN, **self.manners(rng, ODD_APP)}
 
     @staticmethod

@@ -11,7 +11,7 @@ from letters import Run  # noqa: E402
 
 
 def offset(*appends, life="a"):
-    return f"{life}_{sum(len(append.data) for append in appends):x}"
+    return f"{life}-{sum(len(append.data) for append in appends):x}"
 
 
 def new_run(number):
