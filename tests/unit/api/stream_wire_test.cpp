@@ -76,7 +76,7 @@ std::string offset(std::int64_t position, std::int64_t id = 1) {
 
 TEST_CASE("an offset has one spelling, sorts by position, and is valid only in its stream") {
   CHECK(offset(255) == "0000000000000001-0000000000ff");
-  CHECK(offset(limits::state - stream - max - 1) < offset(limits::state - stream - max));
+  CHECK(offset(limits::state_stream_max - 1) < offset(limits::state_stream_max));
   for (const char* text : {"", "1-ff", "0000000000000001-0000000000FF", "0000000000000001-0000000000ff-",
                            "0000000000000001--00000000001", "ffffffffffffffff-000000000000"}) {
     CAPTURE(text);
@@ -153,7 +153,7 @@ TEST_CASE("a request to change a stream gives the bytes to store, or is refused"
       {"POST", "", "x", bad},
       {"POST", "Stream-Closed=TRUE", "", "-"},
       {"POST", "Stream-Closed=yes|Content-Type=a/b", "", bad},
-      {"POST", json, " [1.50,\r\n[2]]\n", "1.50,  [2]\n"},
+      {"POST", json, " [1.50,\r\n[2]]\n", "1.50\n  [2]\n"},
       {"POST", json, "[[]]", "[]\n"},
       {"POST", json, "{}", "{}\n"},
       {"POST", json, "[]", bad},
