@@ -75,9 +75,9 @@ TEST_CASE("/v1/state is served at the key's owner") {
 
 TEST_CASE("a client that claims gRPC hides no value from an HTTP/1 app") {
   Rig rig(with_store);
-  rig.put("k", "é");
+  rig.put("k", "a\tb");
   rig.send({.fields = {{"Content-Type", "application/grpc"}}});
-  CHECK(rig.at(0)["Ringside-State"] == "é");
+  CHECK(rig.at(0)["Ringside-State"] == "a\tb");
 }
 
 }  // namespace state_test
