@@ -33,7 +33,7 @@ def prose(document):
 
 
 INDEX = "config/README.md"
-PAGES = documents("config/guide/*.md", "config/store.md", "config/kubernetes/README.md")
+PAGES = documents("config/guide/*.md", "config/reference/*.md", "config/store.md", "config/kubernetes/README.md")
 FOR_USERS = ["README.md", INDEX, *PAGES, "config/reference.md"]
 CURRENT = documents(*FOR_USERS, "*/README.md", "proto/spec/*.md", "daemon/*/*.md", ".github/*.md")
 DOCUMENTS = documents(*CURRENT, "config/CHANGELOG.md")  # which also names what has been removed
@@ -73,7 +73,7 @@ class Documents(unittest.TestCase):
 
     def test_pages_that_other_files_name_exist(self):
         files = [file for top in ("config", "daemon", "proto", "scripts") for file in (ROOT / top).rglob("*") if file.is_file()]
-        named = {page.decode() for file in files for page in re.findall(rb"config/guide/[\w-]+\.md", file.read_bytes())}
+        named = {page.decode() for file in files for page in re.findall(rb"config/(?:guide|reference)/[\w-]+\.md", file.read_bytes())}
         self.assertTrue(named)
         self.assertEqual(named - set(PAGES), set())
 

@@ -14,7 +14,7 @@ FILES = {
     "usr/share/bash-completion/completions/ringside", "usr/share/zsh/vendor-completions/_ringside",
     "usr/share/fish/vendor_completions.d/ringside.fish",
     "usr/share/doc/ringside/copyright", "usr/share/doc/ringside/changelog.gz", "usr/share/doc/ringside/ringside.yaml",
-    *(f"usr/share/doc/ringside/{page.relative_to(CONFIG)}" for page in (*CONFIG.glob("*.md"), *CONFIG.glob("guide/*.md"))),
+    *(f"usr/share/doc/ringside/{page.relative_to(CONFIG)}" for pages in ("*.md", "guide/*.md", "reference/*.md") for page in CONFIG.glob(pages)),
 }
 
 
