@@ -90,9 +90,9 @@ class Documents(unittest.TestCase):
         listed = {str(file.relative_to(ROOT)) for file, _ in links(INDEX)}
         self.assertEqual(set(PAGES) - listed, set())
 
-    def test_the_page_on_security_accounts_for_every_limit(self):
+    def test_the_page_on_limits_for_clients_accounts_for_every_limit(self):
         sections = re.findall(r"^\[(.*)\]\n([^[]*)", text_of("tests/docs/limits.txt"), re.MULTILINE)
-        table = text_of("config/guide/security.md").partition("\n| what | limit |")[2]
+        table = text_of("config/reference/client-limits.md").partition("\n| what | limit |")[2]
         self.assertEqual([row for row, _ in sections], [*re.findall(r"^\| (.*?) \|", table, re.MULTILINE), "out of reach"])
         code = re.sub(r"//.*|static_assert.*", "", text_of("daemon/base/limits.hpp"))
         self.assertCountEqual(re.findall(r"(?<![:\w])(\w+)(?: =|\{)", code), [name for _, names in sections for name in names.split()],
