@@ -37,7 +37,7 @@ PAGES = documents("config/guide/*.md", "config/reference/*.md", "config/store.md
 FOR_USERS = ["README.md", INDEX, *PAGES, "config/reference.md"]
 CURRENT = documents(*FOR_USERS, "*/README.md", "proto/spec/*.md", "daemon/*/*.md", ".github/*.md")
 DOCUMENTS = documents(*CURRENT, "config/CHANGELOG.md")  # which also names what has been removed
-README_LINES, README_COLUMNS, PAGE_WORDS = 140, 165, 1500
+README_LINES, README_COLUMNS, PAGE_WORDS, GUIDE_WORDS = 140, 165, 1500, 30_000
 NOT_RUN_AT_MOST = 4
 AT_ONCE = 3  # documents that are played at the same time; their commands mostly wait
 SETTLED = 10  # seconds: until gossip has reached all members
@@ -85,6 +85,10 @@ class Documents(unittest.TestCase):
     def test_the_pages_of_the_guide_are_short(self):
         words = {page: len(text_of(page).split()) for page in [INDEX, *PAGES]}
         self.assertEqual({page: count for page, count in words.items() if count > PAGE_WORDS}, {})
+
+    def test_the_whole_guide_is_short(self):
+        words = sum(len(text_of(page).split()) for page in documents("config/guide/*.md"))
+        self.assertLessEqual(words, GUIDE_WORDS, "rare cases belong in config/reference")
 
     def test_the_index_lists_every_page(self):
         listed = {str(file.relative_to(ROOT)) for file, _ in links(INDEX)}
