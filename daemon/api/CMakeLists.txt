@@ -1,4 +1,4 @@
-ringside_library(ringside_api LINK ringside_store ringside_base ringside_ring ringside_obs ringside_config ringside_json proto_http proto_ringpop nlohmann_json::nlohmann_json)
+ringside_library(ringside_api LINK ringside_store ringside_base ringside_ring ringside_obs ringside_config ringside_json proto_http proto_websocket proto_ringpop nlohmann_json::nlohmann_json)
 target_compile_definitions(ringside_api PRIVATE RINGSIDE_VERSION="${PROJECT_VERSION}")
 
 # The OpenAPI document is embedded as JSON; the tool that translates it is built and run here.

@@ -10,8 +10,9 @@
 namespace ringside::api {
 namespace {
 
-constexpr std::array<std::string_view, 4> effect_verbs{"send", "cancel", "append",
-                                                       "close"};  // by Effect::Kind
+// By Effect::Kind.
+constexpr std::array<std::string_view, 7> effect_verbs{"send",   "cancel",    "append",    "close",
+                                                       "socket", "broadcast", "disconnect"};
 
 struct EffectOption {
   Effect::Kind kind;
@@ -39,13 +40,18 @@ class EffectReader {
   std::string read(std::string_view name, std::string_view value) {
     using enum Effect::Kind;
     const Effect::Kind kind = effect_.kind;
+    if (kind == broadcast && name == "broadcast") return value == "true" ? "" : "must be true";
     if (name == effect_verbs[static_cast<std::size_t>(kind)]) return read_text(value, effect_.subject);
-    if ((kind == send || kind == append) && (name == "json" || name == "text" || name == "base64"))
+    if ((kind == send || kind == append || kind == socket || kind == broadcast) &&
+        (name == "json" || name == "text" || name == "base64"))
       return read_body(name, value);
     if (kind == send && name == "path") return read_path(value);
     if (kind == cancel && name == "receiver") return read_text(value, effect_.receiver);
     if (kind == cancel && name == "if_exists") return read_flag(value, effect_.if_exists);
     if (kind == append && name == "close") return read_flag(value, closes_);
+    if (kind == broadcast && name == "except") return read_parameter(value, effect_.except);
+    if (kind == disconnect && name == "reason") return read_parameter(value, effect_.reason);
+    if (kind == disconnect && name == "code") return read_parameter(value, effect_.code);
     for (const EffectOption& option : effect_options)
       if (option.kind == kind && option.name == name) return read_field(option.field, value);
     return "is not a member of such an effect";
@@ -62,6 +68,12 @@ class EffectReader {
     auto text = json::string_of(value);
     if (!text) return "must be a string";
     into = std::move(*text);
+    return {};
+  }
+
+  // The call refuses a value of the wrong type.
+  static std::string read_parameter(std::string_view value, std::optional<std::string>& into) {
+    if (value != "null") into = json::string_of(value).value_or(std::string(value));
     return {};
   }
 
@@ -114,7 +126,8 @@ Result<Effect, std::string> read_effect(std::string_view text, std::size_t index
   };
   const auto verb = std::ranges::find_if(effect_verbs, count);
   if (verb == effect_verbs.end())
-    return "effect " + std::to_string(index + 1) + " must be an object with send, cancel, append or close";
+    return "effect " + std::to_string(index + 1) +
+           " must be an object with send, cancel, append, close, socket, broadcast or disconnect";
   Effect effect{.kind = static_cast<Effect::Kind>(verb - effect_verbs.begin())};
   EffectReader reader(effect);
   for (const auto& [name, value] : members)

@@ -10,15 +10,17 @@
 namespace ringside::api {
 
 struct Effect {
-  enum class Kind : std::uint8_t { send, cancel, append, close };
+  enum class Kind : std::uint8_t { send, cancel, append, close, socket, broadcast, disconnect };
 
   Kind kind = Kind::send;
-  std::string subject{};  // the receiver, the id or name of the message, or the name of the stream
-  Fields fields{};        // of the call; each value is valid in a header
+  std::string
+      subject{};    // the receiver, the id or name of the message, the name of the stream, or the socket
+  Fields fields{};  // of the call; each value is valid in a header
   std::string body{};
-  std::string path = "/";  // of `send`; valid as the target of a request
-  std::string receiver{};  // of `cancel`; empty: any
-  bool if_exists = false;  // of `cancel`: a missing message is no error
+  std::string path = "/";                                 // of `send`; valid as the target of a request
+  std::string receiver{};                                 // of `cancel`; empty: any
+  bool if_exists = false;                                 // of `cancel`: a missing message is no error
+  std::optional<std::string> except{}, code{}, reason{};  // as the parameters of /v1/sockets
 };
 
 // Adds the effects of one field. It has JSON arrays with commas between them, because a server may join repeated

@@ -48,6 +48,8 @@ Json message_json(const store::KeyedMessage& keyed, const MessageStates& states)
   return json;
 }
 
+}  // namespace
+
 // A misspelt filter would select all messages, and a command may go on to cancel them.
 std::optional<Problem> refuse_other_parameters(const Query& query, std::span<const std::string_view> known) {
   for (const auto& [name, value] : query.parts()) {
@@ -59,8 +61,6 @@ std::optional<Problem> refuse_other_parameters(const Query& query, std::span<con
   }
   return std::nullopt;
 }
-
-}  // namespace
 
 Result<MessageQuery, Problem> read_message_query(const Query& query, int most) {
   if (auto problem = refuse_other_parameters(query, message_parameters)) return std::move(*problem);

@@ -31,6 +31,10 @@ struct MessageQuery {
                                                                    std::string_view receiver);
 [[nodiscard]] Problem no_such_message(const store::MessageChoice&, bool must_have_failed);
 
+// Each parameter must be among `known`, and be there once.
+[[nodiscard]] std::optional<Problem> refuse_other_parameters(const Query&,
+                                                             std::span<const std::string_view> known);
+
 [[nodiscard]] std::string message_page(const store::Page<store::KeyedMessage>&, const MessageQuery&,
                                        const MessageStates&);
 [[nodiscard]] std::string whole_message(const store::KeyedMessage&, const MessageStates&);  // with its body

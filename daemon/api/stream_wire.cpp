@@ -48,14 +48,6 @@ std::optional<std::int64_t> plain_number(std::string_view text) {
   return number;
 }
 
-bool holds_json(std::string_view type) {
-  return keys::media_type(type) == "application/json";
-}
-
-bool holds_text(std::string_view type) {
-  return holds_json(type) || keys::media_type(type).starts_with("text/");
-}
-
 // Whether the byte continues a character of the stream's text.
 bool is_inside_character(const keys::Stream& stream, char byte) {
   const std::string_view type = stream.type;
@@ -512,11 +504,8 @@ std::string body_part(const StreamPage& page, bool is_first, std::int64_t until)
 }
 
 // A client removes one space after the colon, and takes CR for a line's end (HTML, "Parsing an event stream").
-std::string data_event(const StreamPage& page) {
-  if (page.bytes.empty()) return {};
-  const std::string text =
-      holds_text(page.stream.type) ? body_part(page, true, page.end()) : encode_padded_base64(page.bytes);
-  std::string event = "event: data\n";
+std::string data_lines(std::string_view text) {
+  std::string event;
   for (std::string_view rest = text;;) {
     const std::string_view line(rest.begin(),
                                 std::ranges::find_if(rest, [](char c) { return c == '\r' || c == '\n'; }));
@@ -525,7 +514,14 @@ std::string data_event(const StreamPage& page) {
     if (rest.empty()) break;
     rest.remove_prefix(rest.starts_with("\r\n") ? 2 : 1);
   }
-  return event + "id:" + to_string({page.stream.id, page.end()}) + "\n\n";
+  return event;
+}
+
+std::string data_event(const StreamPage& page) {
+  if (page.bytes.empty()) return {};
+  const std::string text =
+      holds_text(page.stream.type) ? body_part(page, true, page.end()) : encode_padded_base64(page.bytes);
+  return "event: data\n" + data_lines(text) + "id:" + to_string({page.stream.id, page.end()}) + "\n\n";
 }
 
 std::string control_event(const StreamPage& page, std::int64_t cursor) {

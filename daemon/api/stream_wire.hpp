@@ -10,6 +10,13 @@
 
 namespace ringside::api {
 
+[[nodiscard]] inline bool holds_json(std::string_view type) {
+  return keys::media_type(type) == "application/json";
+}
+[[nodiscard]] inline bool holds_text(std::string_view type) {
+  return holds_json(type) || keys::media_type(type).starts_with("text/");
+}
+
 // A position in one stream (section 8).
 struct StreamOffset {
   std::int64_t id = 0, position = 0;  // keys::Stream::offset_id(), and bytes from the start
@@ -53,6 +60,8 @@ struct StreamRead {
   Fields fields{};                      // further ones for the response
   Millis timeout{};                     // the longest wait for a page, except for events
   std::string empty_type{};  // a missing stream is read as an empty one of this type; empty: it gets 404
+  // With Mode::events: a held WebSocket gets frames in their place.
+  enum class Frames : std::uint8_t { none, data, with_control } frames = Frames::none;
 };
 // The id of a closed stream's last event. A browser that reconnects with it is told to stop.
 inline constexpr std::string_view last_event = "closed";
@@ -102,7 +111,8 @@ struct StreamPage {
 [[nodiscard]] Response read_response(const StreamRead&, const StreamPage&, std::int64_t until);
 // Returns this page's part of the body of such a response.
 [[nodiscard]] std::string body_part(const StreamPage&, bool is_first, std::int64_t until);
-[[nodiscard]] std::string data_event(const StreamPage&);  // empty if the page is
+[[nodiscard]] std::string data_lines(std::string_view text);  // of any event
+[[nodiscard]] std::string data_event(const StreamPage&);      // empty if the page is
 [[nodiscard]] std::string control_event(const StreamPage&, std::int64_t cursor);
 
 }  // namespace ringside::api

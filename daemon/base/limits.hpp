@@ -516,6 +516,35 @@ inline constexpr auto stream_watch_time = 20s;  // the owner holds a member's re
 inline constexpr auto stream_retry_time = 10s;  // a read without events waits this long for a page
 inline constexpr auto stream_pause = 10ms, stream_pause_max = 500ms;  // before a page is requested again
 
+// Held sockets
+inline constexpr std::size_t socket_message_bytes = 1 << 20;  // in either direction
+inline constexpr std::size_t socket_state_bytes = 1024;       // of an attachment
+inline constexpr std::size_t socket_input_bytes = 16 << 10;   // read ahead of the message in flight
+inline constexpr std::size_t socket_backlog_bytes = 1 << 20;  // a client that is further behind is closed,
+inline constexpr auto socket_backlog_time = 1s;               // if that lasts so long
+inline constexpr std::size_t key_sockets = 20'000;            // with the key's waiting messages
+inline constexpr std::size_t worker_sockets = 50'000;
+inline constexpr std::int64_t sockets_bytes = 256 << 20;   // input and output of one worker's sockets
+inline constexpr std::size_t turn_output_bytes = 8 << 20;  // of one turn's sends
+inline constexpr int socket_attempts = 3;                  // of a message that end with the app
+inline constexpr auto socket_pause = 20ms,
+                      socket_pause_max = 500ms;  // before a message or a push is repeated
+inline constexpr auto socket_ping_time = 20s, socket_pong_time = 10s;
+inline constexpr auto socket_close_time = 2s;         // longest wait for the owner to confirm a close
+inline constexpr auto socket_linger_time = 30s;       // for a client to read up to its Close
+inline constexpr auto socket_leave_step = 20ms;       // between two closes of a member that leaves
+inline constexpr auto socket_leave_check = 100ms;     // between its looks for its marks
+inline constexpr auto socket_audit = 10s;             // an entry compares its sockets with the store
+inline constexpr auto socket_sweep = 2s;              // one member looks for dead entries and owners
+inline constexpr auto socket_lease_time = 8s;         // a process is dead if its lease stands still so long,
+inline constexpr auto socket_silence_time = 12s;      // or if gossip has given it up so long ago
+inline constexpr std::size_t socket_reports = 64;     // most in flight of one kind
+inline constexpr std::size_t push_bytes = 256 << 10;  // a push ends with the output that reaches this
+inline constexpr std::size_t push_queue_bytes = 64 << 20;  // for one entry
+inline constexpr auto push_timeout = 2s;
+inline constexpr auto push_patience = 10s;   // for an entry that gossip still hears
+inline constexpr auto push_idle_time = 60s;  // an owner then forgets an entry
+
 // Actors
 inline constexpr auto actor_type_time = 5s;        // longest wait for an app that hosts a call's actor type
 inline constexpr auto actor_type_pause = 50ms;     // poll interval during actor_type_time

@@ -17,8 +17,8 @@
 namespace ringside::cli {
 
 Run run_with_app, members, lookup, ring, plan, partitions, call, send_message, ask_apps, route, state, alarms,
-    messages, stream, status, wait, drain, leave, events, logs, labels, weight, reload, log_level, join,
-    evict, keygen, keys, token, cert, validate, config, version;
+    messages, stream, sockets, status, wait, drain, leave, events, logs, labels, weight, reload, log_level,
+    join, evict, keygen, keys, token, cert, validate, config, version;
 
 namespace {
 
@@ -267,6 +267,16 @@ Without NAME it is the key's own stream. A JSON stream is printed as arrays of m
       --offset OFFSET         with cat and tail: begin at this offset; -1 is the start
       --from STORE            with ls and cat: read this backup, and not the cluster
       --password-file FILE    with --from: as state.password_file
+)"},
+    Command{.run = sockets, .text = R"(sockets [WHAT] [KEY] [TEXT]
+list the sockets that ringside holds, send to them, or close one
+
+  ringside sockets [KEY]            the sockets of all keys, or of one
+  ringside sockets send KEY TEXT    to all sockets of the key
+  ringside sockets close KEY ID
+
+      --to ID                 with send: only to this socket
+      --code N                with close: the close code (1000)
 )"},
 
     Command{.run = status,

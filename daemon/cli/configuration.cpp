@@ -83,6 +83,7 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
     limits["stay"] = rule.stay == limits::stay_idle ? Json(true) : Json(print_duration(rule.stay_time()));
   if (rule.spill) limits["spill"] = true;
   if (rule.abort) limits["abort"] = true;
+  if (rule.socket) limits["socket"] = true;
   if (rule.turn) limits["turn"] = routes::word_of(*rule.turn);
   if (rule.concurrency) limits["concurrency"] = *rule.concurrency;
   return limits;

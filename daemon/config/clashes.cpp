@@ -32,6 +32,7 @@ class ClashFinder {
     callbacks();
     turns();
     spill();
+    sockets();
     identity();
     times();
     statistics();
@@ -194,6 +195,15 @@ class ClashFinder {
                 "route " + std::to_string(i + 1) + " (" + config_.routes[i].match +
                     ") sets spill, but the state and the turns of a key need its single owner",
                 "leave out spill, or state.store and app.key_concurrency");
+  }
+
+  void sockets() {
+    for (std::size_t i = 0; i < config_.routes.size(); ++i)
+      if (config_.routes[i].socket && config_.state.store.empty())
+        problem("routes",
+                "route " + std::to_string(i + 1) + " (" + config_.routes[i].match +
+                    ") sets socket, which needs a store",
+                "set state.store, also at a member without an app", "state.store");
   }
 
   void identity() {

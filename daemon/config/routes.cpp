@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
+#include "daemon/config/syntax.hpp"
 #include "daemon/config/yaml.hpp"
 #include "daemon/routes/table.hpp"
 
@@ -44,6 +45,8 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
   if (name == "held") return set_switch(text, rule.long_poll);
   if (name == "spill") return set_switch(text, rule.spill);
   if (name == "abort") return set_switch(text, rule.abort);
+  if (name == "socket") return set_switch(text, rule.socket);
+  if (name == "origins") return rule.origins.emplace_back(text) == "*" ? "" : check_origin(text);
   if (name == "stay") return set_stay(text, rule.stay);
   if (name == "match") rule.match = text;
   if (name == "methods") rule.methods.push_back(text);
@@ -88,9 +91,10 @@ void read_route_field(ListReader& reader, Rule& rule, const std::string& name, c
   if (name == "session" && value.IsMap() && value.size() == 1 && value.begin()->second.IsScalar())
     return set(value.begin()->first.Scalar() + " " + value.begin()->second.Scalar());
   const bool is_template = name == "key" || name == "learn";
-  if ((name != "methods" && !is_template) || !value.IsSequence())
+  const bool is_list = name == "methods" || name == "origins";
+  if ((!is_list && !is_template) || !value.IsSequence())
     return reader.refuse(value.Mark(),
-                         name + ": expected a " + (name == "methods" ? "list" : "text") + ", found a " +
+                         name + ": expected a " + (is_list ? "list" : "text") + ", found a " +
                              (value.IsMap() ? "map" : "list"),
                          is_template || name == "match" ? "braces need quotes around them" : "");
   if (is_template && value.size() == 0) return set("");
@@ -106,11 +110,12 @@ void read_route_field(ListReader& reader, Rule& rule, const std::string& name, c
 }  // namespace
 
 Found<routes::Rules> read_routes(const YAML::Node& node) {
-  ListReader reader{.path = "routes",
-                    .noun = "route",
-                    .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
-                    .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade",
-                             "held", "stay", "session", "concurrency", "turn", "learn", "spill", "abort"}};
+  ListReader reader{
+      .path = "routes",
+      .noun = "route",
+      .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
+      .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade", "held", "stay",
+               "session", "concurrency", "turn", "learn", "spill", "abort", "socket", "origins"}};
   if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
   std::vector<ListReader::Marks> marks;  // for each route, the YAML positions of its fields

@@ -51,6 +51,8 @@ Json json_of(const routes::Rule& rule) {
   if (!rule.learn.empty()) json["learn"] = rule.learn;
   if (rule.spill) json["spill"] = true;
   if (rule.abort) json["abort"] = true;
+  if (rule.socket) json["socket"] = true;
+  if (!rule.origins.empty()) json["origins"] = rule.origins;
   if (rule.turn) json["turn"] = routes::word_of(*rule.turn);
   if (rule.session) json["session"] = routes::print_session(*rule.session);
   return json;

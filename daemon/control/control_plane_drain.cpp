@@ -3,6 +3,7 @@
 
 #include "daemon/api/api.hpp"
 #include "daemon/control/control_plane.hpp"
+#include "daemon/key_service/key_service.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::control {
@@ -126,6 +127,7 @@ Drain::Seen ControlPlane::drain_seen() const {
   seen.last = !view || view->ring->servers().empty();
   seen.goodbye_said = goodbye_said;
   seen.workers_empty = workers_empty;
+  seen.has_sockets = workers_.key_service().outputs.delays_exit();
   return seen;
 }
 
@@ -137,7 +139,7 @@ void ControlPlane::advance_drain() {
     take(step);
     if (*stopped_) return;
   }
-  if (drain.view().state != api::DrainState::drained) drain_timer_.after(drain_check);
+  if (drain.view().state != api::DrainState::drained || drain.leaving()) drain_timer_.after(drain_check);
 }
 
 void ControlPlane::take(Drain::Step step) {

@@ -71,14 +71,15 @@ Drain::Step Drain::poll(Instant now, const Seen& seen) {
       return over || now >= deadline_ ? go(DrainState::finishing, Step::show) : Step::none;
     }
     case DrainState::finishing: return finish(now, seen);
-    case DrainState::drained: return leaving() ? begin_to_depart(now) : Step::none;
+    case DrainState::drained:
+      return leaving() && (!seen.has_sockets || now >= deadline_) ? begin_to_depart(now) : Step::none;
     case DrainState::departing: return depart(now, seen);
   }
   return Step::none;
 }
 
 Drain::Step Drain::finish(Instant now, const Seen& seen) {
-  const bool stays = leaving() && options_.app_first && !seen.app_ended;
+  const bool stays = leaving() && ((options_.app_first && !seen.app_ended) || seen.has_sockets);
   const bool has_keys = (seen.sessions > 0 || seen.has_keys_to_release) && !view_.overdue;
   if (seen.at_app == 0 && !has_keys && !stays) return go(DrainState::drained, Step::show);
   // The ring's last member may never become idle, so it departs without being drained. Departing closes the

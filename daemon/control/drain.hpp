@@ -44,6 +44,7 @@ class Drain {
     bool last = false;                 // no other member owns keys
     bool goodbye_said = false;         // Step::say_goodbye has been carried out
     bool workers_empty = false;        // no connection is left; used only while departing
+    bool has_sockets = false;          // as keys::OutputRouter::delays_exit()
   };
   enum class Step : std::uint8_t {
     none,

@@ -34,8 +34,9 @@ void Silence::start() {
   is_active_ = !plane_.config.state.store.empty();
   if (!is_active_) return;
   verdict_.awaits_lease = true;
-  plane_.workers_.key_service().member_lease.open(plane_.instance,
-                                                  [this] { plane_.post([this] { follow(); }); });
+  keys::KeyService& service = plane_.workers_.key_service();
+  service.member_lease.open(std::to_string(service.outputs.self),
+                            [this] { plane_.post([this] { follow(); }); });
   timer_.after(limits::store_check);
 }
 

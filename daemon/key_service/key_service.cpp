@@ -31,8 +31,13 @@ ShardSet PendingShards::take(Instant until) {
 
 KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::size_t workers,
                        std::uint64_t seed)
-    : loads(metrics.held), gives_turns_(options.gives_turns), metrics_(metrics), workers_(workers) {
+    : loads(metrics.held),
+      outputs(Rng(~seed).next(), workers),
+      gives_turns_(options.gives_turns),
+      metrics_(metrics),
+      workers_(workers) {
   Settings each = options.settings;
+  each.process = outputs.self;
   const auto count = std::clamp<std::size_t>(each.memory / (4 * options.value_max), 1, limits::key_shards);
   each.memory /= count;
   each.failing_alarms /= count;
@@ -47,6 +52,7 @@ void KeyService::unlock(std::size_t index, Wakeups& wakeups) {
   Shard& shard = *shards_[index];
   Table& table = shard.table;
   if (table.has_events()) std::ranges::move(table.take_events(), std::back_inserter(wakeups.events));
+  if (table.has_outputs()) outputs.send(table.take_outputs());  // the lock keeps their order
   const ServerSet readers = table.servers_with_reads(), writers = table.servers_with_writes();
   if (readers != 0) wakeups.reads |= ShardSet{1} << index;
   if (writers != 0) wakeups.writes |= ShardSet{1} << index;

@@ -12,6 +12,7 @@
 
 #include "daemon/key_service/delivery_lease.hpp"
 #include "daemon/key_service/member_lease.hpp"
+#include "daemon/key_service/output_router.hpp"
 #include "daemon/key_service/shared_loads.hpp"
 #include "daemon/keys/deadlock.hpp"
 #include "daemon/keys/table.hpp"
@@ -159,6 +160,10 @@ class KeyService {
   SharedDeliveries deliveries;
   void set_paused(const PausedPaths&);                              // one thread at a time
   [[nodiscard]] std::shared_ptr<const PausedPaths> paused() const;  // the same object until they change
+
+  // --- sockets
+
+  OutputRouter outputs;
 
   // --- the store's threads
 

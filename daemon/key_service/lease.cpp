@@ -152,6 +152,11 @@ void TurnLease::open(std::uint64_t ticket, std::string_view key, const Seen& see
   with_ledger([this](Ledger& ledger) { ledger.open(ticket_, transaction_); });
 }
 
+void TurnLease::put_first(std::vector<SocketChange> sockets) {
+  RINGSIDE_ASSERT(is_active());
+  with_ledger([&](Ledger&) { transaction_.put_first(std::move(sockets)); });
+}
+
 // The row is released at once, because a response may stream for hours.
 std::optional<Change> TurnLease::seal() {
   if (!is_active()) return std::nullopt;

@@ -107,6 +107,7 @@ class TurnLease {
   // Aborts any earlier transaction.
   void open(std::uint64_t ticket, std::string_view key, const Seen&, Transaction::Terms);
   [[nodiscard]] bool is_active() const { return ticket_ != 0; }
+  void put_first(std::vector<SocketChange>);  // as in Transaction
   // The next three have no effect unless is_active().
   [[nodiscard]] std::optional<Change>
   seal();          // returns the change of the calls; later ones wait for the commit

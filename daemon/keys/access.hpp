@@ -12,7 +12,7 @@
 #include "daemon/base/ids.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/keys/calls.hpp"
-#include "daemon/keys/outbox.hpp"
+#include "daemon/keys/roster.hpp"
 #include "daemon/keys/stream.hpp"
 
 namespace ringside::keys {
@@ -71,6 +71,7 @@ struct Seen {
   StreamsPtr streams{};          // Row::streams
   ResponseUse responses{};       // set only for a request with an Idempotency-Key
   ValuePtr alarm_trace{};        // Row::alarm_trace
+  RosterPtr sockets{};           // Row::sockets
 
   // Returns the message or the alarm of `key` with this id; nullopt: it is gone.
   [[nodiscard]] std::optional<Message> message(std::string_view key, RepeatId id) const {
@@ -93,6 +94,7 @@ struct Seen {
 // - Messages of a read in a shared turn: other requests have filled the outbox meanwhile.
 // - Changes of streams: one of them no longer applies. Other appends are no obstacle.
 // - A `call`: it is no longer fresh.
+// - The event of a socket: another run of it has changed the key.
 // Any change is stale if this node has released the key while the request ran.
 // Any change by a read in a shared turn is stale once an unrelated request has changed the value.
 struct Change {
@@ -114,6 +116,12 @@ struct Change {
   StreamsPtr* streams_after = nullptr;  // if set, commit() puts the result of `streams` there
   OwnCallId
       call{};  // is recorded in Row::calls: as voided, unless the change has a value, an alarm, messages or streams
+  std::vector<SocketChange> sockets{};
+
+  [[nodiscard]] bool is_only_for_sockets() const {
+    return !value && !lifetime && !alarm && !response && !delivered && messages.empty() && streams.empty() &&
+           !call;
+  }
 };
 
 enum class Begun : std::uint8_t {

@@ -29,8 +29,9 @@ std::optional<CallResult> result_of_call(const Change& change, const Row& row) {
   return change.alarm ? std::optional(CallResult()) : std::nullopt;
 }
 
-bool repeats_call(const Change& change, const Row& row) {
-  return change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh;
+bool repeats_change(const Change& change, const Row& row) {
+  return (change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh) ||
+         (row.sockets && repeats_event(row.sockets, change.sockets));
 }
 
 }  // namespace
@@ -107,6 +108,7 @@ void Key::run(TurnQueue::Waiting& access, Now now, Seen& seen) {
   seen.alarm_trace = row.alarm_trace;
   seen.calls = row.calls;
   seen.streams = row.streams;
+  if (row.sockets) seen.sockets = row.sockets;
   if (responses && access.repeat && !access.is_message)
     seen.responses = responses->use(name.size(), now.wall);
   seen.has_expired = seen.value != row.value;
@@ -175,12 +177,15 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
   } else if (change != nullptr && (!has_all_removed(cancellable, change->messages) ||
                                    (run.may_share && !has_room(row.outbox, change->messages)) ||
-                                   repeats_call(*change, row) || !apply_to_streams(*change, now.wall))) {
+                                   repeats_change(*change, row) || !apply_to_streams(*change, now.wall))) {
     committed = Committed::changed;
   } else if (change != nullptr) {
-    apply(*change, run, now, context);
-    traffic->queue.committing.push_back({id, row.version});
-    committed = Committed::waits;
+    change->sockets.empty() && !change->erases ? apply(*change, run, now, context)
+                                               : apply_with_sockets(*change, run, now, context);
+    if (has_unstored()) {
+      traffic->queue.committing.push_back({id, row.version});
+      committed = Committed::waits;
+    }
   } else if (run.is_stale) {
     committed = Committed::changed;
   } else if (has_unstored() && run.saw.count() > stored.count()) {
@@ -191,7 +196,7 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   return committed;
 }
 
-// Returns false, and changes nothing, if a change no longer applies. Otherwise apply() must follow.
+// Returns false, and changes nothing, if a change no longer applies. Otherwise apply() must follow, if there are any.
 bool Key::apply_to_streams(const Change& change, WallTime now) {
   if (!has_unstored()) traffic->writes.stored_streams = row.streams;
   if (change.streams.empty()) return true;
@@ -233,7 +238,10 @@ void Key::apply_to_messages(const Change& change, const TurnQueue::Running& run,
 
 void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, KeyContext& context) {
   RINGSIDE_ASSERT(!change.erases || (change.value && *change.value == nullptr));
-  if (!has_unstored()) traffic->writes.stored_outbox = row.outbox;
+  if (!has_unstored()) {
+    traffic->writes.stored_outbox = row.outbox;
+    traffic->writes.stored_sockets = row.sockets;
+  }
   row.version = row.version.next(context.rng);
   row.value = row.value_at(now.wall - tombstone_time);  // a sweep may have removed it from the store
   if (change.call) row.calls = with_call(row.calls, change.call, result_of_call(change, row));
@@ -274,6 +282,31 @@ void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
   want_write(context);
 }
 
+// Mere sends leave the row as it is.
+void Key::apply_with_sockets(const Change& change, const TurnQueue::Running& run, Now now,
+                             KeyContext& context) {
+  RosterEdit edit{name,        context.settings.process,     now.wall, context.rng,
+                  row.sockets, !change.is_only_for_sockets()};
+  edit.apply(change.sockets, change.erases);
+  if (edit.writes) apply(change, run, now, context);
+  row.sockets = std::move(edit.roster);
+  if (!edit.messages.empty()) row.outbox = Outbox::with(row.outbox, edit.messages, now.wall, row.version);
+  for (Output& output : edit.outputs) {
+    output.row_count = {row.generation, row.version.count()};
+    traffic->outputs.waiting.push_back(std::move(output));
+  }
+  if (!has_unstored()) send_outputs(context);
+}
+
+void Key::send_outputs(KeyContext& context) {
+  std::erase_if(traffic->outputs.waiting, [&](Output& output) {
+    if (has_unstored() && output.row_count.second > stored.count()) return false;
+    traffic->outputs.in_flight += output.process != context.settings.process;
+    context.outputs.push_back(std::move(output));
+    return true;
+  });
+}
+
 void Key::end(AccessId id, Now now, KeyContext& context) {
   traffic->queue.remove(id);
   give_turns(now, context);
@@ -303,7 +336,8 @@ bool Key::is_in_use() const {
   const bool is_storing = has_unstored() && (!traffic->writes.in_doubt() || !queue.committing.empty());
   // A fence follows its read. It would fail the turn of a member that has got the key in between.
   const bool is_fencing = handover == Handover::fencing && traffic->cache.is_busy();
-  return is_storing || is_fencing || std::ranges::any_of(queue.running, may_change) ||
+  return is_storing || is_fencing || traffic->outputs.in_flight > 0 ||
+         std::ranges::any_of(queue.running, may_change) ||
          (may_begin && (!queue.waiting.empty() || queue.has_own_message));
 }
 
@@ -529,6 +563,7 @@ void Key::confirm(Version version, WallTime now, KeyContext& context) {
   });
   traffic->writes.forget_tries();
   traffic->repeats.confirm(version, traffic->queue.waiting);
+  if (!traffic->outputs.waiting.empty()) send_outputs(context);
 
   std::erase_if(traffic->queue.committing, [&](const TurnQueue::Committing& response) {
     if (has_unstored() && response.saw.count() > stored.count()) return false;
@@ -546,6 +581,11 @@ void Key::drop_changes(const Row& found, CommitResult result, const std::string&
   for (auto& run : traffic->queue.running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
   traffic->repeats.drop_unstored();
   take(found, 0, now, context);  // tenure 0 forces a new read, because another member may also serve the key
+
+  // After a lost reply the changes may be in the store, and nobody would send their output.
+  if (result != CommitResult::unsure && result != CommitResult::late) traffic->outputs.waiting.clear();
+  for (Output& output : traffic->outputs.waiting) output.payload = {Payload::Kind::loss};
+  send_outputs(context);
 }
 
 }  // namespace ringside::keys

@@ -50,6 +50,7 @@ struct KeyContext {
   std::vector<Event> events{};
   std::vector<Loss> losses{};
   std::vector<Cancelled> cancelled{};
+  std::vector<Output> outputs{};
 
   [[nodiscard]] ServerQueue& queue(ServerId);
 };
@@ -154,6 +155,8 @@ struct Key {
   [[nodiscard]] bool apply_to_streams(const Change&, WallTime now);
   void apply_to_messages(const Change&, const TurnQueue::Running&, WallTime now);
   void apply(const Change&, const TurnQueue::Running&, Now, KeyContext&);
+  void apply_with_sockets(const Change&, const TurnQueue::Running&, Now, KeyContext&);
+  void send_outputs(KeyContext&);
   void want_read(TurnQueue::Waiting&, KeyContext&);
   void want_lookup(TurnQueue::Waiting&, KeyContext&);
   void want_write(KeyContext&);

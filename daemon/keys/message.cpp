@@ -78,8 +78,8 @@ std::size_t Message::bytes() const {
   std::size_t sum = sizeof(Message) + receiver.size() + name.size() + target.size() + trace.size() +
                     body->bytes().size() + body->type().size();
   if (const MessageOptions* const own = own_options.get())
-    sum +=
-        sizeof(*own) + own->cron.size() + own->on_dead.size() + own->tracestate.size() + own->baggage.size();
+    sum += sizeof(*own) + own->cron.size() + own->on_dead.size() + own->tracestate.size() +
+           own->baggage.size() + own->socket.size();
   return sum;
 }
 

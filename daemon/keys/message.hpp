@@ -25,6 +25,7 @@ struct MessageOptions {
   Millis timeout{};                     // of an attempt, in place of forward.timeout
   std::int64_t most_runs = 0;           // in place of limits::message_retry_time
   std::string tracestate{}, baggage{};  // of W3C
+  std::string socket{};                 // the SocketEvent that ringside has sent it for (roster.hpp)
 
   friend bool operator==(const MessageOptions&, const MessageOptions&) = default;
 };

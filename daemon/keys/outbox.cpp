@@ -148,10 +148,16 @@ bool has_room(const OutboxPtr& outbox, std::span<const MessageChange> changes, s
   for (const MessageChange& change : changes) bytes += change.message ? change.message->bytes() : 0;
   if (messages_of(outbox).size() + changes.size() <= limits::outbox_messages && bytes <= limits::outbox_bytes)
     return true;  // even if no message is replaced
-  const OutboxPtr after = Outbox::with(outbox, changes, {});
-  return !after ||
-         (after->messages.size() <= std::max(messages_of(outbox).size(), factor * limits::outbox_messages) &&
-          after->bytes <= std::max(outbox ? outbox->bytes : 0, factor * limits::outbox_bytes));
+  // The closes of sockets do not count, or their handlers could send nothing after the death of an entry.
+  const auto use_of = [](const OutboxPtr& of) {
+    std::pair<std::size_t, std::size_t> use;
+    for (const MessagePtr& message : messages_of(of))
+      if (message->options().socket.empty()) use = {use.first + 1, use.second + message->bytes()};
+    return use;
+  };
+  const auto before = use_of(outbox), after = use_of(Outbox::with(outbox, changes, {}));
+  return after.first <= std::max(before.first, factor * limits::outbox_messages) &&
+         after.second <= std::max(before.second, factor * limits::outbox_bytes);
 }
 
 bool has_all_removed(const OutboxPtr& outbox, std::span<const MessageChange> changes) {

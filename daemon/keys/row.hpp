@@ -72,8 +72,13 @@ void intrusive_ptr_add_ref(const Streams*);
 void intrusive_ptr_release(const Streams*);
 using StreamsPtr = boost::intrusive_ptr<const Streams>;
 
+class Roster;  // roster.hpp
+void intrusive_ptr_add_ref(const Roster*);
+void intrusive_ptr_release(const Roster*);
+using RosterPtr = boost::intrusive_ptr<const Roster>;
+
 // The store deletes a value this long after it has expired. It also deletes the row, or that of a deleted value,
-// unless the key has messages, streams or an alarm.
+// unless the key has messages, streams, sockets or an alarm.
 inline constexpr auto tombstone_time = std::chrono::hours(24);
 
 // Identifies the history of a store (decisions/0099): the time of the copy or restore that has begun it, in
@@ -92,6 +97,7 @@ struct Row {
   // The `version` that has last set or deleted the value; 0: none has. Apps see only this one (decisions/0106).
   Version value_version{};
   ValuePtr calls{};  // the recent calls that other members have forwarded (calls.hpp); null: none
+  RosterPtr sockets{};
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;
@@ -158,6 +164,7 @@ struct Write {
   bool erases = false;       // also replaces the key's previously stored responses by erased_response
   OutboxPtr had{};           // the outbox that belongs to `was`; only the difference is written
   StreamsPtr had_streams{};  // likewise
+  RosterPtr had_sockets{};   // likewise
 };
 
 // Why an available store has not written a row.

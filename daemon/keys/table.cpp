@@ -58,7 +58,7 @@ void Table::rest(Key& key) {
       (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
       (key.row.calls ? calls_overhead + key.row.calls->bytes().size() : 0) +
       (key.row.outbox ? key.row.outbox->bytes + message_overhead * key.row.outbox->messages.size() : 0) +
-      (key.row.streams ? key.row.streams->bytes : 0);
+      (key.row.streams ? key.row.streams->bytes : 0) + (key.row.sockets ? key.row.sockets->bytes : 0);
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.traffic->idle()) return;
@@ -123,6 +123,13 @@ void Table::end(std::string_view name, AccessId id, Now now) {
   if (key == nullptr || !key->traffic) return;
   key->end(id, now, context_);
   rest(*key);
+}
+
+void Table::end_output(std::string_view name) {
+  Key& key = open(name);
+  RINGSIDE_ASSERT(key.traffic->outputs.in_flight > 0);
+  --key.traffic->outputs.in_flight;
+  rest(key);
 }
 
 void Table::add_heir(std::string_view name, AccessId id, AccessId heir) {

@@ -41,6 +41,10 @@ class Table {
   void set_ticket(std::string_view key, AccessId, std::uint64_t ticket);  // of a running access
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
+  // The output for sockets, in its order. One for another process needs a call of end_output().
+  [[nodiscard]] bool has_outputs() const { return !context_.outputs.empty(); }
+  [[nodiscard]] std::vector<Output> take_outputs() { return std::exchange(context_.outputs, {}); }
+  void end_output(std::string_view key);
 
   // Records that the app has read the value by GET /v1/state, for the running accesses listed in `callers`.
   void note_shown(std::string_view key, std::string_view callers);

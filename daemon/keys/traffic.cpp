@@ -9,8 +9,9 @@ bool TurnQueue::Running::comes_too_late(const Change& change, Version latest) co
   if (is_released) return true;
   const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};
   // These would recreate an erased key. But a request that has erased its key itself may report that.
-  if (is_erased &&
-      (has_erased() ? sets_alarm : change.alarm || !change.messages.empty() || !change.streams.empty()))
+  if (is_erased && (has_erased() ? sets_alarm
+                                 : change.alarm || !change.messages.empty() || !change.streams.empty() ||
+                                       !change.sockets.empty()))
     return true;
   if (may_share && is_outdated()) return true;
   // A deletion agrees with the request's own erasure.
@@ -146,12 +147,15 @@ void RowWrites::start(Write& write) {
   writing_outbox_ = write.row.outbox;
   write.had_streams = stored_streams;
   writing_streams_ = write.row.streams;
+  write.had_sockets = stored_sockets;
+  writing_sockets_ = write.row.sockets;
 }
 
 Version RowWrites::answered(const Written& result) {
   end();
   stored_outbox = result.stored ? writing_outbox_ : result.now.outbox;
   stored_streams = result.stored ? std::move(writing_streams_) : result.now.streams;
+  stored_sockets = result.stored ? std::move(writing_sockets_) : result.now.sockets;
   std::erase_if(delivered_, [this](RepeatId id) { return !find_message(stored_outbox, id); });
   return result.stored ? tried_.back() : result.now.version;
 }
@@ -182,6 +186,8 @@ void RowWrites::clear() {
   forget_tries();
   stored_outbox = writing_outbox_ = nullptr;
   stored_streams = writing_streams_ = nullptr;
+  stored_sockets.reset();
+  writing_sockets_.reset();
   delivered_.clear();
 }
 
@@ -276,7 +282,8 @@ void Repeats::drop_unstored() {
 // --- all four
 
 bool Traffic::idle() const {
-  return !queue.is_busy() && !cache.is_busy() && !writes.is_busy() && !repeats.is_busy();
+  return !queue.is_busy() && !cache.is_busy() && !writes.is_busy() && !repeats.is_busy() &&
+         outputs.in_flight == 0;
 }
 
 void Traffic::clear() {

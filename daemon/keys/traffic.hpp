@@ -1,4 +1,4 @@
-// The requests and store operations in progress for one key, in four parts. Each part has one rule. Key (key.hpp)
+// The requests and store operations in progress for one key, in five parts. Each part has one rule. Key (key.hpp)
 // has the row, and passes the results of one part to the others. Pure values.
 #pragma once
 
@@ -18,6 +18,7 @@ struct Settings {
   std::size_t memory = 64 << 20;         // bytes per table above which unused rows are evicted
   std::size_t failing_alarms = 100'000;  // most retrying alarms per table; others wait for the next poll
   std::int64_t response_bytes = 0;  // state.answers_per_key; 0: no limit, so no request waits for a Listing
+  ProcessId process = 0;
 };
 
 // The lookup of one waiting request's stored response.
@@ -156,6 +157,7 @@ class RowWrites {
   // What the store has, while a change is unstored. Key sets them before the first such change.
   OutboxPtr stored_outbox;
   StreamsPtr stored_streams;
+  RosterPtr stored_sockets;
   std::vector<std::pair<Version, Cancelled>> cancelled;  // by the versions that are not stored yet
 
  private:
@@ -168,6 +170,7 @@ class RowWrites {
   std::vector<Version> tried_;
   OutboxPtr writing_outbox_;         // of the last write
   StreamsPtr writing_streams_;       // likewise
+  RosterPtr writing_sockets_;        // likewise
   std::vector<RepeatId> delivered_;  // the messages of stored_outbox that have been delivered
   bool in_doubt_ = false;            // a write got no reply, so the store may or may not have its row
   Instant locked_since_ = never;     // when writes began to find the row locked; never: not locked
@@ -212,12 +215,20 @@ class Repeats {
   int looking_up_ = 0;
 };
 
+// The output for sockets. Rule: it leaves when the store has the row that it follows, and keeps the key from its next
+// owner until its entry has it.
+struct Outputs {
+  std::vector<Output> waiting;  // only while a change is unstored
+  std::size_t in_flight = 0;    // to other members
+};
+
 // A key that is not in use has no Traffic.
 struct Traffic {
   TurnQueue queue;
   CacheReads cache;
   RowWrites writes;
   Repeats repeats;
+  Outputs outputs;
   ServerId reader = 0;  // the server whose queue has the key's reads and lookups
 
   [[nodiscard]] bool idle() const;

@@ -29,6 +29,7 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   seen.response = earlier == responses.end() ? nullptr : *earlier;
   std::optional<Change> call = edit(seen);
   if (!call) return true;
+  if (!change) output_bytes = 0;
   Change& all = change ? *change : change.emplace();
   if (all.messages.size() + call->messages.size() > limits::turn_messages) return false;
   std::size_t bytes = 0;  // a message that the turn has replaced or cancelled is still in memory
@@ -41,6 +42,10 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   if (all.streams.size() + call->streams.size() > limits::turn_appends ||
       appended > limits::turn_append_bytes)
     return false;
+  std::size_t output = output_bytes;
+  for (const SocketChange& each : call->sockets) output += bytes_of(each);
+  if (output > limits::turn_output_bytes) return false;
+  output_bytes = output;
 
   if (call->value) {
     all.value = seen.value = *call->value;
@@ -60,7 +65,16 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
           all.streams, [&](const auto& first) { return first.creates && first.id == each.id; });
   seen.streams = Streams::with(seen.streams, call->streams, now).value_or(seen.streams);
   std::ranges::move(call->streams, std::back_inserter(all.streams));
+  std::ranges::move(call->sockets, std::back_inserter(all.sockets));
   return true;
+}
+
+void Transaction::put_first(std::vector<SocketChange> sockets) {
+  RINGSIDE_ASSERT(state == State::open);
+  if (!change) output_bytes = 0;
+  Change& all = change ? *change : change.emplace();
+  std::ranges::move(all.sockets, std::back_inserter(sockets));
+  all.sockets = std::move(sockets);
 }
 
 std::string Transaction::live_writer(std::uint64_t ticket, std::size_t stream) const {
@@ -95,6 +109,7 @@ void merge(Change& response, Change calls) {
     response.alarm = calls.alarm;
   response.messages = std::move(calls.messages);
   response.streams = std::move(calls.streams);
+  response.sockets = std::move(calls.sockets);
 }
 
 std::uint64_t last_ticket(std::string_view callers) {

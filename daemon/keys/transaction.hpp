@@ -33,11 +33,13 @@ struct Transaction {
   std::optional<Change> change{};              // of the calls; nullopt: none has changed anything
   std::vector<StoredResponsePtr> responses{};  // to calls with an Idempotency-Key
   std::vector<std::size_t> live_streams{};     // hashes of those that have a live append of this turn
+  std::size_t output_bytes = 0;                // of its sends to sockets, while it has a change
 
   void refresh(const Row&, WallTime now);  // call before add(), with the key's present row
   // Runs one call. `edit` gets Seen::response if the turn has had a call with this `repeat`. Returns false, and
-  // changes nothing, if the turn would exceed a limit for its messages or its appends.
+  // changes nothing, if the turn would exceed a limit for its messages, appends or output.
   [[nodiscard]] bool add(const Edit& edit, RepeatId repeat, WallTime now);
+  void put_first(std::vector<SocketChange>);  // the event of a socket, and its reply
 
   // --- live appends
   [[nodiscard]] bool runs() const { return state == State::open || terms.lasts_for_body; }

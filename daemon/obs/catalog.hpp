@@ -61,6 +61,11 @@ struct WorkerMetrics {
   Counter stream_appends, stream_appended_bytes;               // at the owner of their key
   Gauge stream_readers;                                        // whose connection this worker has
   Counter stream_readers_slow;                                 // disconnected for not reading
+  Gauge sockets_open, sockets_bytes;  // that this worker holds, and their buffered input and output
+  Counter sockets_refused, socket_messages_in, socket_messages_out, socket_outputs_lost;
+  // Closed sockets, by forward::Socket::Cause.
+  Counter sockets_by_client, sockets_by_app, sockets_vanished, sockets_invalid, sockets_failed,
+      sockets_overloaded, sockets_leaving, sockets_unlisted;
   // Requests refused because of overload, by the limit that was reached.
   Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait, full_answers;
   Histogram refusal_seconds;  // time from request head to refusal; omits full_queue_wait refusals

@@ -26,6 +26,18 @@ bool any_reads(const std::vector<Key>& keys, Key::Source source) {
   return std::ranges::any_of(keys, [source](const Key& key) { return key.reads(source); });
 }
 
+std::string_view objection_to_sockets(const Rule& rule) {
+  if (rule.key.empty() || rule.missing != Missing::reject)
+    return "needs a key for each request; name one, and leave out missing";
+  if (rule.takes_upgrades() || rule.long_poll || rule.spill)
+    return "excludes upgrade, stay, learn, session, held and spill: ringside holds the connection, not the "
+           "app";
+  if (rule.turn || rule.abort) return "excludes turn and abort: each event has a whole turn";
+  if (!rule.methods.empty() && std::ranges::count(rule.methods, "GET") == 0)
+    return "needs GET among the methods";
+  return {};
+}
+
 Result<CompiledRule, Fault> compile_rule(const Rule& rule, std::size_t number) {
   const auto fault = [number](std::string_view field, std::string text) {
     return Fault{number, field, std::move(text)};
@@ -58,6 +70,9 @@ Result<CompiledRule, Fault> compile_rule(const Rule& rule, std::size_t number) {
   if (rule.stay && rule.key.empty() && rule.learn.empty())
     return fault("stay", rule.session ? "is for keys; sessions always stay at their host"
                                       : "is for keys, and the route has none");
+  if (!rule.origins.empty() && !rule.socket) return fault("origins", "is for a route with socket: true");
+  if (const auto why = rule.socket ? objection_to_sockets(rule) : ""; !why.empty())
+    return fault("socket", std::string(why));
   CompiledRule route{number, rule, std::move(*path)};
   if (auto error = compile_keys(rule.learn, nullptr, route.learn); !error.empty())
     return fault("learn", error);
@@ -76,6 +91,8 @@ Result<CompiledRule, Fault> compile_rule(const Rule& rule, std::size_t number) {
     if (auto error = compile_keys(texts, &route.path, route.keys); !error.empty())
       return fault(rule.key.empty() ? "node" : "key", error);
     if (any_reads(route.keys, Key::Source::param)) route.path.ignore_parameters();
+    if (rule.socket && std::ranges::any_of(route.keys, &Key::reads_body))
+      return fault("socket", "needs a key that is not in the body, because a handshake has none");
   } else if (rule.missing == Missing::reject) {
     return fault("key",
                  "is missing, and missing: reject would refuse every request; name a key, or say missing: "

@@ -145,6 +145,13 @@ Digest sha256(std::string_view bytes) {
   return digest;
 }
 
+std::string sha1(std::string_view bytes) {
+  std::array<unsigned char, 20> digest;
+  if (::EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, ::EVP_sha1(), nullptr) != 1)
+    std::abort();
+  return {digest.begin(), digest.end()};
+}
+
 Sha256::Sha256() : state_(::EVP_MD_CTX_new(), ::EVP_MD_CTX_free) {
   if (!state_ || ::EVP_DigestInit_ex(state_.get(), sha256_algorithm(), nullptr) != 1) std::abort();
 }

@@ -44,6 +44,7 @@ struct SecretText {
 
 using Digest = std::array<unsigned char, 32>;
 [[nodiscard]] Digest sha256(std::string_view bytes);
+[[nodiscard]] std::string sha1(std::string_view bytes);  // only where a protocol demands it
 [[nodiscard]] Digest hmac_sha256(std::string_view secret, std::string_view bytes);  // RFC 2104
 [[nodiscard]] bool equal(const Digest&, const Digest&) noexcept;                    // in constant time
 [[nodiscard]] std::string hex(std::span<const unsigned char>);

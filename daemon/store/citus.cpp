@@ -73,8 +73,8 @@ bool distribute_tables(PgConnection& connection, const std::string& mark, std::i
                                   connection.ask(add_mark(mark))))
     return false;
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
-  for (const std::string table :
-       {"ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks"}) {
+  for (const std::string table : {"ringside_state", "ringside_answers", "ringside_messages",
+                                  "ringside_streams", "ringside_chunks", "ringside_sockets"}) {
     // An operator may have undistributed only ringside_state.
     if (!connection.ask("SELECT undistribute_table(logicalrelid) FROM pg_dist_partition WHERE logicalrelid = "
                         "to_regclass($1)",

@@ -22,7 +22,8 @@ struct TableColumns {
 const std::vector<TableColumns>& copied_tables() {
   static const std::vector<TableColumns> all{
       {"ringside_state",
-       {"version", "was", "expires", "changed", "alarm", "next_message", "streams_until", "value_version"},
+       {"version", "was", "expires", "changed", "alarm", "next_message", "streams_until", "value_version",
+        "sockets"},
        {"type"},
        {"value", "alarm_trace", "calls"}},
       {"ringside_answers", {"expires"}, {"id"}, {"answer"}},
@@ -34,7 +35,8 @@ const std::vector<TableColumns>& copied_tables() {
        {"version", "length", "closed", "lifetime", "expires"},
        {"name", "type", "retention", "forks"},
        {"producers", "tail"}},
-      {"ringside_chunks", {"start"}, {"name"}, {"bytes"}}};
+      {"ringside_chunks", {"start"}, {"name"}, {"bytes"}},
+      {"ringside_sockets", {"opened", "handled"}, {"id", "entry", "state"}, {"target"}}};
   return all;
 }
 
@@ -113,7 +115,8 @@ class LiveRows {
       if (row.text("type") == keys::own_type) return false;
       if (has_expired(row)) row.bytes("value") = {};
       return row.bytes("value").data() != nullptr || row.number("alarm") > 0 ||
-             row.number("next_message") > 0 || row.number("streams_until") > now_;
+             row.number("next_message") > 0 || row.number("streams_until") > now_ ||
+             row.number("sockets") > 0;
     }
     // A receipt counts for as long as its message is stored.
     if (table == "ringside_answers")

@@ -57,7 +57,7 @@ class ResultRow {
 using OnRow = std::function<void(const ResultRow&)>;
 
 std::string row_column_names(const std::string& value = "value");
-inline constexpr int row_columns = 11;
+inline constexpr int row_columns = 12;
 keys::Row row_of(const ResultRow&);  // reads those columns
 // Adds the id and the expiry in the columns from `first` on. The list becomes nullopt if it exceeds `most`.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
@@ -83,6 +83,9 @@ inline const std::string delete_stream = "DELETE FROM ringside_streams" + of_str
 inline const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stream + " AND start < $4";
 // Bytes of chunks in one transaction; more would delay the writes of other keys.
 inline constexpr std::int64_t deleted_at_once = 8 << 20;
+
+inline const std::string socket_column_names = "key, slice, id, entry, target, state, opened, handled";
+KeyedSocket socket_of(const ResultRow&);
 
 // Names a row for a sweep. The texts are as they are stored.
 struct RowName {
@@ -121,6 +124,7 @@ class SqlStore : public Store {
                                                        WallTime now) final;
   Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
                                          WallTime now) final;
+  Answer<Page<KeyedSocket>> list_sockets(const SocketScan&, int most) final;
   Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,
                                                std::int64_t from) final;
   Answer<keys::Renewal> renew_member(const keys::Presence&, bool inserts) final;
@@ -128,7 +132,7 @@ class SqlStore : public Store {
   Answer<std::vector<keys::Presence>> members() final;
 
  protected:
-  // Reads the outboxes and the streams of rows that row_of() has marked. They are never older than their row;
+  // Reads the outboxes, streams and rosters of rows that row_of() has marked. They are never older than their row;
   // if they are newer, the row's next write is refused.
   Answer<std::vector<keys::Row>> add_parts(std::span<const std::string_view> keys, std::vector<keys::Row>);
 

@@ -1,4 +1,4 @@
-// The lists of keys, alarms, messages and streams, for both engines. No statement leaves out expired rows, because there
+// The lists of keys, alarms, messages, streams and sockets, for both engines. No statement leaves out expired rows, because there
 // may be millions, and a page must not read them all.
 #include <algorithm>
 
@@ -54,7 +54,7 @@ Listed listed_of(const ResultRow& row) {
 Answer<Page<Listed>> SqlStore::list(std::string_view prefix, std::string_view after, int most, WallTime now) {
   const std::string sql =
       "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
-      ", value_version, version, type, expires, alarm, changed, next_message, streams_until "
+      ", value_version, version, type, expires, alarm, changed, next_message, streams_until, sockets "
       "FROM ringside_state" +
       KeyRange::sql("key");
   const KeyRange range(prefix, after);
@@ -64,7 +64,7 @@ Answer<Page<Listed>> SqlStore::list(std::string_view prefix, std::string_view af
   return read_page(most, read, listed_of, [now](const ResultRow& row) {
     const bool has_value = !row.is_null(1) && (row.number(5) == 0 || row.time(5) > now);
     return row.text(4) != keys::own_type &&
-           (has_value || row.number(6) > 0 || row.number(8) > 0 || row.number(9) > 0);
+           (has_value || row.number(6) > 0 || row.number(8) > 0 || row.number(9) > 0 || row.number(10) > 0);
   });
 }
 
@@ -111,6 +111,18 @@ Answer<Page<KeyedStream>> SqlStore::list_streams(std::string_view key, std::stri
   };
   return read_page(most, read, stream_of,
                    [now](const ResultRow& row) { return row.number(8) == 0 || row.time(8) > now; });
+}
+
+Answer<Page<KeyedSocket>> SqlStore::list_sockets(const SocketScan& scan, int most) {
+  const std::string sql =
+      "SELECT " +
+      (scan.only_ids ? "key, '', id, '', '', '', CAST(0 AS bigint), CAST(0 AS bigint)"
+                     : socket_column_names) +
+      " FROM ringside_sockets WHERE (id, key) > ($1, $2) AND id <= $3 ORDER BY id, key LIMIT $4";
+  const auto read = [&](int rows, const OnRow& on_row) {
+    return select(sql, {to_string(scan.first), key_text(scan.after), to_string(scan.last), rows}, on_row);
+  };
+  return read_page(most, read, socket_of, [](const ResultRow&) { return true; });
 }
 
 // The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds and only filters by

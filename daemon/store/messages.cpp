@@ -6,7 +6,7 @@
 //   1  the flags `s` (has_sender), `o` (keeps_order) and `d` (is_detached); attempts; timeout; most_runs; cron; on_dead
 //   2  the target
 //   3  the Content-Type
-//   4  the traceparent; tracestate; baggage
+//   4  the traceparent; tracestate; baggage; socket
 #include <algorithm>
 
 #include "daemon/base/limits.hpp"
@@ -40,7 +40,9 @@ std::string request_column(const keys::Message& message) {
             key_text(options.on_dead);
   text.append("\n").append(message.target).append("\n").append(message.body->type());
   text.append("\n").append(message.trace);
-  if (message.own_options) text += " " + key_text(options.tracestate) + " " + key_text(options.baggage);
+  if (message.own_options)
+    text +=
+        " " + key_text(options.tracestate) + " " + key_text(options.baggage) + " " + key_text(options.socket);
   text.append("\n").append(message.body->bytes());
   return text;
 }
@@ -69,8 +71,8 @@ KeyedMessage message_of(const ResultRow& row) {
     message.attempts = keys::parse_attempts(take_until(words, ' '));
     const Millis timeout(take_count(words));
     const std::int64_t most_runs = take_count(words);
-    message.set_options(
-        {take_text(words), take_text(words), timeout, most_runs, take_text(context), take_text(context)});
+    message.set_options({take_text(words), take_text(words), timeout, most_runs, take_text(context),
+                         take_text(context), take_text(context)});
   }
   return {key_of(row.text(0)), std::make_shared<const keys::Message>(std::move(message))};
 }

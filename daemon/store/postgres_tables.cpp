@@ -110,8 +110,8 @@ class PgTables final : public Tables {
       if (auto taken = take_from_members(watch); !taken) return taken;
 
     // Members write ringside_state first, so its lock must come first.
-    for (const std::string table :
-         {"ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks"})
+    for (const std::string table : {"ringside_state", "ringside_answers", "ringside_messages",
+                                    "ringside_streams", "ringside_chunks", "ringside_sockets"})
       if (has.parts.contains(table) && !connection_.is_cockroach())
         if (auto locked =
                 run("LOCK TABLE " + table + (is_snapshot ? " IN ACCESS SHARE MODE" : " IN EXCLUSIVE MODE"));

@@ -55,7 +55,7 @@ class BatchWrite {
     if (!fits_one) return write_in_block(state);
     PartRows parts;
     for (const keys::Write& write : writes_) parts.add(write);
-    if (!parts.stream_removals.empty()) return write_in_block(state);
+    if (!parts.removals.empty()) return write_in_block(state);
     if (write_in_one_statement(state, parts)) return true;
     const auto error = connection().sqlstate();
     return (error == division_by_zero || error == unique_violation) && connection().is_open() &&
@@ -77,7 +77,7 @@ class BatchWrite {
                            THEN ringside_state.value ELSE excluded.value END,
               expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
               alarm_trace = excluded.alarm_trace, next_message = excluded.next_message,
-              value_version = excluded.value_version, calls = excluded.calls
+              value_version = excluded.value_version, calls = excluded.calls, sockets = excluded.sockets
               WHERE ringside_state.version = abs(excluded.was) RETURNING key, was, octet_length(value))"};
   }
 
@@ -176,7 +176,7 @@ class BatchWrite {
       if (writes_[i].erases && !erase_answers(keys_.texts[i], keys_.slices[i])) return false;
       parts.add(writes_[i]);
     }
-    for (const SqlCall& each : parts.stream_removals)
+    for (const SqlCall& each : parts.removals)
       connection().send_prepared(each.sql, parameters_of(each.parameters));
     send_removals(parts.removed_messages);
     for (const NewRows* each : parts.inserts()) {

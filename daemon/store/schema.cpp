@@ -55,7 +55,7 @@ std::vector<Part> all_parts(Dialect dialect) {
                 bytes +
                 ", next_message bigint NOT NULL DEFAULT 0, streams_until bigint NOT NULL DEFAULT 0, "
                 "value_version bigint NOT NULL DEFAULT 0, calls " +
-                bytes + ", PRIMARY KEY (key)",
+                bytes + ", sockets bigint NOT NULL DEFAULT 0, PRIMARY KEY (key)",
             with_room),
       index("ringside_state_expires", "ringside_state (expires) WHERE expires > 0"),
       index("ringside_state_alarm", "ringside_state (alarm, key) WHERE alarm > 0"),
@@ -85,6 +85,12 @@ std::vector<Part> all_parts(Dialect dialect) {
       table("ringside_chunks", of_key + "name " + bytewise + " NOT NULL, start bigint NOT NULL, bytes " +
                                    bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
       index("ringside_streams_expires", "ringside_streams (expires) WHERE expires > 0"),
+      table("ringside_sockets",
+            of_key + "id " + bytewise + " NOT NULL, entry text NOT NULL, target " + bytes +
+                " NOT NULL, state text NOT NULL, opened bigint NOT NULL, handled bigint NOT NULL, "
+                "PRIMARY KEY (key, slice, id)",
+            with_room),
+      index("ringside_sockets_id", "ringside_sockets (id, key)"),
       table("ringside_members",
             "id text PRIMARY KEY, cluster text NOT NULL, name text NOT NULL, address text NOT NULL, "
             "role bigint NOT NULL, ring bigint NOT NULL, settled bigint NOT NULL, doubts bigint NOT NULL, "
@@ -137,6 +143,8 @@ std::string objection(const Contents& has, Dialect dialect, const Expected& expe
     return "has lost its messages: ringside_messages was dropped" + restore;
   for (const std::string table : {"ringside_streams", "ringside_chunks"})
     if (!has.parts.contains(table)) return "has lost its streams: " + table + " was dropped" + restore;
+  if (!has.parts.contains("ringside_sockets"))
+    return "has lost its sockets: ringside_sockets was dropped" + restore;
   return {};
 }
 

@@ -15,12 +15,14 @@
 //     streams_until bigint  keys::Streams::expires; 0: the key has none
 //     value_version bigint  the `version` that has last set or deleted the value; 0: none has
 //     calls    bytes   the records of recent calls (keys/calls.cpp); null: none
+//     sockets  bigint  how many the key has
 //   ringside_answers   one keys::StoredResponse for each request with an Idempotency-Key, and for each receipt
 //   ringside_messages  one keys::Message for each row; `request` is described in messages.cpp
 //   ringside_streams   one keys::Stream for each row. `version` is its id, and `producers` begins with its `seq`.
 //                      `lifetime` is -1 for none. `expires` is 1 for a deleted stream that still has chunks.
 //                      `forks` is written only with a new generation. `retention` is the text of a keys::Retention
 //   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
+//   ringside_sockets   one keys::Socket for each row
 //   ringside_members   one keys::Presence for each running member. It is not copied
 //   ringside_store     one row: the store's random id, its format, the app that owns it, its generation, and the paused paths
 //
@@ -36,8 +38,8 @@
 namespace ringside::store {
 
 // Any change of the tables needs two new numbers. A store of another format is refused (decisions/0100).
-inline constexpr int plain_format = 11;
-inline constexpr int distributed_format = 12;  // each primary key includes the slice
+inline constexpr int plain_format = 13;
+inline constexpr int distributed_format = 14;  // each primary key includes the slice
 
 // The generation of a store while copy() fills it for the first time, and after that has failed.
 inline constexpr keys::Generation unfinished = -1;

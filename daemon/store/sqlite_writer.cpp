@@ -14,7 +14,7 @@ std::string update_sql(bool sets_next_message) {
   return std::string("UPDATE OR FAIL ringside_state SET ") +
          (sets_next_message ? "next_message = ?11," : "") +
          R"( version = ?3, value = ?5, type = ?6, changed = ?8, alarm_trace = ?10, streams_until = ?12,
-               value_version = ?13, calls = ?14
+               value_version = ?13, calls = ?14, sockets = ?15
              WHERE key = ?1 AND version = ?4 AND expires = ?7 AND alarm = ?9 AND typeof(value) = typeof(?5))" +
          (sets_next_message ? "" : " AND next_message = ?11");
 }
@@ -34,7 +34,7 @@ bool SqliteWriter::write_row(const keys::Write& write, const std::string& key, W
   static const std::string insert =
       insert_one({"ringside_state", state_column_names, R"( ON CONFLICT (key) DO UPDATE
         SET version = ?3, value = ?5, type = ?6, expires = ?7, changed = ?8, alarm = ?9, alarm_trace = ?10,
-            next_message = ?11, streams_until = ?12, value_version = ?13, calls = ?14
+            next_message = ?11, streams_until = ?12, value_version = ?13, calls = ?14, sockets = ?15
         WHERE version = ?4)"});
   const bool is_new = write.was == keys::Version{};
   const bool is_large = write.row.value && write.row.value->bytes().size() > limits::large_value_bytes;
@@ -65,7 +65,7 @@ bool SqliteWriter::write_large_value(const keys::Write& write, const std::string
 }
 
 bool SqliteWriter::write_parts(const PartRows& parts) {
-  if (!execute_all(parts.stream_removals)) return false;
+  if (!execute_all(parts.removals)) return false;
   for (const keys::RepeatId id : parts.removed_messages)
     if (!execute(cached("DELETE FROM ringside_messages WHERE id = ?1"), {to_string(id)})) return false;
   for (const NewRows* rows : parts.inserts()) {

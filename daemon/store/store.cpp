@@ -18,7 +18,7 @@ using keys::Written;
 
 std::string row_column_names(const std::string& value) {
   return "key, version, " + value +
-         ", type, expires, alarm, value_version, alarm_trace, next_message, streams_until, calls";
+         ", type, expires, alarm, value_version, alarm_trace, next_message, streams_until, calls, sockets";
 }
 
 keys::Row row_of(const ResultRow& row) {
@@ -30,7 +30,18 @@ keys::Row row_of(const ResultRow& row) {
   if (row.number(8) > 0) found.outbox = new keys::Outbox();
   if (row.number(9) > 0) found.streams = new keys::Streams();
   if (!row.is_null(10)) found.calls = keys::Value::make(row.text(10));
+  if (row.number(11) > 0) found.sockets = new keys::Roster();
   return found;
+}
+
+KeyedSocket socket_of(const ResultRow& row) {
+  keys::Socket socket{keys::parse_socket_id(row.text(2)).value_or(keys::SocketId()),
+                      key_of(row.text(3)),
+                      std::string(row.text(4)),
+                      std::string(row.text(5)),
+                      row.time(6),
+                      row.number(7)};
+  return {key_of(row.text(0)), std::make_shared<const keys::Socket>(std::move(socket))};
 }
 
 void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
@@ -73,7 +84,8 @@ Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_v
           "SELECT key, (SELECT count(*) FROM ringside_messages AS own WHERE own.key = ringside_state.key "
           "AND own.slice = ringside_state.slice AND " +
           is_dead_sql + ") FROM ringside_state WHERE ",
-      streams = "SELECT " + stream_column_names + ", forks FROM ringside_streams WHERE expires <> 1 AND ";
+      streams = "SELECT " + stream_column_names + ", forks FROM ringside_streams WHERE expires <> 1 AND ",
+      sockets = "SELECT " + socket_column_names + " FROM ringside_sockets WHERE ";
   std::map<std::string, std::int64_t> dead;
   auto added = select_having(&keys::Row::outbox, dead_messages,
                              [&](const ResultRow& row) { dead[key_of(row.text(0))] = row.number(1); });
@@ -81,8 +93,10 @@ Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_v
     return keys::Outbox::make(found, dead[std::string(names[i])], rows[i].version);
   };
   const auto make_streams = [](const auto& found, std::size_t) { return keys::Streams::make(found); };
+  const auto make_roster = [](const auto& found, std::size_t) { return keys::Roster::make(found); };
   if (added) added = add(&keys::Row::outbox, messages, message_of, &keys::Message::number, make_outbox);
   if (added) added = add(&keys::Row::streams, streams, stream_of, &keys::Stream::name, make_streams);
+  if (added) added = add(&keys::Row::sockets, sockets, socket_of, &keys::Socket::id, make_roster);
   if (!added) return std::move(added).error();
   return rows;
 }

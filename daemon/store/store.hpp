@@ -18,6 +18,7 @@
 #include "daemon/base/time.hpp"
 #include "daemon/keys/outbox.hpp"
 #include "daemon/keys/presence.hpp"
+#include "daemon/keys/roster.hpp"
 #include "daemon/keys/stream.hpp"
 
 namespace ringside::store {
@@ -92,6 +93,19 @@ struct KeyedStream {
   keys::StreamPtr stream;
 };
 
+struct KeyedSocket {
+  std::string key;
+  keys::SocketPtr socket;
+};
+
+// Which sockets and marks a list has. They are ordered by id and encoded key.
+struct SocketScan {
+  keys::SocketId first{};
+  std::string after{};  // of those with the id `first`, only the keys after this one
+  keys::SocketId last{UINT64_MAX, UINT64_MAX};
+  bool only_ids = false;  // with their keys; an index has these
+};
+
 // Which server has which slices.
 struct Layout {
   keys::ServerMap map{};
@@ -135,7 +149,7 @@ class Store {
   // be unique and ascending. After a Failure the commit result is unknown. A locked or rejected row is no
   // Failure: its result names the obstacle, and the other rows are written in several transactions.
   virtual Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) = 0;
-  // Returns up to `most` keys after `after` that have a value, an alarm, messages or streams, by their encoded text.
+  // Returns up to `most` keys after `after` that have a value, an alarm, messages, streams or sockets, by their encoded text.
   // Expired streams count until they are deleted, so that an erasure by prefix finds them.
   virtual Answer<Page<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                     WallTime now) = 0;
@@ -156,6 +170,7 @@ class Store {
   // Returns up to `most` streams after the key's stream `name`, by encoded key and name, without tail and producers.
   virtual Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
                                                  WallTime now) = 0;
+  virtual Answer<Page<KeyedSocket>> list_sockets(const SocketScan&, int most) = 0;
   // Returns consecutive chunks of a stored stream: the one with the byte `from`, and those that begin within
   // limits::stream_page_bytes of it. Empty: the store does not have that byte.
   virtual Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,

@@ -80,17 +80,20 @@ Answer<void> Sweep::modify(const Cursor& cursor, const SqlStore::ShardSql& sql, 
   return store_.modify_each(cursor.shard, {sql.head, still_expired + sql.rest}, before, rows);
 }
 
-// A row with an alarm, messages or streams loses only its value, and is read again after a day.
+// A row with an alarm, messages, streams or sockets loses only its value, and is read again after a day.
 Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
   const WallTime before = now - keys::tombstone_time;
   RowNames kept, removed;
-  auto done = read(cursor, "SELECT expires, key, alarm, next_message, streams_until FROM ringside_state",
-                   before, [&](const ResultRow& row) {
-                     const bool has_parts = row.number(2) != 0 || row.number(3) != 0 || row.time(4) >= before;
-                     (has_parts ? kept : removed).push_back({std::string(row.text(1))});
-                   });
+  auto done =
+      read(cursor, "SELECT expires, key, alarm, next_message, streams_until, sockets FROM ringside_state",
+           before, [&](const ResultRow& row) {
+             const bool has_parts =
+                 row.number(2) != 0 || row.number(3) != 0 || row.time(4) >= before || row.number(5) != 0;
+             (has_parts ? kept : removed).push_back({std::string(row.text(1))});
+           });
   if (!done) return done;
-  const std::string without_parts = "alarm = 0 AND next_message = 0 AND streams_until < $2 AND ";
+  const std::string without_parts =
+      "alarm = 0 AND next_message = 0 AND streams_until < $2 AND sockets = 0 AND ";
   done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
   if (!done && done.error().obstacle == keys::Obstacle::none) return done;
   if (!done) kept.insert(kept.end(), removed.begin(), removed.end());  // as with a foreign key on one of them

@@ -19,6 +19,10 @@ const InsertSql insert_streams("ringside_streams", stream_column_names,
         tail = excluded.tail, retention = excluded.retention)");
 const InsertSql insert_chunks("ringside_chunks", "key, slice, name, start, bytes",
                               " ON CONFLICT (key, slice, name, start) DO UPDATE SET bytes = excluded.bytes");
+const InsertSql insert_sockets(
+    "ringside_sockets", socket_column_names,
+    " ON CONFLICT (key, slice, id) DO UPDATE SET state = excluded.state, handled = excluded.handled");
+const std::string delete_socket = "DELETE FROM ringside_sockets WHERE key = $1 AND slice = $2 AND id = $3";
 // No encoded name begins with %%. The row is no longer read, and the next sweep finds it expired.
 const std::string abandon_streams =
     R"(UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, producers = NULL, tail = NULL
@@ -43,9 +47,10 @@ StateCells state_cells(const keys::Write& write, std::string_view encoded_key, W
   const keys::Row& row = write.row;
   // A row without a value lasts as long as its other parts, or each sweep would read it in vain.
   const WallTime streams_until = row.streams ? row.streams->expires : WallTime{};
-  const WallTime expires = row.value                              ? row.expires
-                           : keys::count_messages(row.outbox) > 0 ? WallTime{}
-                                                                  : std::max(row.expires, streams_until);
+  const bool lasts = keys::count_messages(row.outbox) > 0 || row.sockets;
+  const WallTime expires = row.value ? row.expires
+                           : lasts   ? WallTime{}
+                                     : std::max(row.expires, streams_until);
   return {encoded_key,
           keys::slice_of(write.key),
           row.version.number,
@@ -59,7 +64,8 @@ StateCells state_cells(const keys::Write& write, std::string_view encoded_key, W
           millis(keys::next_due(row.outbox)),
           millis(streams_until),
           row.value_version.number,
-          bytes_or_null(row.calls)};
+          bytes_or_null(row.calls),
+          static_cast<std::int64_t>(row.sockets ? row.sockets->sockets : 0)};
 }
 
 bool keeps_value(const keys::Write& write) {
@@ -69,11 +75,15 @@ bool keeps_value(const keys::Write& write) {
 
 bool has_parts(const keys::Write& write) {
   return write.erases || !write.answers.empty() || write.had != write.row.outbox ||
-         write.had_streams != write.row.streams;
+         write.had_streams != write.row.streams || write.had_sockets != write.row.sockets;
 }
 
 PartRows::PartRows()
-    : messages{insert_messages}, answers{insert_answers}, streams{insert_streams}, chunks{insert_chunks} {}
+    : messages{insert_messages},
+      answers{insert_answers},
+      streams{insert_streams},
+      chunks{insert_chunks},
+      sockets{insert_sockets} {}
 
 void PartRows::add(const keys::Write& write) {
   if (!has_parts(write)) return;
@@ -89,6 +99,7 @@ void PartRows::add(const keys::Write& write) {
       if (each.message) add_message(*each.message);
     }
   if (write.erases || write.had_streams != write.row.streams) add_streams(write);
+  if (write.had_sockets != write.row.sockets) add_sockets(write);
 }
 
 void PartRows::add_row(NewRows& to, std::initializer_list<Parameter> after_slice) {
@@ -103,9 +114,18 @@ void PartRows::add_message(const keys::Message& message) {
                      Bytes{keep(request_column(message))}});
 }
 
+void PartRows::add_sockets(const keys::Write& write) {
+  for (const keys::SocketPtr& had : keys::only_in(write.had_sockets, write.row.sockets))
+    if (!keys::find_socket(write.row.sockets, had->id))
+      removals.push_back({delete_socket, {key_, slice_, keep(to_string(had->id))}});
+  for (const keys::SocketPtr& has : keys::only_in(write.row.sockets, write.had_sockets))
+    add_row(sockets, {keep(to_string(has->id)), keep(key_text(has->entry)), Bytes{has->target}, has->state,
+                      millis(has->opened), has->handled});
+}
+
 void PartRows::add_streams(const keys::Write& write) {
   const auto remove = [this](const std::string& sql, std::string name, Parameter last) {
-    stream_removals.push_back({sql, {key_, slice_, keep(std::move(name)), last}});
+    removals.push_back({sql, {key_, slice_, keep(std::move(name)), last}});
   };
   const auto abandon = [&](const keys::Stream& stream) {
     remove(abandon_streams, key_text(stream.name), keep(key_text(stream.name)));
@@ -116,7 +136,7 @@ void PartRows::add_streams(const keys::Write& write) {
     const std::int64_t removed = had->retention.removed;
     if (has && has->id == had->id) {
       if (has->retention.removed > removed)
-        stream_removals.push_back(
+        removals.push_back(
             {trim_chunks,
              {key_, slice_, keep(chunks_name(had->id)), removed - longest_chunk, has->retention.removed}});
       continue;

@@ -26,8 +26,8 @@ struct NewRows {
 
 inline const std::string state_column_names =
     "key, slice, version, was, value, type, expires, changed, alarm, alarm_trace, next_message, "
-    "streams_until, value_version, calls";
-using StateCells = std::array<Parameter, 14>;
+    "streams_until, value_version, calls, sockets";
+using StateCells = std::array<Parameter, 15>;
 inline constexpr std::size_t was_column = 3, value_column = 4;
 // The row of ringside_state. It points into the arguments.
 [[nodiscard]] StateCells state_cells(const keys::Write&, std::string_view encoded_key, WallTime now);
@@ -37,25 +37,26 @@ inline constexpr std::size_t was_column = 3, value_column = 4;
 // Whether the write changes more than its row of ringside_state.
 [[nodiscard]] bool has_parts(const keys::Write&);
 
-// The changes of responses, messages and streams. They point into the writes, and are to be stored in the order of
+// The changes of responses, messages, streams and sockets. They point into the writes, and are to be stored in the order of
 // the members below. The erasure of responses and messages comes before them, and is the engine's task.
 class PartRows {
  public:
   PartRows();
   void add(const keys::Write&);
 
-  std::vector<SqlCall> stream_removals;
+  std::vector<SqlCall> removals;  // of streams and sockets
   std::vector<keys::RepeatId> removed_messages;
-  NewRows messages, answers, streams, chunks;
+  NewRows messages, answers, streams, chunks, sockets;
 
-  [[nodiscard]] std::array<const NewRows*, 4> inserts() const {
-    return {&messages, &answers, &streams, &chunks};
+  [[nodiscard]] std::array<const NewRows*, 5> inserts() const {
+    return {&messages, &answers, &streams, &chunks, &sockets};
   }
 
  private:
   std::string_view keep(std::string text) { return texts_.emplace_back(std::move(text)); }
   void add_row(NewRows&, std::initializer_list<Parameter> after_slice);
   void add_message(const keys::Message&);
+  void add_sockets(const keys::Write&);
   void add_streams(const keys::Write&);
   void add_stream(const keys::Stream&, std::int64_t stored);  // the store has the chunks before `stored`
 

@@ -20,6 +20,7 @@
 #include "daemon/worker/exchange/restart_queue.hpp"
 #include "daemon/worker/request/route.hpp"
 #include "daemon/worker/ringpop/proxy_req.hpp"
+#include "daemon/worker/sockets/held_sockets.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/pipeline.hpp"
 #include "daemon/worker/state/adapter.hpp"
@@ -96,6 +97,7 @@ struct Worker::State {
     if (shared.make_adapter) adapter = shared.make_adapter(context, index == 0);
     context.adapter = adapter.get();
     if (index == 0) scheduler.emplace(context);
+    if (shared.store) context.sockets = &sockets.emplace(context, index, [this] { finish_draining(); });
   }
 
   void accept(net::Socket socket, Client client) {
@@ -149,6 +151,9 @@ struct Worker::State {
     // A draining node that loses its app or store stops serving its keys, although the ring is unchanged.
     const bool keys_moved = ring_moved || api::can_hold_keys(*context.view) != api::can_hold_keys(*view);
     const bool holders_known = view->awaited != context.view->awaited;
+    const bool members_changed =
+        sockets && (keys_moved || holders_known || view->drain != context.view->drain ||
+                    view->members != context.view->members);
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
@@ -176,6 +181,7 @@ struct Worker::State {
     restart_queue.on_view(keys_moved || holders_known);
     if (keys_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
     if (adapter) adapter->on_view();
+    if (sockets) sockets->on_view(members_changed);
     watches.on_view();
   }
 
@@ -226,13 +232,15 @@ struct Worker::State {
       for (const auto& server : *servers) server->cut(what);
     detached.cut(what);
     if (scheduler) scheduler->cut(what);
+    if (sockets) sockets->cut(what);
   }
 
   // Calls on_drained once no connection or request is left. The drain also waits for the links from peers,
   // because a peer needs the last responses and the GOAWAY to know which of its requests were executed.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
-        detached.idle() && (!scheduler || scheduler->idle()) && relay.drained())
+        detached.idle() && (!scheduler || scheduler->idle()) && (!sockets || sockets->idle()) &&
+        relay.drained())
       std::exchange(on_drained, nullptr)();
   }
 
@@ -249,6 +257,7 @@ struct Worker::State {
   std::unique_ptr<Adapter> adapter;
   std::optional<Scheduler> scheduler;  // on the first worker only
   StreamReaders readers;
+  std::optional<HeldSockets> sockets;  // with a store
   TlsAcceptor door;
   std::vector<std::unique_ptr<const WebGuard>> guards;  // for the API's and the adapter's listeners
   std::vector<std::unique_ptr<ApiAccess>> accesses;     // one for each API listener
@@ -321,6 +330,7 @@ void Worker::start(const Listeners& listeners, std::unique_ptr<net::Uring> uring
     });
   }
   if (state_->scheduler) state_->scheduler->start();
+  if (state_->sockets) state_->sockets->on_view(true);
   state_->thread.start(std::move(uring));
 }
 

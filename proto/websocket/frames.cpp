@@ -3,17 +3,6 @@
 #include <algorithm>
 
 namespace ringside::websocket {
-namespace {
-
-constexpr unsigned opcode_bits = 0x0f;
-constexpr unsigned close_opcode = 0x8;
-constexpr unsigned final_bit = 0x80;
-constexpr unsigned mask_bit = 0x80;
-constexpr unsigned length_bits = 0x7f;
-constexpr std::size_t mask_bytes = 4;
-constexpr std::size_t control_payload_max = 125;
-
-}  // namespace
 
 std::size_t FrameTracker::next(std::string_view bytes) noexcept {
   std::size_t at = 0;
@@ -28,7 +17,7 @@ std::size_t FrameTracker::next(std::string_view bytes) noexcept {
       left_ -= count;
     }
     if (have_ < need_ || left_ > 0) continue;
-    closed_ |= (head_[0] & opcode_bits) == close_opcode;
+    closed_ |= static_cast<Opcode>(head_[0] & opcode_bits) == Opcode::close;
     have_ = 0;
     need_ = 2;
     return at;
@@ -52,15 +41,23 @@ void FrameTracker::head_read() noexcept {
   if ((head_[1] & mask_bit) != 0) left_ += mask_bytes;
 }
 
+std::string frame(Opcode opcode, std::string_view payload) {
+  const std::size_t size = payload.size(), extended = size < 126 ? 0 : size <= UINT16_MAX ? 2 : 8;
+  std::string bytes;
+  bytes.reserve(2 + extended + size);
+  bytes += static_cast<char>(final_bit | static_cast<unsigned>(opcode));
+  bytes += static_cast<char>(extended == 0 ? size : extended == 2 ? 126 : 127);
+  for (std::size_t i = extended; i-- > 0;) bytes += static_cast<char>(size >> 8 * i);
+  bytes += payload;
+  return bytes;
+}
+
 std::string close_frame(std::uint16_t code, std::string_view reason, bool from_client) {
-  reason = reason.substr(0, control_payload_max - 2);
-  std::string frame;
-  frame += static_cast<char>(final_bit | close_opcode);
-  frame += static_cast<char>((from_client ? mask_bit : 0U) | (reason.size() + 2));
-  if (from_client) frame.append(mask_bytes, '\0');
-  frame += static_cast<char>(code >> 8);
-  frame += static_cast<char>(code & 0xff);
-  return frame.append(reason);
+  std::string payload{static_cast<char>(code >> 8), static_cast<char>(code & 0xff)};
+  std::string bytes = frame(Opcode::close, payload.append(reason.substr(0, reason_bytes)));
+  if (!from_client) return bytes;
+  bytes[1] = static_cast<char>(mask_bit | payload.size());
+  return bytes.insert(2, mask_bytes, '\0');
 }
 
 }  // namespace ringside::websocket

@@ -1,5 +1,5 @@
-// Finds the ends of WebSocket frames (RFC 6455 5.2) without reading their content, so that a Close frame can
-// be inserted into a relayed connection. No I/O.
+// Writes WebSocket frames (RFC 6455 5.2). Also finds their ends without reading their content, so that a Close frame
+// can be inserted into a relayed connection. No I/O.
 #pragma once
 
 #include <array>
@@ -8,7 +8,15 @@
 #include <string>
 #include <string_view>
 
+#include "proto/websocket/codes.hpp"
+
 namespace ringside::websocket {
+
+enum class Opcode : std::uint8_t { continuation = 0, text = 1, binary = 2, close = 8, ping = 9, pong = 10 };
+
+inline constexpr unsigned final_bit = 0x80, opcode_bits = 0x0f;  // of a frame's first byte
+inline constexpr unsigned mask_bit = 0x80, length_bits = 0x7f;   // of its second
+inline constexpr std::size_t mask_bytes = 4, control_payload_max = 125;
 
 // Tracks frame boundaries in one direction of a connection. Frames may be masked, fragmented or compressed.
 class FrameTracker {
@@ -38,6 +46,6 @@ class FrameTracker {
 // (RFC 6455 5.3); the mask is 0, since the content is no secret.
 [[nodiscard]] std::string close_frame(std::uint16_t code, std::string_view reason, bool from_client);
 
-inline constexpr std::uint16_t service_restart = 1012;  // IANA close code: reconnect, maybe to another host
+[[nodiscard]] std::string frame(Opcode, std::string_view payload);  // a final one, from a server
 
 }  // namespace ringside::websocket

@@ -121,6 +121,9 @@ class RemoteStore final : public store::Store {
                                                        WallTime time) override {
     return ask(&Store::list_streams, key, name, most, time);
   }
+  Answer<store::Page<store::KeyedSocket>> list_sockets(const store::SocketScan& scan, int most) override {
+    return ask(&Store::list_sockets, scan, most);
+  }
   Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream& stream,
                                                std::int64_t from) override {
     return ask(&Store::read_chunks, key, stream, from);

@@ -6,6 +6,9 @@
 #include "daemon/base/text.hpp"
 #include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/request/handshake.hpp"
+#include "daemon/worker/sockets/held_sockets.hpp"
+#include "daemon/worker/state/key_call.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -56,8 +59,27 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
   if (wanted.kind == Route::Kind::preflight) return answer(api::stream_preflight());
   if (wanted.kind == Route::Kind::api) return begin_api(head, client, end);
+  if (wanted.matched != nullptr && wanted.matched->rule.socket && is_handshake(head))
+    return begin_socket(head, client, end);
   if (!end) await_body();
   exchange_->start_from_client(head, wanted, client, end);
+}
+
+// The socket exists before its open, because output may arrive before the response.
+void ClientRequest::begin_socket(const http::RequestHead& head, const Client& client, bool end) {
+  Route wanted = context_.route;
+  auto objection = objection_to_handshake(head, wanted.matched->rule, client, !end);
+  if (context_.sockets == nullptr) objection = no_store();  // a reload cannot add one
+  const auto added = objection ? *objection : context_.sockets->add(head, wanted, connection_);
+  if (!added) {
+    context_.metrics.sockets_refused.add();
+    return refuse(added.error());
+  }
+  socket_ = *added;
+  const std::string event =
+      to_string(keys::SocketEvent{keys::SocketEvent::Kind::open, socket_->handshake.id});
+  wanted.socket = event;
+  exchange_->start_from_client(open_event_of(head), wanted, client, true);
 }
 
 void ClientRequest::begin_adapter(const http::RequestHead& head, const Client& client, bool end) {
@@ -195,7 +217,8 @@ std::size_t ClientRequest::body_room() const {
   if (kind_ == Kind::api) return limits::stream_window_bytes;
   if (kind_ == Kind::search) return search_ && !search_->is_enough ? limits::stream_window_bytes : 0;
   if (kind_ == Kind::adapter) return adapter_->body_room();
-  return kind_ == Kind::exchange ? exchange_->body_room() : 0;
+  if (kind_ == Kind::exchange) return exchange_->body_room();
+  return kind_ == Kind::socket ? socket_->input_room() : 0;
 }
 
 void ClientRequest::body_room_grew() {
@@ -219,6 +242,7 @@ void ClientRequest::body(std::string_view data) {
   }
   if (kind_ == Kind::search) return search(data);
   if (kind_ == Kind::adapter) return adapter_->body(data);
+  if (kind_ == Kind::socket) return socket_->input(data);
   if (kind_ == Kind::api && !api_->add(data)) refuse(api_body_too_large());
 }
 
@@ -229,6 +253,7 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
   if (kind_ == Kind::exchange) return exchange_->body_end(trailers);
   if (kind_ == Kind::search) return end_search(trailers);
   if (kind_ == Kind::adapter) return adapter_->body_end(trailers);
+  if (kind_ == Kind::socket) return socket_->input_ended();
   if (kind_ == Kind::api) answer_api();
 }
 
@@ -317,6 +342,12 @@ void ClientRequest::serve_stream(const api::StreamRead& read) {
   if (reader_->is_live()) exchange_.shed();
 }
 
+void ClientRequest::serve_socket(const api::AcceptedSocket& accepted) {
+  kind_ = Kind::socket;
+  exchange_.shed();
+  socket_->accept(accepted);
+}
+
 void ClientRequest::refuse(const api::Problem& problem) {
   context_.metrics.bad_requests.add();
   refused_ = true;
@@ -336,6 +367,7 @@ void ClientRequest::answer(const api::Response& response) {
 void ClientRequest::response_began(const http::ResponseHead& head) {
   response_began_ = true;
   tunnel_ = head.status == 101;
+  if (socket_ != nullptr && kind_ != Kind::socket) std::exchange(socket_, nullptr)->refused();
   // No attempt follows, and a slow reader must not keep the memory for keys in bodies.
   if (search_ && kind_ == Kind::exchange) exchange_->request_body().drop();
   search_.reset();
@@ -347,6 +379,7 @@ void ClientRequest::response_sent(std::size_t bytes) {
 }
 
 void ClientRequest::response_ended() {
+  leave_socket();
   kind_ = Kind::none;
   search_.reset();
   timer_.cancel();
@@ -359,6 +392,7 @@ void ClientRequest::drained() {
   if (kind_ == Kind::scatter) scatter_->drained();
   if (kind_ == Kind::adapter) adapter_->drained();
   if (kind_ == Kind::stream) reader_->drained();
+  if (kind_ == Kind::socket) socket_->drained();
 }
 
 // --- the end
@@ -373,6 +407,7 @@ bool ClientRequest::client_ended() {
     case Kind::search:
     case Kind::api:
     case Kind::scatter:
+    case Kind::socket:
     case Kind::watch: return false;  // for a watch, a half-close means that the client wants no more updates
   }
   return false;
@@ -393,6 +428,8 @@ void ClientRequest::client_ended_and_waits() {
 void ClientRequest::leave_exchange() {
   if (kind_ == Kind::adapter) adapter_->cancel();
   reader_ ? reader_->cancel() : exchange_.leave();
+  leave_socket();
+  if (kind_ == Kind::socket) kind_ = Kind::none;
 }
 
 void ClientRequest::cancel() {

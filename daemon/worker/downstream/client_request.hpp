@@ -1,6 +1,6 @@
 // Handles one request in the same way for HTTP/1 and HTTP/2; the connection does the framing. A request for a
 // key or a member becomes an HttpExchange. A request for the API is answered from the view, by the control
-// thread, or by a Watch. The read of a stream goes on in a StreamReader.
+// thread, or by a Watch. The read of a stream goes on in a StreamReader, and a handshake in a HeldSocket.
 //
 // The connection reports its input to this class, and sends the output that it is given (Downstream).
 #pragma once
@@ -17,10 +17,11 @@
 #include "daemon/net/timers.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
 #include "daemon/worker/downstream/scatter_call.hpp"
-#include "daemon/worker/downstream/stream_reader.hpp"
 #include "daemon/worker/exchange/context.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/sockets/held_socket.hpp"
 #include "daemon/worker/state/adapter.hpp"
+#include "daemon/worker/state/stream_reader.hpp"
 
 namespace ringside::worker {
 
@@ -85,6 +86,7 @@ class BodySearch : public SearchHook {
 class ClientRequest {
  public:
   ClientRequest(Context&, Downstream& connection);
+  ~ClientRequest() { leave_socket(); }
 
   // --- from the connection
   // Begins the next request. `end`: it has no body. The head's strings may be freed after the call.
@@ -116,7 +118,8 @@ class ClientRequest {
     if (kind_ == Kind::adapter) adapter_->cut(what);
     if (kind_ == Kind::stream && what == Cut::all) reader_->abort();
   }
-  void serve_stream(const api::StreamRead&);  // as in Downstream
+  void serve_stream(const api::StreamRead&);      // as in Downstream
+  void serve_socket(const api::AcceptedSocket&);  // likewise
 
   // --- what the connection has sent
   void continue_sent();  // 100 Continue was sent; restarts the body's timeout
@@ -132,7 +135,7 @@ class ClientRequest {
     return kind_ == Kind::exchange ? exchange_->body_finished() : body_ended_;
   }
   [[nodiscard]] bool is_exchange() const { return kind_ == Kind::exchange && exchange_->active(); }
-  [[nodiscard]] bool reads_stream() const { return kind_ == Kind::stream; }
+  [[nodiscard]] bool is_mostly_idle() const { return kind_ == Kind::stream || kind_ == Kind::socket; }
   [[nodiscard]] bool is_command() const { return kind_ == Kind::command; }
   [[nodiscard]] bool refused() const { return refused_; }  // if true, the request body may be partly unread
   [[nodiscard]] bool to_head() const { return to_head_; }
@@ -152,6 +155,7 @@ class ClientRequest {
     scatter,   // an API request that asks many apps
     adapter,   // a request for the adapter's API
     stream,    // a read of a key's stream
+    socket,    // a held socket
   };
 
   void begin_search(const http::RequestHead&, const Client&);
@@ -159,6 +163,7 @@ class ClientRequest {
   void end_search(const http::Trailers&);
   [[nodiscard]] bool reserve_for_search(std::size_t bytes);
   void refuse_search();
+  void begin_socket(const http::RequestHead&, const Client&, bool end);
   void begin_api(const http::RequestHead&, const Client&, bool end);
   void begin_adapter(const http::RequestHead&, const Client&, bool end);
   [[nodiscard]] bool may_be_grpc_stream() const;
@@ -173,6 +178,9 @@ class ClientRequest {
     return kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
   }
   void leave_exchange();
+  void leave_socket() {
+    if (socket_ != nullptr) std::exchange(socket_, nullptr)->client_left();
+  }
 
   Context& context_;
   Downstream& connection_;
@@ -189,6 +197,7 @@ class ClientRequest {
   std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins
   std::unique_ptr<StreamReader> reader_;     // kept until the next request begins
   std::unique_ptr<AdapterRequest> adapter_;  // only on the adapter's listener
+  HeldSocket* socket_ = nullptr;             // from the handshake on; HeldSockets owns it
   std::unique_ptr<AccessRecord> record_;     // null: the request gets no line in the access log
   net::Timer timer_;                         // detects a body that arrives too slowly
   ExchangeHandle exchange_;

@@ -401,7 +401,7 @@ void ClientSession::on_drained() {
   switch (state_) {
     case State::request:
       request_.drained();
-      if (request_.reads_stream()) stream_.shrink(idle_reader_bytes);
+      if (request_.is_mostly_idle()) stream_.shrink(idle_reader_bytes);
       return;
     case State::answered: return context_.batch.flush(*this);
     case State::lingering: return timer_.after(limits::linger_time);

@@ -45,6 +45,7 @@ class ClientSession final : public Downstream,
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override;
   void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
+  void serve_socket(const api::AcceptedSocket& accepted) override { request_.serve_socket(accepted); }
   [[nodiscard]] std::size_t reply_backlog() const override;
   [[nodiscard]] std::int64_t reply_progress(std::int64_t sent) override;
   void more_body() override;

@@ -44,7 +44,11 @@ std::size_t ConnectionRoom::limit(Listener listener) const {
   const std::size_t of_all =
       percent_of_descriptors(listener == Listener::ingress ? limits::descriptors_percent_ingress
                                                            : limits::descriptors_percent_telemetry);
-  return std::min(context_.client_limits.connections, of_all / context_.all_metrics.workers.size() + 1);
+  // Held sockets have limits of their own, and need no connection to the app. So they count for less here.
+  const auto held =
+      listener == Listener::ingress ? static_cast<std::size_t>(context_.metrics.sockets_open.value()) : 0;
+  return std::min(context_.client_limits.connections + held,
+                  of_all / context_.all_metrics.workers.size() + 1 + held * 2 / 5);
 }
 
 // Idle connections must not be what keeps streams from beginning. Two go for each new one, so that their number falls.

@@ -91,6 +91,7 @@ class Adapter;
 class AppQueue;
 class DetachedRequests;
 class Dispatcher;
+class HeldSockets;
 class HttpExchange;
 class OpenEndedStage;
 class Pipeline;
@@ -120,6 +121,7 @@ struct Parts {
   Watches* watches = nullptr;             // API requests that wait for a change
   DetachedRequests* detached = nullptr;   // requests that continue after their client has left
   StreamReaders* readers = nullptr;
+  HeldSockets* sockets = nullptr;  // null without state.store
   UpstreamHeads* upstream_heads = nullptr;
   Load* load = nullptr;  // request counts and times, by owner and by key
   keys::KeyService* key_service = nullptr;

@@ -8,8 +8,9 @@
 #include "proto/http/message.hpp"
 
 namespace ringside::api {
+struct AcceptedSocket;
 struct StreamRead;
-}
+}  // namespace ringside::api
 
 namespace ringside::worker {
 
@@ -40,6 +41,7 @@ class Downstream {
   virtual void abort_reply() {}  // breaks off the response, so that the client sees it as incomplete
   // The exchange has ended, and the response is this stream. Only a client can get one.
   virtual void serve_stream(const api::StreamRead&) { abort_reply(); }
+  virtual void serve_socket(const api::AcceptedSocket&) { abort_reply(); }  // likewise
   // Returns the bytes of the response that the client has not read yet.
   [[nodiscard]] virtual std::size_t reply_backlog() const { return 0; }
   // Returns a count that grows by the bytes that the client reads, of the `sent` bytes of the response. A socket

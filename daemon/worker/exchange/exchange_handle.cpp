@@ -8,7 +8,7 @@ ExchangeHandle::ExchangeHandle(Context& context, Downstream& downstream)
     : context_(context), downstream_(downstream), exchange_(std::make_unique<HttpExchange>(context, *this)) {}
 
 void ExchangeHandle::leave() {
-  if (!exchange_->outlive_client(*context_.detached)) return;
+  if (!exchange_ || !exchange_->outlive_client(*context_.detached)) return;
   context_.detached->take(std::exchange(exchange_, std::make_unique<HttpExchange>(context_, *this)));
 }
 

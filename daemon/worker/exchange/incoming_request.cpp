@@ -70,6 +70,10 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     metadata.response_timeout = route->rule.timeout;
     metadata.turn = route->rule.turn;
     metadata.aborts = route->rule.abort;
+    if (!wanted.socket.empty()) {
+      metadata.socket = wanted.socket;
+      metadata.turn = routes::TurnMode::exclusive;
+    }
     if (route->rule.keeps_keys()) keep_keys(wanted.kind == Route::Kind::key);
     seeks_room = wanted.kind == Route::Kind::begin || (wanted.kind == Route::Kind::key && route->rule.spill);
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
@@ -147,7 +151,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   http::RequestHead own;
   own.method = request.method;
   own.target = request.target;
-  own.authority = context.view->app_settings.health.host;
+  own.authority = request.host.empty() ? context.view->app_settings.health.host : request.host;
   own.framing = {http::BodyKind::length, request.body.size()};
   own.takes_trailers = is_grpc_type(request.type);
   if (!request.type.empty()) own.fields.push_back({"Content-Type", request.type, http::Name::content_type});
@@ -166,6 +170,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   http::encode_value(request.sender, metadata.sender);
   metadata.attempt += request.attempt;
   metadata.trial += request.trial;
+  if (!request.socket.empty()) metadata.socket = request.socket;
   if (!request.node.empty()) find_node(*context.view, std::string(request.node));
 }
 
@@ -276,11 +281,11 @@ void IncomingRequest::find_node(const api::View& view, const std::string& name) 
   node_address = member == nullptr ? std::string() : member->address;
 }
 
-// Relays the request to the session's host, for a peer that cannot reach that host itself.
+// Relays the request to a session's host or a socket's entry, for a peer that cannot reach that member itself.
 void IncomingRequest::follow_detour(const api::View& view) {
-  if (!metadata.session || metadata.node.empty() || metadata.hops != 1) return;
+  if (metadata.node.empty() || metadata.hops != 1 || !(metadata.session || is_push())) return;
   const api::MemberView* const host = api::find_member(view, metadata.node);
-  if (host != nullptr && api::still_serves(view, *host)) find_node(view, host->name);
+  if (host != nullptr && (is_push() || api::still_serves(view, *host))) find_node(view, host->name);
 }
 
 std::optional<api::Problem> IncomingRequest::objection(const api::View& view) const {
@@ -299,7 +304,7 @@ std::optional<api::Problem> IncomingRequest::objection(const api::View& view) co
                                              "' (Ringside-App), and the app of " + view.name +
                                              (id.empty() ? " has no name (app.id)" : " is '" + id + "'"));
   }
-  if (!node.empty() && !is_sticky && !is_own_) return node_trouble(view);
+  if (!node.empty() && !is_sticky && !is_own_) return is_push() ? std::nullopt : node_trouble(view);
   if (is_of_session_here() && from_member && api::has_drained(view.drain))
     return problem_of(Code::draining, "the sessions of " + view.name + " have ended or go elsewhere");
   if (!metadata.node.empty() && metadata.node != view.name && metadata.node != view.address)

@@ -15,7 +15,7 @@
 
 namespace ringside::worker {
 
-// A request that this node itself sends for a key, because one of the key's timers is due.
+// A request that this node itself sends for a key, because a timer is due or a socket has a message.
 struct OwnRequest {
   std::string_view key{}, method{}, target{};
   std::string_view body{};              // from_node() reads only its size
@@ -32,6 +32,8 @@ struct OwnRequest {
   bool of_state = false;                // a call that ringside answers itself
   bool awaits_news = false;             // as Metadata::awaits_news
   std::string_view node{};              // in place of `key`: the name of the member that is asked
+  std::string_view socket{};            // as in Metadata
+  std::string_view host{};              // empty: that of the health check
 
   // Whether the key has sent the message to itself. The request's turn then removes the message.
   [[nodiscard]] bool is_own_message() const { return !message.empty() && receiver == key; }
@@ -108,6 +110,13 @@ struct IncomingRequest {
   // Whether a member asks for a page for its readers. It asks again after a failure.
   [[nodiscard]] bool asks_for_page() const {
     return is_stream_call() && is_read() && (is_own_ || from_member);
+  }
+
+  // --- held sockets (keys/roster.hpp)
+  [[nodiscard]] bool is_push() const { return metadata.of_state && http().target.starts_with(push_path); }
+  [[nodiscard]] bool is_socket_call() const {
+    return is_push() || (metadata.of_state && (http().target.starts_with(sockets_prefix) ||
+                                               http().target.starts_with(report_path)));
   }
 
   // --- sessions (routes/session.hpp)

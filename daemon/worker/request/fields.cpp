@@ -160,6 +160,8 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     metadata.trial = value;
   } else if (http::equals_ignore_case(name, "ringside-abort")) {
     metadata.aborts = true;
+  } else if (http::equals_ignore_case(name, "ringside-socket")) {
+    metadata.socket = value;
   }
 }
 
@@ -320,6 +322,7 @@ void Metadata::clear() {
   attempt.clear();
   trial.clear();
   live.clear();
+  socket.clear();
 }
 
 void Overrides::clear() {

@@ -94,6 +94,7 @@ struct Metadata {
       sender;                  // of a delivery: Ringside-Message-Id, and Ringside-Sender if a key has sent it
   std::string attempt, trial;  // of a delivery: Ringside-Attempt unless it is 1, and Ringside-Trial
   std::string live;            // Ringside-Live of an append (stages/live.hpp); empty: none
+  std::string socket;          // Ringside-Socket: a keys::SocketEvent; empty: none
   bool has_retention = false;  // the head has kept Ringside-Retention
   bool has_send_fields = false;  // the head has kept one of send_fields
 

@@ -56,9 +56,10 @@ bool names_nothing(std::string_view rest) {
 void by_path(std::string_view target, std::string_view prefix, Route& out) {
   auto rest = target.substr(prefix.size());
   if (names_nothing(rest))
-    return refuse(out, api::Code::missing_key,
-                  "the path names no key: " + std::string(prefix) +
-                      (prefix == messages_prefix ? "/{key}/{id}" : "/{key}/{path}"));
+    return refuse(
+        out, api::Code::missing_key,
+        "the path names no key: " + std::string(prefix) +
+            (prefix == messages_prefix || prefix == sockets_prefix ? "/{key}/{id}" : "/{key}/{path}"));
   if (!rest.starts_with('/')) return;  // e.g. /v1/routes, which is left to the API
   const auto segment =
       target.starts_with(api::stream_prefix) ? api::stream_path(target).key : take_segment(rest);
@@ -276,14 +277,15 @@ void api_route(const http::RequestHead& head, Route& out) {
   if (head.target.starts_with(state_prefix)) return by_state(head.target, out);
   std::string_view paused = page_of(head);
   if ((take_prefix(paused, pauses_prefix) && (paused.empty() || paused.starts_with('/'))) ||
-      page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page) {
+      page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page ||
+      page_of(head) == sockets_prefix) {
     out.of_state = true;
     out.target = head.target;
     out.kind = Route::Kind::local;
     return;
   }
-  for (const auto prefix :
-       {send_prefix, messages_prefix, api::stream_prefix.substr(0, api::stream_prefix.size() - 1)})
+  for (const auto prefix : {send_prefix, messages_prefix, sockets_prefix,
+                            api::stream_prefix.substr(0, api::stream_prefix.size() - 1)})
     if (head.target.starts_with(prefix)) {
       by_path(head.target, prefix, out);
       out.of_state = true;

@@ -64,11 +64,12 @@ struct Route {
     refused,
   };
   Kind kind = Kind::api;
-  std::string key;        // the key's decoded bytes; set for Kind::key
-  std::string node;       // a member's decoded name or address; set for Kind::node
-  std::string other_app;  // id of another app that the adapter calls; only for Kind::local
-  std::string target;     // path and query as the app sees them
-  std::string prefix;     // path prefix that the app does not see; usually empty
+  std::string key;          // the key's decoded bytes; set for Kind::key
+  std::string node;         // a member's decoded name or address; set for Kind::node
+  std::string other_app;    // id of another app that the adapter calls; only for Kind::local
+  std::string target;       // path and query as the app sees them
+  std::string_view socket;  // Metadata::socket, if the request is a handshake
+  std::string prefix;       // path prefix that the app does not see; usually empty
   const routes::CompiledRule* matched = nullptr;  // the route that matched; null if none did
   Upgrades upgrades = Upgrades::websocket;
   std::size_t body_read = 0;           // bytes of the body that were read to find the key
@@ -83,7 +84,9 @@ struct Route {
 inline constexpr std::string_view send_prefix = "/v1/send", messages_prefix = "/v1/messages";
 // A path of the app follows the first of these. Only members call the second.
 inline constexpr std::string_view pauses_prefix = "/v1/pauses", deliveries_prefix = "/v1/deliveries/";
-inline constexpr std::string_view streams_page = "/v1/streams";
+inline constexpr std::string_view streams_page = "/v1/streams", sockets_prefix = "/v1/sockets";
+// What members call for sockets (proto/spec/sockets.md): an owner at an entry, and any member at an owner.
+inline constexpr std::string_view push_path = "/v1/rosters/push", report_path = "/v1/rosters/report";
 
 // The routing functions below overwrite `out` and reuse its memory, because they run for every request.
 

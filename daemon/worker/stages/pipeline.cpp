@@ -10,6 +10,7 @@
 #include "daemon/worker/stages/sessions.hpp"
 #include "daemon/worker/stages/slow_client.hpp"
 #include "daemon/worker/stages/small_body.hpp"
+#include "daemon/worker/stages/socket.hpp"
 #include "daemon/worker/stages/state_api.hpp"
 #include "daemon/worker/stages/trace.hpp"
 #include "daemon/worker/stages/turn.hpp"
@@ -32,6 +33,14 @@ struct TurnStages {
   AdapterStages adapter;  // null until the adapter gets a request
 };
 
+struct SocketStages {
+  SocketStages(HttpExchange& exchange, StreamStage& stream, TurnStage& turn)
+      : handshake(exchange, stream), event(exchange, turn) {}
+
+  HandshakeStage handshake;
+  SocketStage event;
+};
+
 class Stages {
  public:
   explicit Stages(HttpExchange& exchange) : exchange_(exchange) {}
@@ -47,6 +56,7 @@ class Stages {
     const bool has_turn = is_for_app && context.key_service->gives_turns() && request.has_key();
     const bool is_delivery = has_turn && request.is_delivery();
     const Metadata& metadata = request.metadata;
+    const bool is_event = !metadata.socket.empty() && has_turn;
     const bool has_offers = request.seeks_room || metadata.stays || metadata.offer || metadata.learns;
     // A body of unknown length may be a dialogue with the app, so only a turn waits for it.
     const http::Framing& framing = request.http().framing;
@@ -56,7 +66,10 @@ class Stages {
     return std::tuple{
         // These stages act at every member that the request passes.
         &stream_,
-        context.spans != nullptr && !(request.is_stream_call() && request.is_read()) ? &trace() : nullptr,
+        is_event && request.route != nullptr ? &socket_stages().handshake : nullptr,  // only at the entry
+        context.spans != nullptr && !(request.is_stream_call() && request.is_read()) && !request.is_push()
+            ? &trace()
+            : nullptr,
         &timing_,
         &admission_,
         &slow_client_,
@@ -78,6 +91,7 @@ class Stages {
         is_delivery ? &turn_stages().delivery : nullptr,  // also at the sender
         has_turn ? &turn_stages().turn : nullptr,
         is_delivery ? &turn_stages().trial : nullptr,
+        is_event ? &socket_stages().event : nullptr,  // also at the entry
         has_turn && is_adapters ? adapter_stages().in_turn.get() : nullptr,
         is_for_app ? &app_slot_ : nullptr,
     };
@@ -99,6 +113,11 @@ class Stages {
     if (!stages.adapter.before_turn)
       stages.adapter = exchange_.context().adapter->make_stages(exchange_, stages.turn);
     return stages.adapter;
+  }
+
+  SocketStages& socket_stages() {
+    if (!socket_) socket_ = std::make_unique<SocketStages>(exchange_, stream_, turn_stages().turn);
+    return *socket_;
   }
 
   StateApiStage& state_api() {
@@ -140,6 +159,7 @@ class Stages {
   WaitsStage waits_{exchange_};
   AppStage app_{exchange_};
   std::unique_ptr<TurnStages> turn_;
+  std::unique_ptr<SocketStages> socket_;
   std::unique_ptr<StateApiStage> state_api_;
   std::unique_ptr<LiveStage> live_;
   std::unique_ptr<RoomStage> room_;

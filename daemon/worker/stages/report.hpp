@@ -97,9 +97,11 @@ class ReportStage final : public Stage {
       if (field.known == http::Name::ringside_effects && !lists_effects(field)) continue;
       if (!http::equals_ignore_case(field.name, "ringside-stream"))
         warn_of_field(exchange_, field.name,
-                      is_state_field(field.known) ? why_not_state
-                                                  : "a response can have Ringside-State, Ringside-State-TTL, "
-                                                    "Ringside-Alarm, Ringside-Effects and Ringside-Stream");
+                      is_state_field(field.known)
+                          ? why_not_state
+                          : "a response can have Ringside-State, Ringside-State-TTL, "
+                            "Ringside-Alarm, Ringside-Effects and Ringside-Stream, and one that accepts a "
+                            "socket or its message Ringside-Socket-State");
       else if (!may_name_stream(status))
         warn_of_field(exchange_, field.name,
                       "it is for a response with 200 or 204 to a GET or HEAD with a key");

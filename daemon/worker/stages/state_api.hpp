@@ -1,4 +1,4 @@
-// Serves the calls of /v1/state, /v1/send, /v1/messages, /v1/pauses and /v1/stream in place of the app.
+// Serves the calls of /v1/state, /v1/send, /v1/messages, /v1/pauses, /v1/stream and /v1/sockets in place of the app.
 //
 // A call with Ringside-Call-Chain belongs to the turn of the chain's last request. Only the member that runs this turn
 // knows it, and the app calls that member. So the entry decides whether the call joins the turn, is refused because
@@ -10,6 +10,7 @@
 #include "daemon/worker/state/delivery_call.hpp"
 #include "daemon/worker/state/message_call.hpp"
 #include "daemon/worker/state/message_list.hpp"
+#include "daemon/worker/state/socket_call.hpp"
 #include "daemon/worker/state/state_call.hpp"
 #include "daemon/worker/state/stream_call.hpp"
 
@@ -24,7 +25,7 @@ class StateApiStage final : public Stage {
     if (request_.is_changing_call())
       keep_body();
     else if (request_.is_stream_call() && !request_.from_member && !request_.is_own())
-      return stream_.serve(api::stream_path(request_.http().target).name);
+      return stream_.serve(stream_.read_of(api::stream_path(request_.http().target).name));
     if (request_.from_member || request_.metadata.callers.empty() || !request_.metadata.live.empty() ||
         !request_.has_key() || context_.store == nullptr || !request_.http().target.starts_with("/v1/"))
       return Next::go;
@@ -34,12 +35,17 @@ class StateApiStage final : public Stage {
       scope_.of = turn.terms.of;
     });
     if (scope_.of == keys::Transaction::Of::observer && scope_.key == request_.key && !request_.is_read() &&
-        !request_.is_message_call() && !request_.is_stream_call())
+        !request_.is_message_call() && !request_.is_stream_call() && !request_.is_socket_call())
       return answer({.code = api::Code::conflict,
                      .detail = "a request of a route with turn: none cannot change its key's value",
                      .remedy = "Let the handler send its key a message."});
     if (state == State::aborted || state == State::unknown)
       return request_.is_read() ? Next::go : answer(turn_aborted(state));
+    if (state == State::open && scope_.key != request_.key && !request_.is_read() &&
+        request_.is_socket_call())
+      return answer({.code = api::Code::conflict,
+                     .detail = "a turn can reach only the sockets of its own key",
+                     .remedy = "Send that key a message, or leave out Ringside-Call-Chain to send at once."});
     if (state == State::committed || (!request_.is_send() && scope_.key != request_.key)) return Next::go;
 
     scope_.ticket = ticket;
@@ -54,6 +60,8 @@ class StateApiStage final : public Stage {
     const std::string_view target = request_.http().target;
     if (request_.is_stream_call())
       request_.is_read() ? serve<PageCall>() : serve<StreamCall>();
+    else if (request_.is_socket_call())
+      serve<SocketCall>();
     else if (request_.is_message_call())
       serve<MessageCall>();
     else if (target.starts_with(messages_prefix) || target.starts_with(pauses_prefix))
@@ -101,9 +109,11 @@ class StateApiStage final : public Stage {
 
   // The whole body is kept for the key's next owner, or for its owner if the call's turn ends during the upload.
   void keep_body() {
-    const auto most =
-        std::max(static_cast<std::size_t>(context_.config.state.value_max),
-                 request_.is_stream_call() ? limits::stream_append_bytes : limits::message_bytes);
+    const std::size_t usual = request_.is_stream_call()   ? limits::stream_append_bytes
+                              : request_.is_push()        ? limits::push_queue_bytes
+                              : request_.is_socket_call() ? limits::socket_message_bytes
+                                                          : limits::message_bytes;
+    const auto most = std::max(static_cast<std::size_t>(context_.config.state.value_max), usual);
     exchange_.request_body().begin(exchange_.body_finished(), most + 1);
     exchange_.request_body().reserve(request_.http().framing);
   }
@@ -158,7 +168,8 @@ class StateApiStage final : public Stage {
   std::string turn_key_;    // memory for scope_.key
   // Each is made on first use, because thousands of exchanges may only wait for a page.
   std::tuple<std::unique_ptr<StateCall>, std::unique_ptr<MessageCall>, std::unique_ptr<StreamCall>,
-             std::unique_ptr<PageCall>, std::unique_ptr<MessageList>, std::unique_ptr<DeliveryCall>>
+             std::unique_ptr<PageCall>, std::unique_ptr<MessageList>, std::unique_ptr<DeliveryCall>,
+             std::unique_ptr<SocketCall>>
       calls_;
   net::Timer timer_;
 };

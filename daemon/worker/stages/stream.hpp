@@ -17,21 +17,39 @@ class StreamStage final : public Stage {
     return response.notes.stream ? follow(response) : Next::go;
   }
 
-  // `fields` are added to the response, also to a refusal: a page of another origin could not see it otherwise.
-  Next serve(std::string_view encoded_name, api::Fields fields = {}, std::string_view empty_type = {}) {
+  [[nodiscard]] Result<api::StreamRead, api::Problem> read_of(std::string_view encoded_name) const {
+    if (context_.metrics.stream_readers.value() >= limits::stream_readers)
+      return api::Problem{api::Code::overloaded, "this worker has too many readers of streams"};
+    if (context_.store == nullptr) return no_store();
     const auto name = api::stream_name(request_.key, encoded_name);
     auto read = name ? api::parse_stream_read(request_.http()) : name.error();
-    if (context_.store == nullptr) read = no_store();
-    if (context_.metrics.stream_readers.value() >= limits::stream_readers)
-      read = api::Problem{api::Code::overloaded, "this worker has too many readers of streams"};
+    if (!read) return read;
+    std::tie(read->key, read->name) = std::tie(request_.key, *name);
+    read->timeout = request_.is_limited() ? request_.metadata.timeout : limits::stream_retry_time;
+    return read;
+  }
+
+  // `field` is the value of Ringside-Stream.
+  [[nodiscard]] Result<api::StreamRead, api::Problem> read_named_by_app(std::string_view field) const {
+    const std::string_view name = http::trim(take_until(field, ';'));
+    std::string_view type = http::trim(field);
+    if (!type.empty() &&
+        (!take_prefix(type, "type=") || type.empty() || type.size() > limits::stream_field_bytes))
+      return api::Problem{api::Code::app_error,
+                          "Ringside-Stream of the app's response must be NAME, or NAME; type=TYPE"};
+    auto read = read_of(name);
+    if (read) read->empty_type = type.empty() ? "application/json" : type;
+    return read;
+  }
+
+  // `fields` are added to the response, also to a refusal: a page of another origin could not see it otherwise.
+  Next serve(Result<api::StreamRead, api::Problem> read, api::Fields fields = {}) {
     if (!read) {
       api::Problem refusal = read.error();
       refusal.fields.insert(refusal.fields.end(), fields.begin(), fields.end());
       return answer(std::move(refusal));
     }
-    std::tie(read->key, read->name, read->fields) = std::tie(request_.key, *name, fields);
-    read->empty_type = empty_type;
-    read->timeout = request_.is_limited() ? request_.metadata.timeout : limits::stream_retry_time;
+    read->fields = fields;
     exchange_.finish();
     if (read->offset == api::last_event)
       send_whole(exchange_.downstream(), {.status = 204, .headers = std::move(fields)}, false);
@@ -62,14 +80,7 @@ class StreamStage final : public Stage {
     }
     if (http::find(response.head.fields, "access-control-allow-origin"))
       fields.emplace_back("Access-Control-Expose-Headers", exposed_fields);
-    std::string_view type = *response.notes.stream;
-    const std::string_view name = http::trim(take_until(type, ';'));
-    type = http::trim(type);
-    if (!type.empty() &&
-        (!take_prefix(type, "type=") || type.empty() || type.size() > limits::stream_field_bytes))
-      return answer(
-          {api::Code::app_error, "Ringside-Stream of the app's response must be NAME, or NAME; type=TYPE"});
-    return serve(name, std::move(fields), type.empty() ? "application/json" : type);
+    return serve(read_named_by_app(*response.notes.stream), std::move(fields));
   }
 };
 

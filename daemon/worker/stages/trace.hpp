@@ -124,6 +124,8 @@ class TraceStage final : public Stage, TimingStage::Observer {
     const auto shown = [this](std::string_view text) {
       return request_.metadata.session ? std::string_view() : text;
     };
+    std::string_view socket = request_.metadata.socket;  // the attachment may follow these two words
+    const std::string_view event = take_until(socket, ' '), socket_id = take_until(socket, ' ');
     const trace::Attribute attributes[] = {
         {"http.request.method", method},
         {"url.path", shown(target.substr(0, target.find('?')))},
@@ -131,6 +133,8 @@ class TraceStage final : public Stage, TimingStage::Observer {
         {"error.type", std::string_view(whole.error)},
         {"messaging.message.id", std::string_view(request_.metadata.message)},
         {"ringside.key", shown(request_.has_key() ? std::string_view(request_.key) : "")},
+        {"ringside.socket.event", event},
+        {"ringside.socket.id", event == "resume" ? "" : socket_id},
         {"ringside.request_id", std::string_view(request_.metadata.request_id)}};
     const bool delivers = request_.is_own() && request_.is_delivery(),
                is_alarm = http::find(request_.http().fields, http::Name::ringside_alarm).has_value();

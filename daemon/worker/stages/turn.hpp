@@ -28,7 +28,8 @@ class TurnStage final : public Stage, keys::Lease::Listener {
       : Stage(exchange), affinity_(affinity), waits_(waits), timing_(timing) {}
 
   [[nodiscard]] const keys::Turn& turn() const { return turn_; }
-  void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }  // for a stage above this one
+  void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }    // for a stage above this one
+  [[nodiscard]] keys::TurnLease& transaction() { return transaction_; }  // for one below
 
   // Gives up the turn without a commit.
   void release() {

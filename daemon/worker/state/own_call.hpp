@@ -18,11 +18,14 @@ class OwnCall final : Downstream {
   explicit OwnCall(Context& context) : context_(context), exchange_(context, *this) {}
 
   // Requires is_idle(). `then` is called after this has returned, unless the call is cancelled or destroyed.
+  // The body must stay valid until then.
   void send(OwnRequest request, Then then) {
     request.of_state = true;
     answer_ = {};
     then_ = std::make_shared<Then>(std::move(then));
+    unsent_ = request.body;
     exchange_->start_from_node(request);
+    more_body();
   }
   void cancel() {
     then_.reset();
@@ -31,6 +34,7 @@ class OwnCall final : Downstream {
   [[nodiscard]] bool is_idle() const { return !then_; }
 
  private:
+  void more_body() override { exchange_.send_body(unsent_); }
   void send_reply(const http::ResponseHead& head, bool end) override {
     answer_.status = head.status;
     if (end) report();
@@ -49,6 +53,7 @@ class OwnCall final : Downstream {
 
   Context& context_;
   Answer answer_;
+  std::string_view unsent_;
   std::shared_ptr<Then> then_;
   ExchangeHandle exchange_;
 };

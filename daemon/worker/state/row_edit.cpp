@@ -34,7 +34,8 @@ void RowEdit::join_turn() {
   if (fits) return end(version);
   end(api::Problem{.code = api::Code::outbox_full,
                    .detail = "a turn can send " + std::to_string(limits::turn_messages) + " messages with " +
-                             print_size(limits::outbox_bytes) + " in all, and change streams " +
+                             print_size(limits::outbox_bytes) + " in all, send " +
+                             print_size(limits::turn_output_bytes) + " to sockets, and change streams " +
                              std::to_string(limits::turn_appends) + " times with " +
                              print_size(limits::turn_append_bytes),
                    .remedy = "Let the key send itself a message, and do the rest in that turn."});

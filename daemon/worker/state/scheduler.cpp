@@ -404,7 +404,7 @@ void Scheduler::send_message(Delivery& delivery) {
     if (const auto next = calendar::next_time(options.cron, delivery.began_); !next)
       return give_up(next.error(), "give all members the same tzdata");
 
-  OwnRequest request{.method = "POST", .target = message.target};
+  OwnRequest request{.method = "POST", .target = message.target, .socket = options.socket};
   if (options.timeout != Millis::zero()) request.timeout = options.timeout;
   const std::string time = message.is_alarm() ? rfc3339(keys::time_of(message.id)) : "";
   if (message.is_alarm()) {

@@ -34,7 +34,7 @@ class StreamCall final : public KeyCall {
   RowEdit row_;
 };
 
-// Gives a page to the member that has a reader (downstream/stream_reader.hpp); no client calls it. A request that awaits news
+// Gives a page to the member that has a reader (state/stream_reader.hpp); no client calls it. A request that awaits news
 // waits until there is something to read. The status 204 says that it should be sent, and routed, again.
 class PageCall final : public KeyCall, keys::Lease::Listener {
  public:

@@ -1,7 +1,7 @@
 #include "daemon/worker/state/turn_effects.hpp"
 
 #include "daemon/api/messages.hpp"
-#include "daemon/api/stream_wire.hpp"
+#include "daemon/api/sockets.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/worker/state/key_call.hpp"
 
@@ -53,7 +53,10 @@ void TurnEffects::run() {
       case api::Effect::Kind::send: send(effect); break;
       case api::Effect::Kind::cancel: cancel_message(effect); break;
       case api::Effect::Kind::append:
-      case api::Effect::Kind::close: append(effect);
+      case api::Effect::Kind::close: append(effect); break;
+      case api::Effect::Kind::socket:
+      case api::Effect::Kind::broadcast:
+      case api::Effect::Kind::disconnect: reach_sockets(effect);
     }
     is_in_run_ = false;
     if (next_ == index) return;
@@ -128,6 +131,21 @@ void TurnEffects::append(api::Effect& effect) {
              },
              {.turn = scope_.turn});
   ended(refusal);
+}
+
+void TurnEffects::reach_sockets(const api::Effect& effect) {
+  const bool closes = effect.kind == api::Effect::Kind::disconnect;
+  if (!closes && effect.fields.empty())
+    return ended(api::Problem{api::Code::bad_request, "it needs json, text or base64"});
+  api::SocketOrder order{closes, effect.subject, effect.except, effect.code, effect.reason};
+  if (effect.kind == api::Effect::Kind::broadcast) order.id.reset();
+  if (!closes) std::tie(order.type, order.body) = std::tie(effect.fields.front().second, effect.body);
+  const auto change = api::socket_change(order);
+  if (!change) return ended(change.error());
+  row_.start(
+      request_.key, RowEdit::Kind::change,
+      [&](const keys::Seen&) { return keys::Change{.sockets = {*change}}; },
+      [this](const RowEdit::End& end) { end ? ended() : ended(end.error()); }, {.turn = scope_.turn});
 }
 
 }  // namespace ringside::worker

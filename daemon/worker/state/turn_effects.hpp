@@ -24,6 +24,7 @@ class TurnEffects {
   void send(const api::Effect&);
   void cancel_message(const api::Effect&);
   void append(api::Effect&);
+  void reach_sockets(const api::Effect&);
   void ended(const std::optional<api::Problem>& refusal = {});  // the edit of the next effect
   const http::RequestHead& call_of(const api::Effect&);
 

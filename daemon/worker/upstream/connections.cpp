@@ -59,7 +59,7 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
   const bool is_offer = exchange.attempt().has_alternative;
-  const bool may_go_round = (request.node.empty() || request.is_sticky) && !is_offer &&
+  const bool may_go_round = (request.node.empty() || request.is_sticky || request.is_push()) && !is_offer &&
                             request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, may_go_round);
   Attempt& attempt = exchange.attempt();

@@ -140,6 +140,9 @@ class FakeDatabase {
                                                          WallTime) override {
       return unsupported_;
     }
+    Answer<store::Page<store::KeyedSocket>> list_sockets(const store::SocketScan&, int) override {
+      return store::Page<store::KeyedSocket>();
+    }
     Answer<std::vector<keys::Chunk>> read_chunks(std::string_view, const keys::Stream&,
                                                  std::int64_t) override {
       return unsupported_;

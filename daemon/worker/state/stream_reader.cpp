@@ -1,5 +1,6 @@
-#include "daemon/worker/downstream/stream_reader.hpp"
+#include "daemon/worker/state/stream_reader.hpp"
 
+#include "daemon/api/sockets.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/worker/exchange/own_response.hpp"
 
@@ -33,12 +34,16 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   }
   if (is_first) begin_response();
   if (!page_) return;
-  if (read_.mode != Mode::events)
-    part_ = api::body_part(*page_, is_first, *until_);
-  else if (page_->event.empty())
-    page_->event = api::data_event(*page_);
-  unsent_ = read_.mode == Mode::events ? page_->event : part_;
+  unsent_ = encode_page(is_first);
   drained();
+}
+
+std::string_view StreamReader::encode_page(bool is_first) {
+  if (read_.mode != Mode::events) return part_ = api::body_part(*page_, is_first, *until_);
+  std::string& shared = read_.frames == Frames::none ? page_->event : page_->frames;
+  if (shared.empty())
+    shared = read_.frames == Frames::none ? api::data_event(*page_) : api::data_frames(*page_);
+  return shared;
 }
 
 void StreamReader::begin_response() {
@@ -71,7 +76,9 @@ void StreamReader::drained() {
   const auto page = std::move(page_);
   moved_at_ = Clock::now();
   std::string().swap(part_);
-  if (read_.mode == Mode::events) send(api::control_event(*page, read_.cursor));
+  if (read_.mode == Mode::events && read_.frames == Frames::none)
+    send(api::control_event(*page, read_.cursor));
+  if (read_.frames == Frames::with_control) send(api::control_frame(*page));
   if (read_.mode == Mode::events ? page->is_last() || context_.draining : page->end() >= *until_)
     return finish();
   context_.readers->fetch(*this, api::to_string({page->stream.id, page->end()}), false);
@@ -102,7 +109,7 @@ void StreamReader::on_timer() {
   const std::size_t backlog = client_.reply_backlog(), taken = sent_ - std::min(sent_, backlog);
   if (std::exchange(taken_, taken) < taken) moved_at_ = now;
   if (backlog > 0 && now - moved_at_ >= patience) return abort(true);
-  if (read_.mode == Mode::events && !page_ && backlog == 0) send(":\n");
+  if (read_.mode == Mode::events && read_.frames == Frames::none && !page_ && backlog == 0) send(":\n");
   timer_.after(std::min<Duration>(limits::event_comment_time, patience));
   if (backlog > 0) context_.readers->limit_memory();
 }
@@ -238,7 +245,8 @@ void StreamReaders::limit_memory() {
     bytes += backlog;
     if (page)
       bytes +=
-          std::ssize(reader.part_) + (std::ssize(page->bytes) + std::ssize(page->event)) / page.use_count();
+          std::ssize(reader.part_) +
+          (std::ssize(page->bytes) + std::ssize(page->event) + std::ssize(page->frames)) / page.use_count();
     if (bytes > limits::stream_readers_bytes) reader.abort(true);
   }
 }

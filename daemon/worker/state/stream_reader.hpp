@@ -14,7 +14,7 @@
 namespace ringside::worker {
 
 struct SharedPage : api::StreamPage {
-  std::string event{};  // data_event(), once a reader has needed it
+  std::string event{}, frames{};  // data_event() and data_frames(), once a reader has needed them
 };
 
 class StreamReader {
@@ -33,12 +33,14 @@ class StreamReader {
   friend class PageFetch;
   friend class StreamReaders;
   using Mode = api::StreamRead::Mode;
+  using Frames = api::StreamRead::Frames;
   using Hook = boost::intrusive::list_member_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
   template <Hook StreamReader::* hook>
   using List = boost::intrusive::list<StreamReader, boost::intrusive::member_hook<StreamReader, Hook, hook>,
                                       boost::intrusive::constant_time_size<false>>;
 
   void on_page(std::shared_ptr<SharedPage>);
+  [[nodiscard]] std::string_view encode_page(bool is_first);
   void on_error(api::Response, bool is_final);
   void on_timer();
   void begin_response();

@@ -1,0 +1,36 @@
+// The texts of held sockets: calls of /v1/sockets, effects, and what a client gets (proto/spec/sockets.md). Pure.
+#pragma once
+
+#include "daemon/api/query.hpp"
+#include "daemon/api/stream_wire.hpp"
+
+namespace ringside::api {
+
+// A call or an effect, as its texts.
+struct SocketOrder {
+  bool closes = false;
+  std::optional<std::string_view> id{};  // nullopt: a broadcast
+  std::optional<std::string_view> except{}, code{}, reason{};
+  std::string_view type{}, body{};
+};
+[[nodiscard]] Result<keys::SocketChange, Problem> socket_change(const SocketOrder&);
+[[nodiscard]] Problem socket_output_too_large();
+// A body is text if it is UTF-8, unless its type says otherwise.
+[[nodiscard]] keys::Payload payload_of(std::string_view body, std::string_view type);
+
+// `path` is that of the list, and `limit` its parameter.
+[[nodiscard]] std::string socket_page(const store::Page<store::KeyedSocket>&, std::string_view path,
+                                      int limit);
+
+// Returns a frame, or an event for an EventSource.
+[[nodiscard]] std::string encode_for_client(const keys::Payload&, bool is_websocket);
+[[nodiscard]] std::string data_frames(const StreamPage&);
+[[nodiscard]] std::string control_frame(const StreamPage&);
+
+// What the entry makes of the app's response to an open.
+struct AcceptedSocket {
+  Response head;
+  std::optional<StreamRead> feed{};
+};
+
+}  // namespace ringside::api

@@ -1,0 +1,60 @@
+#include "daemon/key_service/output_router.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace ringside::keys {
+
+void OutputRouter::connect(std::size_t worker, std::function<void()> wake) {
+  const std::lock_guard lock(mutex_);
+  inboxes_[worker].wake = std::move(wake);
+}
+
+void OutputRouter::send(std::vector<Output> outputs) {
+  const std::lock_guard lock(mutex_);
+  for (Output& output : outputs) {
+    const ProcessId entry = output.process;
+    if (entry != self) has_pushed = true;
+    entry == self ? to_sockets(std::move(output)) : put(entry % inboxes_.size(), std::move(output));
+  }
+}
+
+void OutputRouter::receive(std::vector<SerialOutput> items) {
+  constexpr std::chrono::hours remembered{1};  // no repeat is that late
+  const Instant now = Clock::now();
+  const std::lock_guard lock(mutex_);
+  for (auto& [serial, output] : items) {
+    if (!senders_.contains(output.owner))
+      std::erase_if(senders_, [&](const auto& each) { return each.second.heard_at + remembered < now; });
+    Sender& sender = senders_[output.owner];
+    if (serial != 0 && serial <= sender.serial) continue;
+    sender = {std::max(serial, sender.serial), now};
+    output.process = self;
+    to_sockets(std::move(output));
+  }
+}
+
+std::vector<Output> OutputRouter::take(std::size_t worker) {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(inboxes_[worker].outputs, {});
+}
+
+void OutputRouter::to_sockets(Output output) {
+  const std::vector<std::uint64_t> all = std::move(output.sockets);
+  for (auto begin = all.begin(), end = begin; begin != all.end(); begin = end) {
+    const std::size_t worker = *begin >> SocketId::worker_shift;
+    end = std::find_if(begin, all.end(),
+                       [worker](auto number) { return number >> SocketId::worker_shift != worker; });
+    output.sockets.assign(begin, end);
+    if (worker < inboxes_.size()) put(worker, output);
+  }
+}
+
+void OutputRouter::put(std::size_t worker, Output output) {
+  Inbox& inbox = inboxes_[worker];
+  if (!inbox.wake) return;
+  inbox.outputs.push_back(std::move(output));
+  if (inbox.outputs.size() == 1) inbox.wake();
+}
+
+}  // namespace ringside::keys

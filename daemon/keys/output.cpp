@@ -1,0 +1,85 @@
+// An output in a push is a line of hex numbers, each with a space after it, and then its data. The numbers are serial,
+// kind, code, reply_to, owner, the two of row_count, the size of the data, and each socket's distance from the last.
+#include "daemon/keys/output.hpp"
+
+#include <charconv>
+
+#include "daemon/base/text.hpp"
+
+namespace ringside::keys {
+namespace {
+
+void append_push_numbers(std::string& line, auto... numbers) {
+  std::array<char, 16> digits;
+  for (const std::uint64_t each : {static_cast<std::uint64_t>(numbers)...})
+    line.append(digits.data(), std::to_chars(digits.begin(), digits.end(), each, 16).ptr) += ' ';
+}
+
+bool take_push_numbers(std::string_view& line, auto&... numbers) {
+  const auto take = [&line](auto& number) {
+    const std::string_view word = take_until(line, ' ');
+    const auto [end, error] = std::from_chars(word.begin(), word.end(), number, 16);
+    return error == std::errc() && end == word.end();
+  };
+  return (take(numbers) && ...);
+}
+
+}  // namespace
+
+std::string to_string(SocketId id) {
+  return to_string(RepeatId{id.process, id.number});
+}
+
+std::optional<SocketId> parse_socket_id(std::string_view text) {
+  const auto id = parse_repeat_id(text);
+  return id ? std::optional(SocketId{id->high, id->low}) : std::nullopt;
+}
+
+std::size_t Output::bytes() const {
+  return sizeof(Output) + key.size() + payload.data->bytes().size() + sizeof(std::uint64_t) * sockets.size();
+}
+
+void append_output(std::string& push, const SerialOutput& item) {
+  const Output& output = item.output;
+  const std::string_view data = output.payload.data->bytes();
+  append_push_numbers(push, item.serial, output.payload.kind, output.payload.code, output.reply_to,
+                      output.owner, output.row_count.first, output.row_count.second, data.size());
+  std::uint64_t last = 0;
+  for (const std::uint64_t number : output.sockets)
+    append_push_numbers(push, number - std::exchange(last, number));
+  push.append("\n").append(data);
+}
+
+std::optional<std::vector<SerialOutput>> parse_push(std::string_view push) {
+  std::vector<SerialOutput> items;
+  while (!push.empty()) {
+    auto& [serial, output] = items.emplace_back();
+    std::string_view line = take_until(push, '\n');
+    std::uint8_t kind = 0;
+    std::size_t size = 0;
+    if (!take_push_numbers(line, serial, kind, output.payload.code, output.reply_to, output.owner,
+                           output.row_count.first, output.row_count.second, size) ||
+        Payload::Kind{kind} > Payload::Kind::loss || size > push.size())
+      return std::nullopt;
+    for (std::uint64_t number = 0, distance = 0; !line.empty(); output.sockets.push_back(number += distance))
+      if (!take_push_numbers(line, distance)) return std::nullopt;
+    output.payload.kind = Payload::Kind{kind};
+    output.payload.data = Value::make(push.substr(0, size));
+    push.remove_prefix(size);
+  }
+  return items;
+}
+
+// The counts of one owner are not compared, because they fall when the store loses changes.
+OutputFilter::Verdict OutputFilter::judge(const Output& output) {
+  if (output.payload.kind == Payload::Kind::close) return Verdict::passes;
+  if (output.payload.kind == Payload::Kind::loss || (output.owner != owner_ && output.row_count < row_count_))
+    return Verdict::lost;
+  std::tie(owner_, row_count_) = std::tie(output.owner, output.row_count);
+  if (output.reply_to == 0) return Verdict::passes;
+  if (output.reply_to <= replied_) return Verdict::repeated;
+  replied_ = output.reply_to;
+  return Verdict::passes;
+}
+
+}  // namespace ringside::keys

@@ -1,0 +1,258 @@
+#include "daemon/keys/roster.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/text.hpp"
+#include "proto/websocket/codes.hpp"
+
+namespace ringside::keys {
+namespace {
+
+constexpr std::size_t page_sockets = 32;  // a page is split at twice as many
+constexpr std::array<std::string_view, 4> socket_event_words{"open", "message", "close", "resume"};
+
+std::size_t socket_bytes(const Socket& socket) {
+  return sizeof(Socket) + 2 * sizeof(SocketPtr) + socket.entry.size() + socket.target.size() +
+         socket.state.size();
+}
+
+// The only page in which the id may be. There must be a page.
+auto page_for(auto& pages, SocketId id) {
+  const auto first_id = [](const auto& page) { return page->front()->id; };
+  return std::ranges::upper_bound(pages.begin() + 1, pages.end(), id, {}, first_id) - 1;
+}
+
+Payload close_with(std::uint16_t code, std::string_view reason) {
+  return {Payload::Kind::close, Value::make(reason), code};
+}
+
+}  // namespace
+
+// --- the roster
+
+void intrusive_ptr_add_ref(const Roster* roster) {
+  boost::sp_adl_block::intrusive_ptr_add_ref(roster);
+}
+
+void intrusive_ptr_release(const Roster* roster) {
+  boost::sp_adl_block::intrusive_ptr_release(roster);
+}
+
+RosterPtr Roster::make(std::span<const SocketPtr> ascending) {
+  if (ascending.empty()) return nullptr;
+  auto roster = std::make_unique<Roster>();
+  for (const SocketPtr& socket : ascending) {
+    roster->sockets += !socket->is_mark();
+    roster->bytes += socket_bytes(*socket);
+  }
+  while (!ascending.empty()) {
+    const auto part = ascending.first(std::min(page_sockets, ascending.size()));
+    roster->pages.push_back(std::make_shared<const Page>(part.begin(), part.end()));
+    ascending = ascending.subspan(part.size());
+  }
+  return roster.release();
+}
+
+// The marks go with the last socket.
+RosterPtr Roster::with(const RosterPtr& before, SocketId id, SocketPtr socket) {
+  if (!before) return socket ? make({&socket, 1}) : nullptr;
+  auto roster = std::make_unique<Roster>(*before);
+  const auto former = page_for(roster->pages, id);
+  Page page = **former;
+  auto place = roster->pages.erase(former);
+  auto at = std::ranges::lower_bound(page, id, {}, &Socket::id);
+  if (at != page.end() && (*at)->id == id) {
+    roster->sockets -= !(*at)->is_mark();
+    roster->bytes -= socket_bytes(**at);
+    at = page.erase(at);
+  }
+  if (socket) {
+    roster->sockets += !socket->is_mark();
+    roster->bytes += socket_bytes(*socket);
+    page.insert(at, std::move(socket));
+  }
+  if (page.size() == 2 * page_sockets) {
+    place =
+        roster->pages.insert(place, std::make_shared<const Page>(page.begin() + page_sockets, page.end()));
+    page.resize(page_sockets);
+  }
+  if (!page.empty()) roster->pages.insert(place, std::make_shared<const Page>(std::move(page)));
+  return roster->sockets == 0 ? nullptr : roster.release();
+}
+
+SocketPtr find_socket(const RosterPtr& roster, SocketId id) {
+  if (!roster) return nullptr;
+  const Roster::Page& page = **page_for(roster->pages, id);
+  const auto at = std::ranges::lower_bound(page, id, {}, &Socket::id);
+  return at != page.end() && (*at)->id == id ? *at : nullptr;
+}
+
+void for_each_socket(const RosterPtr& roster, const std::function<void(const SocketPtr&)>& visit) {
+  if (!roster) return;
+  const RosterPtr kept = roster;  // `visit` may replace it
+  for (const auto& page : kept->pages)
+    for (const SocketPtr& socket : *page)
+      if (!socket->is_mark()) visit(socket);
+}
+
+std::vector<SocketPtr> only_in(const RosterPtr& some, const RosterPtr& others) {
+  std::vector<SocketPtr> found;
+  if (!some) return found;
+  for (const auto& page : some->pages) {
+    if (others && *page_for(others->pages, page->front()->id) == page) continue;
+    for (const SocketPtr& socket : *page)
+      if (find_socket(others, socket->id) != socket) found.push_back(socket);
+  }
+  return found;
+}
+
+// --- events
+
+std::string_view SocketEvent::word() const {
+  return socket_event_words[static_cast<std::size_t>(kind)];
+}
+
+std::string to_string(const SocketEvent& event) {
+  std::string text =
+      std::string(event.word()) + " " + to_string(event.id) + " " + std::to_string(event.number);
+  if (!event.state.empty()) text.append(" ").append(event.state);
+  return text;
+}
+
+SocketEvent parse_socket_event(std::string_view text) {
+  const auto word =
+      std::find(socket_event_words.begin(), socket_event_words.end() - 1, take_until(text, ' '));
+  const auto id = parse_socket_id(take_until(text, ' '));
+  const auto number = parse_integer(take_until(text, ' '));
+  return {static_cast<SocketEvent::Kind>(word - socket_event_words.begin()), id.value_or(SocketId()),
+          number ? *number : 0, text};
+}
+
+// --- changes
+
+std::size_t bytes_of(const SocketChange& change) {
+  const auto data_bytes = [](const auto& each) -> std::size_t {
+    if constexpr (requires { each.payload; }) return each.payload.data->bytes().size();
+    return 0;
+  };
+  return sizeof(SocketChange) + sizeof(Output) + std::visit(data_bytes, change);
+}
+
+bool repeats_event(const RosterPtr& roster, std::span<const SocketChange> changes) {
+  return std::ranges::any_of(changes, [&roster](const SocketChange& change) {
+    if (const auto* open = std::get_if<OpenSocket>(&change))
+      return find_socket(roster, open->socket->id) != nullptr;
+    const auto* message = std::get_if<HandleMessage>(&change);
+    const SocketPtr socket = message == nullptr ? nullptr : find_socket(roster, message->id);
+    return socket && socket->handled >= message->number;
+  });
+}
+
+void RosterEdit::apply(std::span<const SocketChange> changes, bool erases) {
+  if (erases)
+    for_each_socket(roster, [this](const SocketPtr& socket) {
+      take(SendToSocket{socket->id, close_with(websocket::going_away, "the key was erased")});
+    });
+  for (const SocketChange& change : changes) std::visit([this](const auto& each) { take(each); }, change);
+
+  const SocketId mark{self};
+  const auto is_remote = [this](const Output& output) {
+    return output.process != self && output.payload.kind != Payload::Kind::close;
+  };
+  if (roster && std::ranges::any_of(outputs, is_remote) && !find_socket(roster, mark))
+    put(mark, std::make_shared<const Socket>(Socket{mark}));
+
+  for (const SocketChange& change : changes) {
+    const auto* message = std::get_if<HandleMessage>(&change);
+    if (message != nullptr && message->close) take(SendToSocket{message->id, *message->close});
+    if (const SocketPtr socket = message != nullptr && writes ? find_socket(roster, message->id) : nullptr) {
+      const auto handled = std::make_shared<Socket>(*socket);
+      handled->handled = message->number;
+      put(socket->id, handled);
+    }
+  }
+}
+
+void RosterEdit::take(const OpenSocket& open) {
+  put(open.socket->id, open.socket);
+}
+
+void RosterEdit::take(const HandleMessage& message) {
+  const SocketPtr socket = message.state ? find_socket(roster, message.id) : nullptr;
+  if (!socket || socket->state == *message.state) return;
+  const auto changed = std::make_shared<Socket>(*socket);
+  changed->state = *message.state;
+  put(socket->id, changed);
+}
+
+void RosterEdit::take(const SendToSocket& send) {
+  const SocketPtr socket = find_socket(roster, send.id);
+  if (!socket || socket->is_mark()) return;
+  add_output(*socket, send.payload);
+  outputs.back().reply_to = send.reply_to;
+  if (send.payload.kind != Payload::Kind::close) return;
+  put(send.id, nullptr);
+  add_message(*socket, {SocketEvent::Kind::close, send.id, send.payload.code, socket->state}, {},
+              send.payload.data->bytes());
+}
+
+// The sockets of an entry lie next to each other.
+void RosterEdit::take(const Broadcast& broadcast) {
+  const std::size_t first = outputs.size();
+  for_each_socket(roster, [&](const SocketPtr& socket) {
+    if (socket->id == broadcast.except) return;
+    if (outputs.size() > first && outputs.back().process == socket->id.process)
+      outputs.back().sockets.push_back(socket->id.number);
+    else
+      add_output(*socket, broadcast.payload);
+  });
+}
+
+void RosterEdit::take(const DismissProcess& dead) {
+  const Payload close = close_with(websocket::abnormal_closure, "the socket's member was lost");
+  for_each_socket(roster, [&](const SocketPtr& socket) {
+    if (socket->id.process == dead.process) take(SendToSocket{socket->id, close});
+  });
+  if (find_socket(roster, {dead.process})) take(ReportLoss());
+  take(RemoveMark{dead.process});
+}
+
+void RosterEdit::take(const RemoveMark& mark) {
+  if (find_socket(roster, {mark.process})) put({mark.process}, nullptr);
+}
+
+// The name makes one message of several that wait.
+void RosterEdit::take(const ReportLoss&) {
+  SocketPtr any;
+  for_each_socket(roster, [&any](const SocketPtr& socket) { any = socket; });
+  if (any) add_message(*any, {SocketEvent::Kind::resume}, "sockets:resume", {});
+}
+
+void RosterEdit::put(SocketId id, SocketPtr socket) {
+  roster = Roster::with(roster, id, std::move(socket));
+  writes = true;
+}
+
+void RosterEdit::add_output(const Socket& socket, const Payload& payload) {
+  outputs.push_back({.payload = payload,
+                     .sockets = {socket.id.number},
+                     .owner = self,
+                     .key = key,
+                     .entry = socket.entry,
+                     .process = socket.id.process});
+}
+
+void RosterEdit::add_message(const Socket& socket, const SocketEvent& event, std::string name,
+                             std::string_view body) {
+  Message message{.id = message_id(now, key, rng),
+                  .receiver = key,
+                  .name = std::move(name),
+                  .target = socket.target,
+                  .body = Value::make(body, "text/plain; charset=utf-8"),
+                  .due = now};
+  message.set_options({.socket = to_string(event)});
+  messages.push_back({.message = std::move(message)});
+  writes = true;
+}
+
+}  // namespace ringside::keys

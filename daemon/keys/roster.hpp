@@ -1,0 +1,121 @@
+// The sockets of one key (decisions/0116). Pure.
+//
+// The roster is part of the key's row, so the row's version guards it. A socket leaves it only in the write that
+// stores its close message. So each open has exactly one.
+//
+// The roster also has a *mark* for each owner that may have output on its way to another member. If that process
+// dies, its mark becomes the message `resume`.
+#pragma once
+
+#include <variant>
+
+#include "daemon/keys/outbox.hpp"
+#include "daemon/keys/output.hpp"
+
+namespace ringside::keys {
+
+struct Socket {
+  SocketId id;
+  std::string entry{};   // the name of that member
+  std::string target{};  // path and query of its events
+  std::string state{};   // the attachment; empty: none
+  WallTime opened{};
+  std::int64_t handled = 0;  // the number of its last message that has changed the row
+
+  [[nodiscard]] bool is_mark() const { return id.number == 0; }
+};
+using SocketPtr = std::shared_ptr<const Socket>;
+
+// Immutable, so threads may share it. Null stands for an empty roster. A change copies one page and shares the others.
+class Roster : public boost::intrusive_ref_counter<Roster> {
+ public:
+  using Page = std::vector<SocketPtr>;
+
+  [[nodiscard]] static RosterPtr make(std::span<const SocketPtr> ascending);
+  [[nodiscard]] static RosterPtr with(const RosterPtr&, SocketId, SocketPtr);  // null removes the socket
+
+  std::vector<std::shared_ptr<const Page>> pages;  // ascending by id; none is empty
+  std::size_t sockets = 0;                         // without marks
+  std::size_t bytes = 0;                           // of memory
+};
+
+[[nodiscard]] SocketPtr find_socket(const RosterPtr&, SocketId);                       // null: none
+void for_each_socket(const RosterPtr&, const std::function<void(const SocketPtr&)>&);  // without marks
+// Returns the sockets and marks of `some` that `others` does not have in the same form.
+[[nodiscard]] std::vector<SocketPtr> only_in(const RosterPtr& some, const RosterPtr& others);
+
+// Says which event a request is, as Ringside-Socket between members and as MessageOptions::socket.
+struct SocketEvent {
+  enum class Kind : std::uint8_t { open, message, close, resume };
+
+  Kind kind = Kind::resume;
+  SocketId id{};
+  std::int64_t number = 0;   // of a message: counts from 1. Of a close: its code
+  std::string_view state{};  // of a close
+
+  [[nodiscard]] std::string_view word() const;  // the value of Ringside-Socket-Event
+};
+[[nodiscard]] std::string to_string(const SocketEvent&);
+[[nodiscard]] SocketEvent parse_socket_event(std::string_view);  // the result points into the text
+
+// --- changes. One for a socket that is not in the roster has no effect.
+
+struct OpenSocket {
+  SocketPtr socket;
+};
+struct HandleMessage {  // its close comes after the other changes
+  SocketId id;
+  std::int64_t number;
+  std::optional<std::string> state{};  // nullopt: unchanged
+  std::optional<Payload> close{};
+};
+struct SendToSocket {  // a close also removes the socket
+  SocketId id;
+  Payload payload;
+  std::int64_t reply_to = 0;
+};
+struct Broadcast {
+  SocketId except;
+  Payload payload;
+};
+struct DismissProcess {  // it is dead
+  ProcessId process;
+};
+struct RemoveMark {  // all output of this former owner has arrived
+  ProcessId process;
+};
+struct ReportLoss {};
+using SocketChange =
+    std::variant<OpenSocket, HandleMessage, SendToSocket, Broadcast, DismissProcess, RemoveMark, ReportLoss>;
+
+[[nodiscard]] std::size_t bytes_of(const SocketChange&);  // of memory
+// Whether another run of the changes' open or message has changed the row.
+[[nodiscard]] bool repeats_event(const RosterPtr&, std::span<const SocketChange>);
+
+// Works out what the changes of one commit lead to.
+struct RosterEdit {
+  const std::string& key;
+  ProcessId self;
+  WallTime now;
+  Rng& rng;
+  RosterPtr roster;
+  bool writes;  // the row has to be written. Set it if the commit changes anything else
+  std::vector<MessageChange> messages{};
+  std::vector<Output> outputs{};  // without row_count
+
+  void apply(std::span<const SocketChange>, bool erases);
+
+ private:
+  void take(const OpenSocket&);
+  void take(const HandleMessage&);
+  void take(const SendToSocket&);
+  void take(const Broadcast&);
+  void take(const DismissProcess&);
+  void take(const RemoveMark&);
+  void take(const ReportLoss&);
+  void put(SocketId, SocketPtr);
+  void add_output(const Socket&, const Payload&);
+  void add_message(const Socket&, const SocketEvent&, std::string name, std::string_view body);
+};
+
+}  // namespace ringside::keys

@@ -1,0 +1,237 @@
+#include "daemon/worker/sockets/held_socket.hpp"
+
+#include "daemon/base/utf8.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/sockets/held_sockets.hpp"
+#include "daemon/worker/state/socket_call.hpp"
+
+namespace ringside::worker {
+
+HeldSocket::HeldSocket(HeldSockets& all, Downstream& client, Handshake of)
+    : handshake(std::move(of)),
+      all_(all),
+      context_(all.context_),
+      client_(&client),
+      timer_(context_.timers, [this] { on_timer(); }) {}
+
+// --- events
+
+void HeldSocket::accept(const api::AcceptedSocket& accepted) {
+  accepted_at_ = Clock::now();
+  core_.accepted(accepted_at_);
+  context_.metrics.sockets_open.add(1);
+  http::ResponseHead head = head_of(accepted.head);
+  if (handshake.is_websocket)
+    head.upgrade = "websocket";
+  else
+    head.framing.kind = http::BodyKind::chunked;
+  client_->send_reply(head, false);
+  if (accepted.feed && accepted.feed->offset == api::last_event)
+    end({Cause::app, websocket::normal_closure, "the stream is closed"});
+  else if (accepted.feed)
+    feed_ = std::make_unique<Feed>(*this, *accepted.feed);
+  is_blocked_ = true;  // frames may have come with the handshake
+  schedule();
+}
+
+// If the open was committed after all, the audit finds it. A report would double the cost of each refusal.
+void HeldSocket::refused() {
+  core_.unlisted(Clock::now(), {Cause::unlisted, websocket::abnormal_closure});
+  client_left();
+}
+
+std::size_t HeldSocket::input_room() const {
+  return limits::socket_input_bytes - input_.size();
+}
+
+void HeldSocket::input(std::string_view data) {
+  if (data.empty()) return;
+  input_ += data;
+  is_blocked_ = input_room() == 0;
+  core_.heard(Clock::now());
+  schedule();
+}
+
+void HeldSocket::input_ended() {
+  has_input_ended_ = true;
+  schedule();
+}
+
+// A pong would wait behind this output.
+void HeldSocket::drained() {
+  if (!output_.empty()) core_.heard(Clock::now());
+  if (!output_.empty() || memory_ > limits::socket_input_bytes) schedule();
+}
+
+void HeldSocket::client_left() {
+  client_ = nullptr;
+  core_.client_left(Clock::now());
+  input_ended();
+}
+
+void HeldSocket::end(forward::Socket::End why) {
+  core_.end(std::move(why));
+  schedule();
+}
+
+void HeldSocket::send(ClientOutput::Item item) {
+  if (!core_.takes_output()) return;
+  output_.add(std::move(item));
+  schedule();
+}
+
+// An EventSource cannot answer a ping, so the acknowledgement of TCP counts.
+void HeldSocket::on_timer() {
+  if (progress_ && client_ != nullptr && client_->reply_progress(output_.sent()) > *progress_) {
+    core_.heard(Clock::now() - limits::socket_pong_time);
+    progress_.reset();
+  }
+  schedule();
+}
+
+void HeldSocket::schedule() {
+  if (!std::exchange(is_scheduled_, true)) all_.schedule(*this);
+}
+
+// --- the work
+
+bool HeldSocket::advance(Instant now) {
+  using Step = forward::Socket::Step;
+  if (const auto answer = request_ ? request_->answer() : std::nullopt) take_answer(now, *answer);
+  pass_output(now);
+  read_frames(now);
+  for (Step step; (step = core_.poll(now)) != Step::none; carry_out(now, step))
+    if (step == Step::remove) return false;
+
+  if (!core_.has_message()) message_.reset();
+  if (const Instant wake = core_.wake_at(); wake < (timer_.pending() ? timer_.due() : never)) timer_.at(wake);
+  if (client_ != nullptr && input_room() > 0 && std::exchange(is_blocked_, false)) client_->more_body();
+  count_memory();
+  return true;
+}
+
+// After a 3xx or 4xx the owner has closed the socket, and its output has the reason.
+void HeldSocket::take_answer(Instant now, MessageRequest::Answer answer) {
+  using enum forward::Socket::Attempt;
+  all_.give_back(std::move(request_));
+  const bool is_gone = answer.error == socket_is_gone().code;
+  const bool is_final = !answer.error || is_gone || answer.error == api::Code::effect_refused;
+  core_.attempt_ended(now,
+                      is_final                               ? answered
+                      : answer.error == api::Code::app_error ? app_lost
+                                                             : postponed,
+                      context_.rng);
+  if (is_gone) return core_.end(HeldSockets::unlisted());
+  if (!is_final || answer.status / 100 == 2) return;
+  if (answer.status / 100 == 4) return core_.end({Cause::app, websocket::policy_violation});
+  core_.end({Cause::failed, websocket::internal_error, "the app has failed on a message"});
+}
+
+// A client that does not read gets no further replies, but its control frames count.
+void HeldSocket::read_frames(Instant now) {
+  std::string_view rest = input_;
+  while (core_.takes_frames()) {
+    const bool takes_data = !core_.has_message() && (output_.empty() || has_input_ended_);
+    auto received = frames_.next(rest, takes_data);
+    if (!received && takes_data && has_input_ended_)
+      core_.end({Cause::vanished, websocket::abnormal_closure});
+    if (!received) break;
+    take(now, std::move(*received));
+  }
+  input_.erase(0, input_.size() - rest.size());
+  if (input_.empty()) input_.shrink_to_fit();
+  if (!core_.takes_frames()) std::exchange(frames_, websocket::FrameReader(limits::socket_message_bytes));
+}
+
+void HeldSocket::take(Instant now, websocket::Received received) {
+  using enum websocket::Opcode;
+  if (received.opcode == pong) return;
+  if (received.opcode == ping) return send({keys::Value::make(websocket::frame(pong, received.data))});
+  if (received.opcode != binary && !is_utf8(received.data))
+    return core_.end({Cause::invalid, websocket::invalid_data, "a text is not UTF-8"});
+  if (received.opcode == close)
+    return core_.end(
+        {received.is_fault ? Cause::invalid : Cause::client, received.code, std::move(received.data)});
+  context_.metrics.socket_messages_in.add();
+  message_.emplace(std::move(received));
+  core_.add_message(now, handshake.timeout);
+}
+
+void HeldSocket::carry_out(Instant now, forward::Socket::Step step) {
+  using enum forward::Socket::Step;
+  switch (step) {
+    case send_message: return this->send_message(now);
+    case ping:
+      if (!handshake.is_websocket) progress_ = client_->reply_progress(output_.sent());
+      return send({keys::Value::make(handshake.is_websocket ? websocket::frame(websocket::Opcode::ping, {})
+                                                            : ":\n")});
+    case drop_output: return output_.drop();
+    case report_end: return all_.report_close(handshake.key, handshake.id, core_.ending());
+    case close_client: {
+      const keys::Payload close{keys::Payload::Kind::close, keys::Value::make(core_.ending().reason),
+                                core_.ending().code};
+      output_.add({keys::Value::make(api::encode_for_client(close, handshake.is_websocket))});
+      return pass_output(now);
+    }
+    case abort_client: return client_->abort_reply();
+    case none:
+    case remove: return;
+  }
+}
+
+void HeldSocket::send_message(Instant now) {
+  const std::string event =
+      to_string(keys::SocketEvent{keys::SocketEvent::Kind::message, handshake.id, core_.messages()});
+  const Millis time = core_.time_for_attempt(now);
+  request_ = all_.take_request();
+  request_->send({.key = handshake.key,
+                  .method = "POST",
+                  .target = handshake.target,
+                  .body = message_->data,
+                  .type = message_->opcode == websocket::Opcode::text ? "text/plain; charset=utf-8"
+                                                                      : "application/octet-stream",
+                  .timeout = time == context_.config.forward.timeout ? std::nullopt : std::optional(time),
+                  .socket = event,
+                  .host = handshake.host},
+                 [this] { schedule(); });
+}
+
+void HeldSocket::pass_output(Instant now) {
+  if (core_.is_opening()) return;
+  if (!core_.takes_frames()) feed_.reset();
+  if (client_ == nullptr) return void(output_ = {});
+  output_.send(*client_);
+  core_.set_backlog(now, output_.backlog());
+  if (!output_.empty()) return;
+  if (feed_) feed_->drained();
+  if (core_.is_closing()) client_->send_reply_end({});
+}
+
+void HeldSocket::count_memory() {
+  const std::size_t unread = client_ == nullptr ? 0 : client_->reply_backlog();
+  const std::size_t bytes = input_.size() + frames_.bytes() + (message_ ? message_->data.size() : 0) +
+                            output_.memory() + (unread > limits::socket_input_bytes ? unread : 0);
+  context_.metrics.sockets_bytes.add(static_cast<std::int64_t>(bytes - std::exchange(memory_, bytes)));
+}
+
+// --- the stream
+
+void HeldSocket::Feed::send_reply(const http::ResponseHead& head, bool) {
+  if (head.status != 200)
+    socket_.end({Cause::invalid, websocket::policy_violation,
+                 std::string(http::find(head.fields, "ringside-error").value_or(""))});
+}
+
+void HeldSocket::Feed::send_reply_body(std::string_view data) {
+  if (socket_.core_.takes_frames()) socket_.send({.bytes = keys::Value::make(data), .is_paced = true});
+}
+
+void HeldSocket::Feed::send_reply_end(const http::Trailers&) {
+  socket_.end({Cause::app, websocket::normal_closure, "the stream is closed"});
+}
+
+void HeldSocket::Feed::abort_reply() {
+  socket_.end({Cause::invalid, websocket::policy_violation, "the stream cannot be read from this offset on"});
+}
+
+}  // namespace ringside::worker

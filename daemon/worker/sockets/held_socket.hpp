@@ -1,0 +1,97 @@
+// A WebSocket or an EventSource that this member holds for the app: the shell around forward::Socket.
+//
+// Its functions only record what has happened. advance() does the work later in the same iteration of the event loop,
+// so that neither the connection nor an exchange is re-entered. The socket outlives its connection until its last
+// message has been handled.
+#pragma once
+
+#include "daemon/api/sockets.hpp"
+#include "daemon/forward/socket.hpp"
+#include "daemon/worker/sockets/client_output.hpp"
+#include "daemon/worker/sockets/message_request.hpp"
+#include "daemon/worker/state/stream_reader.hpp"
+#include "proto/websocket/reader.hpp"
+
+namespace ringside::worker {
+
+class HeldSockets;
+
+class HeldSocket {
+ public:
+  struct Handshake {
+    keys::SocketId id;
+    std::string key, target, host;
+    Millis timeout;  // of a message
+    bool is_websocket;
+  };
+
+  HeldSocket(HeldSockets&, Downstream& client, Handshake);
+
+  // --- from the connection. It makes no call after refused() or client_left().
+  void accept(const api::AcceptedSocket&);
+  void refused();  // the client gets another response
+  [[nodiscard]] std::size_t input_room() const;
+  void input(std::string_view);
+  void input_ended();
+  void drained();
+  void client_left();
+
+  const Handshake handshake;
+
+ private:
+  friend class HeldSockets;
+  using Cause = forward::Socket::Cause;
+
+  // Follows the stream that the app has named.
+  class Feed final : Downstream {
+   public:
+    Feed(HeldSocket& socket, const api::StreamRead& read)
+        : socket_(socket), reader_(socket.context_, *this, read) {}
+    void drained() { reader_.drained(); }
+
+   private:
+    void send_reply(const http::ResponseHead&, bool end) override;
+    void send_reply_body(std::string_view) override;
+    void send_reply_end(const http::Trailers&) override;
+    void abort_reply() override;
+    // All or nothing, so that no other output gets into a frame.
+    [[nodiscard]] std::size_t reply_room() const override { return socket_.output_.empty() ? SIZE_MAX : 0; }
+
+    HeldSocket& socket_;
+    StreamReader reader_;
+  };
+
+  void schedule();
+  void end(forward::Socket::End);
+  void send(ClientOutput::Item);
+  void on_timer();
+  [[nodiscard]] bool advance(Instant now);  // false: the socket is to be destroyed
+  void take_answer(Instant now, MessageRequest::Answer);
+  void read_frames(Instant now);
+  void take(Instant now, websocket::Received);
+  void carry_out(Instant now, forward::Socket::Step);
+  void send_message(Instant now);
+  void pass_output(Instant now);
+  void count_memory();
+
+  HeldSockets& all_;
+  Context& context_;
+  Downstream* client_;  // null: it is gone
+  forward::Socket core_;
+  Instant accepted_at_ = never;
+  bool is_scheduled_ = false, has_input_ended_ = false, is_blocked_ = false;
+
+  std::string input_;  // what has not been parsed
+  websocket::FrameReader frames_{limits::socket_message_bytes};
+  std::optional<websocket::Received> message_;
+  std::unique_ptr<MessageRequest> request_;  // null: none is in flight
+
+  keys::OutputFilter filter_;
+  ClientOutput output_;
+  std::unique_ptr<Feed> feed_;
+  std::optional<std::int64_t> progress_;  // Downstream::reply_progress() at the last ping of an EventSource
+  std::size_t memory_ = 0;                // its part of the gauge
+  net::Timer timer_;
+};
+
+}  // namespace ringside::worker

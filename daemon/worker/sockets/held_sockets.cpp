@@ -1,0 +1,219 @@
+#include "daemon/worker/sockets/held_sockets.hpp"
+
+#include "daemon/net/clock.hpp"
+#include "daemon/worker/exchange/connection_room.hpp"
+#include "daemon/worker/request/handshake.hpp"
+
+namespace ringside::worker {
+
+HeldSockets::HeldSockets(Context& context, std::size_t worker, std::function<void()> on_progress)
+    : context_(context),
+      router_(context.key_service->outputs),
+      worker_(worker),
+      first_(std::uint64_t{worker} << keys::SocketId::worker_shift | 1),
+      pusher_(context, std::move(on_progress)) {
+  router_.connect(worker_, [this] { context_.batch.post([this] { take_outputs(); }); });
+}
+
+HeldSockets::~HeldSockets() {
+  router_.connect(worker_, nullptr);
+}
+
+// --- sockets
+
+std::optional<api::Problem> HeldSockets::objection() const {
+  if (gives_up_sockets(*context_.view)) return api::Problem{api::Code::draining, "this member is leaving"};
+  if (descriptors_are_scarce(context_))
+    return api::Problem{api::Code::overloaded, "this member is short of file descriptors (ulimit -n)"};
+  if (sockets_.size() < limits::worker_sockets) return std::nullopt;
+  return api::Problem{api::Code::overloaded,
+                      "this worker holds " + std::to_string(sockets_.size()) + " sockets"};
+}
+
+Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head, const Route& route,
+                                                   Downstream& client) {
+  if (auto refusal = objection()) return std::move(*refusal);
+  if (next_ == first_) {
+    ++router_.workers_with_sockets;
+    audit_timer_.after(limits::socket_audit);
+  }
+  const Millis timeout = route.matched->rule.timeout.value_or(context_.config.forward.timeout);
+  HeldSocket::Handshake handshake{{router_.self, next_},
+                                  route.key,
+                                  route.target,
+                                  std::string(head.authority),
+                                  timeout == Millis::zero() ? limits::timeout_max : timeout,
+                                  asks_for_websocket(head)};
+  return &sockets_.try_emplace(next_++, *this, client, std::move(handshake)).first->second;
+}
+
+// Links are flushed before connections, so the output of all sockets leaves together.
+void HeldSockets::schedule(HeldSocket& socket) {
+  scheduled_.push_back(socket.handshake.id.number);
+  context_.batch.flush_link(*this);
+}
+
+void HeldSockets::flush() {
+  const Instant now = Clock::now();
+  for (const std::uint64_t number : std::exchange(scheduled_, {})) {
+    const auto at = sockets_.find(number);
+    if (at == sockets_.end()) continue;
+    at->second.is_scheduled_ = false;
+    if (!at->second.advance(now)) remove(at->second);
+  }
+  if (context_.metrics.sockets_bytes.value() > limits::sockets_bytes) limit_memory();
+}
+
+void HeldSockets::remove(HeldSocket& socket) {
+  using W = obs::WorkerMetrics;
+  static constexpr std::array by_cause{&W::sockets_by_client, &W::sockets_by_app,  &W::sockets_vanished,
+                                       &W::sockets_invalid,   &W::sockets_failed,  &W::sockets_overloaded,
+                                       &W::sockets_leaving,   &W::sockets_unlisted};
+  if (socket.accepted_at_ != never) {
+    context_.metrics.sockets_open.add(-1);
+    (context_.metrics.*by_cause[static_cast<std::size_t>(socket.core_.ending().cause)]).add();
+  }
+  context_.metrics.sockets_bytes.add(-static_cast<std::int64_t>(socket.memory_));
+  sockets_.erase(sockets_.find(socket.handshake.id.number));
+}
+
+// Those that hold the most go first, so that a client cannot displace modest ones.
+void HeldSockets::limit_memory() {
+  const Instant now = Clock::now();
+  if (now < limited_at_ + limits::socket_pause) return;
+  limited_at_ = now;
+  std::multimap<std::size_t, HeldSocket*, std::greater<>> largest;
+  for (auto& [number, socket] : sockets_)
+    if (socket.memory_ > 0) largest.emplace(socket.memory_, &socket);
+  std::int64_t excess = context_.metrics.sockets_bytes.value() - limits::sockets_bytes / 8 * 7;
+  for (auto next = largest.begin(); next != largest.end() && excess > 0; ++next) {
+    HeldSocket& socket = *next->second;
+    // The memory of a message in flight stays in use.
+    if (socket.request_ && socket.output_.empty()) continue;
+    excess -= static_cast<std::int64_t>(socket.memory_);
+    socket.core_.shed(
+        now, {HeldSocket::Cause::overloaded, websocket::try_again_later, "the server is short of memory"});
+    socket.schedule();
+  }
+}
+
+std::unique_ptr<MessageRequest> HeldSockets::take_request() {
+  if (spare_.empty()) return std::make_unique<MessageRequest>(context_);
+  auto request = std::move(spare_.back());
+  spare_.pop_back();
+  return request;
+}
+
+void HeldSockets::give_back(std::unique_ptr<MessageRequest> request) {
+  constexpr std::size_t spare_requests = 128;
+  if (spare_.size() < spare_requests) spare_.push_back(std::move(request));
+}
+
+void HeldSockets::cut(Cut what) {
+  for (auto& [number, socket] : sockets_) {
+    if (socket.request_) socket.request_->cut(what);
+    if (what == Cut::hanging || !context_.view->drain.leaving) continue;
+    socket.core_.shed(Clock::now(),
+                      {HeldSocket::Cause::leaving, websocket::service_restart, "this member is leaving"});
+    socket.schedule();
+  }
+}
+
+// --- output
+
+void HeldSockets::take_outputs() {
+  for (keys::Output& output : router_.take(worker_))
+    output.process == router_.self ? deliver(output) : pusher_.add(std::move(output));
+  pusher_.flush();
+}
+
+void HeldSockets::deliver(const keys::Output& output) {
+  using enum keys::OutputFilter::Verdict;
+  const keys::Payload& payload = output.payload;
+  std::array<keys::ValuePtr, 2> encoded;  // by Handshake::is_websocket
+  for (const std::uint64_t number : output.sockets) {
+    const auto at = sockets_.find(number);
+    if (at == sockets_.end()) continue;
+    HeldSocket& socket = at->second;
+    const auto verdict = socket.filter_.judge(output);
+    if (verdict == lost) reports_.add(socket.handshake.key, "loss");
+    if (verdict != passes) continue;
+    if (payload.kind == keys::Payload::Kind::close) {
+      const auto cause =
+          payload.code == websocket::abnormal_closure ? unlisted().cause : HeldSocket::Cause::app;
+      socket.core_.unlisted(Clock::now(), {cause, payload.code, std::string(payload.data->bytes())});
+      socket.schedule();
+      continue;
+    }
+    keys::ValuePtr& bytes = encoded[socket.handshake.is_websocket];
+    if (!bytes) bytes = keys::Value::make(api::encode_for_client(payload, socket.handshake.is_websocket));
+    context_.metrics.socket_messages_out.add();
+    socket.send({bytes, output.sockets.size()});
+  }
+}
+
+// --- the rosters
+
+forward::Socket::End HeldSockets::unlisted() {
+  return {HeldSocket::Cause::unlisted, websocket::going_away, "the socket is no longer known"};
+}
+
+void HeldSockets::report_close(const std::string& key, keys::SocketId id, const forward::Socket::End& end) {
+  reports_.add(key, "closed=" + to_string(id),
+               "&code=" + std::to_string(end.code) + "&reason=" + http::percent_encode(end.reason));
+}
+
+// Mends whatever has made the rosters differ from the connections: a lost response, a wrong verdict, a restore.
+void HeldSockets::audit() {
+  scan_.run({router_.self, first_}, {router_.self, next_},
+            [this, began = Clock::now()](const std::optional<RosterScan::Found>& listed) {
+              if (listed) compare(*listed, began);
+              audit_timer_.after(listed ? limits::socket_audit : limits::socket_sweep);
+            });
+}
+
+// A socket that is not listed still waits for the owner's output, which may have its code.
+void HeldSockets::compare(const RosterScan::Found& listed, Instant read_at) {
+  for (const auto& [id, key] : listed)
+    if (!sockets_.contains(id.number))
+      report_close(key, id, {HeldSocket::Cause::vanished, websocket::abnormal_closure});
+  for (auto& [number, socket] : sockets_)
+    if (socket.accepted_at_ < read_at &&
+        !std::ranges::binary_search(listed, socket.handshake.id, {}, &RosterScan::Found::value_type::first))
+      socket.end(unlisted());
+}
+
+// --- this member leaves
+
+void HeldSockets::on_view(bool have_members_changed) {
+  if (worker_ == 0 && have_members_changed) {
+    orphans_.on_members();
+    marks_.on_members();
+  }
+  if (leaving_ || next_ == first_ || !gives_up_sockets(*context_.view)) return;
+  const Duration time = (context_.view->drain.deadline - net::wall_now()) / 2;
+  const Duration step = limits::socket_leave_step * std::ssize(context_.all_metrics.workers);
+  leaving_ = {Clock::now(), std::clamp(time / (std::ssize(sockets_) + 1), Duration(), step)};
+  leave();
+}
+
+// Clients come back at once, and each open takes a turn. So they are not all told together.
+void HeldSockets::leave() {
+  const Instant now = Clock::now();
+  auto next = sockets_.lower_bound(leaving_->next);
+  for (; next != sockets_.end() && leaving_->next_at <= now; ++next) {
+    next->second.end({HeldSocket::Cause::leaving, websocket::service_restart, "this member is leaving"});
+    leaving_->next = next->first + 1;
+    leaving_->next_at += leaving_->step;
+  }
+  const auto is_open = [](const auto& each) {
+    return each.second.core_.takes_output() || each.second.core_.has_message();
+  };
+  if (std::ranges::none_of(sockets_, is_open)) {
+    leaving_->until = std::min(leaving_->until, now + limits::socket_close_time);
+    if (reports_.idle() || now >= leaving_->until) return void(--router_.workers_with_sockets);
+  }
+  leave_timer_.after(limits::socket_leave_step);
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,70 @@
+// One worker's part in held sockets (decisions/0116): those whose connections it has, and its share of the output for
+// other entries.
+#pragma once
+
+#include "daemon/worker/sockets/held_socket.hpp"
+#include "daemon/worker/sockets/pusher.hpp"
+#include "daemon/worker/sockets/sweeps.hpp"
+
+namespace ringside::worker {
+
+class HeldSockets final : net::Flushable {
+ public:
+  // Needs a store. `on_progress` is called when idle() may have become true.
+  HeldSockets(Context&, std::size_t worker, std::function<void()> on_progress);
+  ~HeldSockets() override;
+
+  // Adds a socket for a handshake. It stays valid until its connection calls refused() or client_left().
+  [[nodiscard]] Result<HeldSocket*, api::Problem> add(const http::RequestHead&, const Route&, Downstream&);
+  void on_view(bool have_members_changed);
+  void cut(Cut);
+  [[nodiscard]] bool idle() const { return pusher_.idle(); }
+
+ private:
+  friend class HeldSocket;
+
+  // --- for a socket
+  [[nodiscard]] static forward::Socket::End unlisted();
+  void schedule(HeldSocket&);
+  [[nodiscard]] std::unique_ptr<MessageRequest> take_request();
+  void give_back(std::unique_ptr<MessageRequest>);
+  void report_close(const std::string& key, keys::SocketId, const forward::Socket::End&);
+
+  [[nodiscard]] std::optional<api::Problem> objection() const;
+  void take_outputs();
+  void deliver(const keys::Output&);
+  void flush() override;
+  void remove(HeldSocket&);
+  void limit_memory();
+  void audit();
+  void compare(const RosterScan::Found&, Instant read_at);
+  void leave();
+
+  Context& context_;
+  keys::OutputRouter& router_;
+  const std::size_t worker_;
+  const std::uint64_t first_;  // the number of this worker's first socket
+  std::uint64_t next_ = first_;
+  std::map<std::uint64_t, HeldSocket> sockets_;
+  std::vector<std::uint64_t> scheduled_;
+  std::vector<std::unique_ptr<MessageRequest>> spare_;
+  Instant limited_at_{};
+
+  struct Leaving {
+    Instant next_at;
+    Duration step;           // between two sockets
+    std::uint64_t next = 0;  // the sockets before this number have been told
+    Instant until = never;   // the end of the wait for reports
+  };
+  std::optional<Leaving> leaving_;
+
+  Pusher pusher_;
+  RosterReports reports_{context_, RosterReports::Repeats::until_confirmed};
+  RosterScan scan_{context_};
+  OrphanSweep orphans_{context_};
+  MarkSweep marks_{context_};
+  net::Timer audit_timer_{context_.timers, [this] { audit(); }};
+  net::Timer leave_timer_{context_.timers, [this] { leave(); }};
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,47 @@
+// One attempt to have a socket's message handled. The reply comes as output, so only the status matters here.
+#pragma once
+
+#include "daemon/worker/exchange/exchange_handle.hpp"
+
+namespace ringside::worker {
+
+class MessageRequest final : Downstream {
+ public:
+  struct Answer {
+    int status = 0;
+    std::optional<api::Code> error{};  // nullopt: the status is the app's
+  };
+
+  explicit MessageRequest(Context& context) : exchange_(context, *this) {}
+
+  // The body must stay valid until the end. `on_end` may be called from any depth, and must only schedule work.
+  void send(const OwnRequest& request, std::function<void()> on_end) {
+    on_end_ = std::move(on_end);
+    answer_ = {.error = api::Code::peer_unreachable};
+    unsent_ = request.body;
+    exchange_->start_from_node(request);
+    more_body();
+  }
+  void cut(Cut what) { exchange_->cut(what); }
+  [[nodiscard]] std::optional<Answer> answer() const {
+    return on_end_ ? std::nullopt : std::optional(answer_);
+  }
+
+ private:
+  void more_body() override { exchange_.send_body(unsent_); }
+  void send_reply(const http::ResponseHead& head, bool end) override {
+    const auto name = head.status < 400 ? std::nullopt : http::find(head.fields, "ringside-error");
+    const api::CodeRow* const row = name ? api::find_row(*name) : nullptr;
+    answer_ = {head.status, row == nullptr ? std::nullopt : std::optional(row->code)};
+    if (end) abort_reply();
+  }
+  void send_reply_end(const http::Trailers&) override { abort_reply(); }
+  void abort_reply() override { std::exchange(on_end_, nullptr)(); }
+
+  std::function<void()> on_end_;
+  Answer answer_;
+  std::string_view unsent_;
+  ExchangeHandle exchange_;
+};
+
+}  // namespace ringside::worker

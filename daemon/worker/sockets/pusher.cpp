@@ -1,0 +1,81 @@
+#include "daemon/worker/sockets/pusher.hpp"
+
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/worker/state/socket_call.hpp"
+
+namespace ringside::worker {
+
+Pusher::Entry::Entry(Pusher& pusher, keys::ProcessId id, std::string member)
+    : process(id),
+      name(std::move(member)),
+      queue(pusher.context_.key_service->outputs.self, pusher.serial_),
+      call(pusher.context_),
+      timer(pusher.context_.timers, [this, &pusher] { pusher.on_timer(*this); }) {}
+
+void Pusher::add(keys::Output output) {
+  Entry& entry = entries_.try_emplace(output.process, *this, output.process, output.entry).first->second;
+  entry.queue.add(std::move(output), Clock::now());
+  added_.insert(entry.process);
+}
+
+void Pusher::flush() {
+  for (const keys::ProcessId process : std::exchange(added_, {})) {
+    Entry& entry = entries_.at(process);
+    release_keys(entry);
+    if (entry.call.is_idle() && entry.pause == Duration()) push(entry);
+  }
+}
+
+bool Pusher::idle() const {
+  return std::ranges::none_of(entries_, [](const auto& each) { return each.second.queue.holds_keys(); });
+}
+
+bool Pusher::hears(const Entry& entry) const {
+  const api::MemberView* const member = api::find_member(*context_.view, entry.name);
+  return member != nullptr && api::is_running_peer(*member);
+}
+
+// If another process has the entry's name, no client waits for the output.
+void Pusher::push(Entry& entry) {
+  entry.push = entry.queue.next_push();
+  if (entry.push.empty()) return entry.timer.after(limits::push_idle_time);
+  entry.timer.cancel();
+  if (api::find_member(*context_.view, entry.name) == nullptr) return pushed(entry, false);
+  const std::string target = std::string(push_path) + "?process=" + std::to_string(entry.process);
+  entry.call.send({.method = "POST",
+                   .target = target,
+                   .body = entry.push,
+                   .timeout = limits::push_timeout,
+                   .node = entry.name},
+                  [this, &entry](const OwnCall::Answer& answer) {
+                    pushed(entry,
+                           answer.status == 204 || answer.status == api::row(socket_is_gone().code).status);
+                  });
+}
+
+void Pusher::pushed(Entry& entry, bool is_confirmed) {
+  is_confirmed ? entry.queue.confirmed(Clock::now()) : entry.queue.failed(Clock::now(), hears(entry));
+  release_keys(entry);
+  entry.pause = is_confirmed
+                    ? Duration()
+                    : std::clamp<Duration>(2 * entry.pause, limits::socket_pause, limits::socket_pause_max);
+  is_confirmed ? push(entry) : entry.timer.after(entry.pause);
+  on_progress_();
+}
+
+void Pusher::release_keys(Entry& entry) {
+  const keys::OutputQueue::Ended ended = entry.queue.take_ended();
+  context_.metrics.socket_outputs_lost.add(ended.lost);
+  for (const std::string& key : ended.keys)
+    context_.key_service->with_key(key, [&key](keys::Table& table) { table.end_output(key); });
+}
+
+// The sockets of an entry that is silent for so long have been closed.
+void Pusher::on_timer(Entry& entry) {
+  const bool is_lost = !entry.queue.holds_keys() && !hears(entry) &&
+                       Clock::now() - entry.queue.moved_at() >= limits::push_idle_time;
+  if (entry.pause != Duration() && !is_lost) return push(entry);
+  entries_.erase(entries_.find(entry.process));
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,47 @@
+// Pushes the output of this member's keys to the other entries: the shell around keys::OutputQueue.
+#pragma once
+
+#include <map>
+
+#include "daemon/keys/output_queue.hpp"
+#include "daemon/worker/state/own_call.hpp"
+
+namespace ringside::worker {
+
+class Pusher {
+ public:
+  // `on_progress` is called when idle() may have become true.
+  Pusher(Context& context, std::function<void()> on_progress)
+      : context_(context), on_progress_(std::move(on_progress)) {}
+
+  void add(keys::Output);
+  void flush();  // call after add()
+  [[nodiscard]] bool idle() const;
+
+ private:
+  struct Entry {
+    Entry(Pusher&, keys::ProcessId, std::string member);
+
+    const keys::ProcessId process;
+    const std::string name;
+    keys::OutputQueue queue;
+    std::string push;  // the body in flight
+    OwnCall call;
+    Duration pause{};  // before the next push; 0: the last one was confirmed
+    net::Timer timer;
+  };
+
+  void push(Entry&);
+  void pushed(Entry&, bool is_confirmed);
+  void release_keys(Entry&);
+  void on_timer(Entry&);
+  [[nodiscard]] bool hears(const Entry&) const;
+
+  Context& context_;
+  std::function<void()> on_progress_;
+  std::uint64_t serial_ = 0;
+  std::map<keys::ProcessId, Entry> entries_;
+  std::set<keys::ProcessId> added_;
+};
+
+}  // namespace ringside::worker

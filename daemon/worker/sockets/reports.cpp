@@ -1,0 +1,51 @@
+#include "daemon/worker/sockets/reports.hpp"
+
+namespace ringside::worker {
+
+void RosterReports::add(std::string key, std::string subject, std::string details) {
+  if (pending_.size() >= 2 * limits::worker_sockets) return;
+  const auto [at, is_new] = pending_.try_emplace({std::move(key), std::move(subject)}, std::move(details));
+  if (is_new) waiting_.push_back(at);
+  send();
+}
+
+void RosterReports::drop_waiting() {
+  for (const auto report : std::exchange(waiting_, {})) pending_.erase(report);
+}
+
+void RosterReports::send() {
+  for (; !waiting_.empty() && calls_.size() < limits::socket_reports; waiting_.pop_front()) {
+    const auto report = waiting_.front();
+    const auto call = calls_.emplace(calls_.end(), context_);
+    const std::string target = std::string(report_path) + "?" + report->first.second + report->second;
+    call->send(
+        {.key = report->first.first, .method = "POST", .target = target, .timeout = limits::push_timeout},
+        [this, call, report](const OwnCall::Answer& answer) {
+          if (answer.status == 204 || answer.status == 400 || repeats_ == Repeats::no)
+            pending_.erase(report);
+          else
+            failed_.push_back(report);
+          if (!failed_.empty() && !pause_.pending()) pause_.after(limits::socket_pause_max);
+          calls_.erase(call);
+          send();
+        });
+  }
+}
+
+void RosterScan::run(keys::SocketId first, keys::SocketId last, Then then) {
+  found_.clear();
+  then_ = std::move(then);
+  read({.first = first, .last = last, .only_ids = true});
+}
+
+void RosterScan::read(const store::SocketScan& scan) {
+  query_.run(
+      {}, [scan](store::Store& store) { return store.list_sockets(scan, limits::state_list); },
+      [this, scan](store::Page<store::KeyedSocket> page) {
+        for (auto& [key, socket] : page.items) found_.emplace_back(socket->id, std::move(key));
+        if (!page.last) return end(std::exchange(found_, {}));
+        read({page.last->socket->id, page.last->key, scan.last, scan.only_ids});
+      });
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,60 @@
+// How a member keeps rosters true: it reads them from the store, and reports to the owners of their keys.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "daemon/worker/state/own_call.hpp"
+#include "daemon/worker/state/store_query.hpp"
+
+namespace ringside::worker {
+
+// Sends calls of report_path. A repeat of a report does no harm.
+class RosterReports {
+ public:
+  enum class Repeats : bool { no, until_confirmed };
+  RosterReports(Context& context, Repeats repeats) : context_(context), repeats_(repeats) {}
+
+  // `subject` and `details` are parts of a query. A report is dropped if one with its key and subject is pending, or
+  // if too many are. The next scan finds what it would have mended.
+  void add(std::string key, std::string subject, std::string details = {});
+  void drop_waiting();
+  [[nodiscard]] bool idle() const { return pending_.empty(); }
+
+ private:
+  using Pending = std::map<std::pair<std::string, std::string>, std::string>;
+
+  void send();
+
+  Context& context_;
+  const Repeats repeats_;
+  Pending pending_;
+  std::deque<Pending::iterator> waiting_, failed_;
+  std::list<OwnCall> calls_;
+  net::Timer pause_{context_.timers, [this] {
+                      std::ranges::copy(std::exchange(failed_, {}), std::back_inserter(waiting_));
+                      send();
+                    }};
+};
+
+// Reads the keys and ids of a range of sockets from the store, a page at a time.
+class RosterScan {
+ public:
+  using Found = std::vector<std::pair<keys::SocketId, std::string>>;  // ascending
+  using Then = std::function<void(std::optional<Found>)>;             // nullopt: the store has failed
+
+  explicit RosterScan(Context& context)
+      : query_(context, [this](const api::Problem&) { end(std::nullopt); }) {}
+
+  void run(keys::SocketId first, keys::SocketId last, Then);  // cancels an earlier one
+
+ private:
+  void read(const store::SocketScan&);
+  void end(std::optional<Found> found) { std::exchange(then_, nullptr)(std::move(found)); }
+
+  StoreQuery query_;
+  Found found_;
+  Then then_;
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,123 @@
+#include "daemon/worker/sockets/sweeps.hpp"
+
+#include "daemon/worker/state/placement.hpp"
+
+namespace ringside::worker {
+
+// --- dead processes
+
+// The lowest name changes less often than the owner of any hash.
+bool OrphanSweep::is_in_charge() const {
+  const api::View& view = *context_.view;
+  return view.phase == api::Phase::ready && !view.gives_way && view.ring->find_address(view.address) &&
+         std::ranges::none_of(view.ring->servers(),
+                              [&](const auto& server) { return server.name < view.name; });
+}
+
+void OrphanSweep::on_members() {
+  has_news_ = true;
+  if (!is_in_charge()) reports_.drop_waiting();
+  if (is_in_charge() && !is_running_ && !timer_.pending()) timer_.after(limits::socket_pause_max);
+}
+
+// Each step of the search skips all rows of one process.
+store::Answer<OrphanSweep::Census> OrphanSweep::count(store::Store& store) {
+  Census census;
+  for (keys::ProcessId next = 0; census.processes.empty() || next != 0; next = census.processes.back() + 1) {
+    const auto page = store.list_sockets({.first = {next}, .only_ids = true}, 1);
+    if (!page) return page.error();
+    if (page->items.empty()) break;
+    census.processes.push_back(std::max(next, page->items.front().socket->id.process));
+  }
+  if (census.processes.empty()) return census;
+  auto leases = store.members();
+  if (!leases) return leases.error();
+  census.leases = std::move(*leases);
+  return census;
+}
+
+void OrphanSweep::begin() {
+  if (!is_in_charge()) return;
+  is_running_ = true;
+  has_news_ = false;
+  query_.run({}, count, [this](const Census& census) { judge(census); });
+}
+
+// An open may be committed after the death of its entry. So the sweep goes on if a route has sockets, even without any.
+void OrphanSweep::judge(const Census& census) {
+  const api::View& view = *context_.view;
+  if (census.processes.empty())
+    return end(has_news_ || (view.routes && std::ranges::any_of(*view.routes, &routes::Rule::socket)));
+  const auto sign_of = [&](keys::ProcessId process) -> keys::ProcessWatch::Sign {
+    const auto lease = std::ranges::find(census.leases, std::to_string(process), &keys::Presence::id);
+    if (lease == census.leases.end()) return {process};
+    const api::MemberView* const member = api::member_at(view, lease->address);
+    return {process, lease->beat, member != nullptr && api::is_running_peer(*member)};
+  };
+  const keys::ProcessId self = context_.key_service->outputs.self;
+  keys::ProcessWatch::Round round{.own_beat = sign_of(self).beat,
+                                  .has_suspects = std::ranges::count(view.members, ringpop::Status::suspect,
+                                                                     &api::MemberView::status) > 0};
+  for (const keys::ProcessId process : census.processes)
+    if (process != self) round.others.push_back(sign_of(process));
+  report(watch_.judge(Clock::now(), round));
+}
+
+void OrphanSweep::report(std::vector<keys::ProcessId> dead) {
+  if (dead.empty()) return end(true);
+  const keys::SocketId mark{dead.back()};
+  dead.pop_back();
+  scan_.run(mark, {mark.process, UINT64_MAX},
+            [this, mark, dead](const std::optional<RosterScan::Found>& found) {
+              if (!found || !is_in_charge()) return end(true);
+              for (const auto& [id, key] : *found) reports_.add(key, "dead=" + to_string(mark));
+              report(dead);
+            });
+}
+
+void OrphanSweep::end(bool goes_on) {
+  is_running_ = false;
+  if (goes_on) timer_.after(limits::socket_sweep);
+}
+
+// --- marks
+
+void MarkSweep::on_members() {
+  if (is_running_) return;
+  if (gives_up_sockets(*context_.view)) return timer_.after({});
+  if (!timer_.pending()) timer_.after(limits::socket_pause_max);
+}
+
+void MarkSweep::begin() {
+  const keys::OutputRouter& router = context_.key_service->outputs;
+  if (gives_up_sockets(*context_.view) && !router.has_pushed) timer_.after(limits::socket_leave_check);
+  if (!router.has_pushed || router.is_unmarked) return;
+  is_running_ = true;
+  scan_.run({router.self}, {router.self}, std::bind_front(&MarkSweep::report, this));
+}
+
+// A key that is still in use may have output on its way.
+void MarkSweep::report(const std::optional<RosterScan::Found>& marks) {
+  is_running_ = false;
+  const bool leaves = gives_up_sockets(*context_.view), has_owners = !context_.view->ring->servers().empty();
+  std::size_t left = 0;
+  bool awaits_turn = false;
+  for (const auto& [mark, key] : marks.value_or(RosterScan::Found())) {
+    if (!leaves && (!has_owners || place_of(context_, key).member.address == context_.self_address)) continue;
+    ++left;
+    if (context_.key_service->is_in_use(key))
+      awaits_turn = has_owners;
+    else
+      reports_.add(key, "moved=" + to_string(mark));
+  }
+  const bool is_done = marks && left == 0;
+  if (!leaves) return is_done ? void() : timer_.after(limits::socket_sweep);
+
+  const Instant now = Clock::now();
+  if (left < fewest_ || awaits_turn) until_ = now + limits::socket_close_time;
+  fewest_ = std::min(fewest_, left);
+  context_.key_service->outputs.is_unmarked = is_done || now >= until_;
+  timer_.after(limits::socket_leave_check);
+}
+
+}  // namespace ringside::worker

@@ -1,0 +1,208 @@
+// The two stages of the events of held sockets (decisions/0116).
+#pragma once
+
+#include "daemon/base/utf8.hpp"
+#include "daemon/worker/request/handshake.hpp"
+#include "daemon/worker/stages/stream.hpp"
+#include "daemon/worker/stages/turn.hpp"
+#include "daemon/worker/state/socket_call.hpp"
+#include "proto/websocket/codes.hpp"
+
+namespace ringside::worker {
+
+// At the entry: gives the client to its HeldSocket when the open is committed.
+class HandshakeStage final : public Stage {
+ public:
+  HandshakeStage(HttpExchange& exchange, StreamStage& stream) : Stage(exchange), stream_(stream) {}
+
+  Next on_response(Response& response) override {
+    if (response.head.status / 100 != 2) return Next::go;
+    context_.dispatcher->answered(exchange_);
+    api::AcceptedSocket accepted{accepting_response(request_.http(), response.head)};
+    if (response.notes.stream) {
+      using enum api::StreamRead::Frames;
+      auto read = stream_.read_named_by_app(*response.notes.stream);
+      if (!read) return answer(read.error());
+      read->mode = api::StreamRead::Mode::events;
+      if (accepted.head.status == 101)
+        read->frames = query_of(request_.http().target)->flag("control") ? with_control : data;
+      accepted.feed = std::move(*read);
+    }
+    exchange_.finish();
+    exchange_.downstream().serve_socket(accepted);
+    return Next::stop;
+  }
+
+ private:
+  StreamStage& stream_;
+};
+
+// In the turn: checks the event against the key's roster, and makes the app's response a change of the turn. The body
+// leaves as output, so that it has its place among the key's sends. The stages above get only the head.
+class SocketStage final : public Stage {
+ public:
+  SocketStage(HttpExchange& exchange, TurnStage& turn) : Stage(exchange), turn_(turn) {}
+
+  void on_source(RequestSource) override { event_ = keys::parse_socket_event(request_.metadata.socket); }
+
+  Next on_app() override {
+    if (!turn_.turn().has_state()) return answer({api::Code::bad_key, "a socket needs a key with state"});
+    if (request_.is_delivery()) return Next::go;
+    const keys::Seen& seen = *turn_.turn().seen();
+    socket_ = keys::find_socket(seen.sockets, event_.id);
+    if (event_.kind == Kind::open) return admit(seen);
+    if (!socket_) return answer(socket_is_gone());
+    if (socket_->handled < event_.number) return Next::go;
+    http::ResponseHead confirmation;
+    confirmation.status = 204;
+    context_.metrics.replays.add();
+    return pass_on(confirmation);
+  }
+
+  void on_send(UpstreamHead& head) override {
+    head.add("Ringside-Socket-Event", event_.word());
+    if (event_.kind == Kind::resume) return;
+    head.add("Ringside-Socket", id_ = to_string(event_.id));
+    if (event_.kind == Kind::close) head.add("Ringside-Socket-Code", code_ = std::to_string(event_.number));
+    if (const auto state = socket_ ? socket_->state : event_.state; !state.empty())
+      head.add(state_field, state);
+  }
+
+  void on_forward(UpstreamHead& head) override { head.add("Ringside-Socket", request_.metadata.socket); }
+
+  // The entry counts app_error against the message.
+  void on_failure(forward::Failure, api::Problem& problem) override {
+    if (event_.kind == Kind::message && problem.code == api::Code::app_error &&
+        !forwarding_.routing().local())
+      problem.code = api::Code::state_unconfirmed;
+  }
+
+  Next on_response(Response& response) override {
+    if (!forwarding_.routing().local() || request_.is_delivery() ||
+        response.head.status >= (event_.kind == Kind::open ? 300 : 500))
+      return Next::go;
+    if (response.end) return conclude(response.head, {});
+    head_.emplace(response.head);
+    exchange_.divert(this);
+    return Next::stop;
+  }
+
+  [[nodiscard]] std::optional<std::size_t> backlog() const override { return 0; }
+
+  Next on_response_body(std::string_view data) override {
+    if (body_.size() + data.size() > limits::socket_message_bytes)
+      return refuse("Content-Length", api::socket_output_too_large().detail);
+    body_ += data;
+    return Next::stop;
+  }
+
+  Next on_response_end(const http::Trailers&) override {
+    OwnedReply head = std::move(*head_);
+    exchange_.divert(nullptr);
+    return conclude(head.get(), std::exchange(body_, {}));
+  }
+
+  Next on_response_broken() override {
+    on_end();
+    exchange_.divert(nullptr);
+    exchange_.failed(forward::Outcome::maybe_executed, "the app's answer broke off");
+    return Next::stop;
+  }
+
+  void on_end() override {
+    socket_.reset();
+    head_.reset();
+    std::string().swap(body_);
+  }
+
+ private:
+  using Kind = keys::SocketEvent::Kind;
+  static constexpr std::string_view state_field = "Ringside-Socket-State";
+
+  // No limit refuses a close, so those that wait count here.
+  Next admit(const keys::Seen& seen) {
+    if (socket_)
+      return answer({api::Code::state_unconfirmed, "the socket was opened, and that response was lost"});
+    if (const auto* callback =
+            routes::find_callback(context_.view->callbacks, "POST", request_.http().target))
+      return answer({api::Code::reserved_path, callback->refusal()});
+    if ((seen.sockets ? seen.sockets->sockets : 0) + keys::messages_of(seen.outbox).size() <
+        limits::key_sockets)
+      return Next::go;
+    exchange_.refuse(api::Code::overloaded, context_.metrics.sockets_refused,
+                     "the key has " + std::to_string(limits::key_sockets) + " sockets and waiting messages");
+    return Next::stop;
+  }
+
+  Next refuse(std::string_view field, const std::string& cause) {
+    warn_of_field(exchange_, field, "the response is refused: " + cause, "effect_refused");
+    return answer({.code = api::Code::effect_refused,
+                   .detail = cause + "; nothing was stored",
+                   .remedy = "Correct the app's response."});
+  }
+
+  // Moves the attachment, if the response sets one, to `state`. Returns false if it is invalid.
+  static bool take_state(http::ResponseHead& head, std::optional<std::string>& state) {
+    std::set<std::string_view> values;
+    std::erase_if(head.fields, [&](const http::Field& field) {
+      const bool is_it =
+          field.known == http::Name::ringside && http::equals_ignore_case(field.name, state_field);
+      if (is_it) values.insert(field.value);
+      return is_it;
+    });
+    if (values.empty()) return true;
+    std::string memory;
+    state = values.begin()->empty() ? "" : in_header(*values.begin(), false, memory);
+    return values.size() == 1 && state && state->size() <= limits::socket_state_bytes;
+  }
+
+  Next conclude(http::ResponseHead& head, std::string_view body) {
+    std::optional<std::string> state;
+    if (!take_state(head, state))
+      return refuse(state_field, std::string(state_field) + " is one value of at most " +
+                                     print_size(limits::socket_state_bytes) + ", in ASCII or JSON");
+    const bool is_success = head.status / 100 == 2;
+    std::vector<keys::SocketChange> changes;
+    if (event_.kind == Kind::open) {
+      keys::Socket socket{event_.id, request_.metadata.from, std::string(request_.http().target),
+                          state.value_or(""), context_.key_service->now().wall};
+      changes.emplace_back(keys::OpenSocket{std::make_shared<const keys::Socket>(std::move(socket))});
+    } else {
+      changes.emplace_back(
+          keys::HandleMessage{event_.id, event_.number, std::move(state),
+                              is_success ? std::nullopt : std::optional(close_for(head.status, body))});
+    }
+    if (is_success && !body.empty()) {
+      const std::string_view type = http::find(head.fields, http::Name::content_type).value_or("");
+      changes.emplace_back(keys::SendToSocket{event_.id, api::payload_of(body, type), event_.number});
+    }
+    turn_.transaction().put_first(std::move(changes));
+    if (is_success) head.status = 204;
+    return pass_on(head);
+  }
+
+  static keys::Payload close_for(int status, std::string_view body) {
+    if (status / 100 != 4)
+      return {keys::Payload::Kind::close, keys::Value::make("the app has redirected a message"),
+              websocket::internal_error};
+    const bool is_reason = body.size() <= websocket::reason_bytes && is_utf8(body);
+    return {keys::Payload::Kind::close, keys::Value::make(is_reason ? body : ""),
+            websocket::policy_violation};
+  }
+
+  Next pass_on(http::ResponseHead& head) {
+    head.framing = {};
+    Response response{head, true};
+    exchange_.resume(*this, response);
+    return Next::stop;
+  }
+
+  TurnStage& turn_;
+  keys::SocketEvent event_;
+  keys::SocketPtr socket_;          // as the turn has seen it
+  std::optional<OwnedReply> head_;  // while the body is gathered
+  std::string body_;
+  std::string id_, code_;  // memory for the values of added fields
+};
+
+}  // namespace ringside::worker

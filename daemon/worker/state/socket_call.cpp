@@ -1,0 +1,142 @@
+#include "daemon/worker/state/socket_call.hpp"
+
+#include "daemon/api/messages.hpp"
+
+namespace ringside::worker {
+
+void SocketCall::start(const IncomingRequest&, bool end) {
+  if (end) send_end({});
+}
+
+void SocketCall::send_end(const http::Trailers&) {
+  const std::string_view target = request().http().target, path = target.substr(0, target.find('?'));
+  const auto query = query_of(target);
+  if (!query) return refuse(query.error());
+  if (!request_body().replayable()) return refuse(api::socket_output_too_large());
+  if (path == push_path) return take_push(*query);
+  if (path == report_path) return take_report(*query);
+  if (!request().metadata.alarm.empty() || !request().metadata.state_ttl.empty())
+    return refuse({api::Code::bad_request, "a socket takes neither Ringside-Alarm nor Ringside-State-TTL"});
+
+  std::string_view id = path.substr(std::min(path.size(), sockets_prefix.size() + 1));
+  take_until(id, '/');
+  const std::string_view method = request().http().method;
+  if (request().is_read() && id.empty()) return list(*query, path);
+  // A missing id must not turn a private message into a broadcast.
+  if (id.empty() && path.ends_with('/'))
+    return refuse({api::Code::bad_request, "the id of the socket is empty"});
+  if (request().has_key() && (method == "POST" || (method == "DELETE" && !id.empty())))
+    return send(*query, id);
+  const char* const allowed = !request().has_key() ? "GET, HEAD"
+                              : id.empty()         ? "GET, HEAD, POST"
+                                                   : "POST, DELETE";
+  refuse({.code = api::Code::method_not_allowed,
+          .detail = "this path takes " + std::string(allowed),
+          .fields = {{"Allow", allowed}}});
+}
+
+void SocketCall::cancel() {
+  row_.cancel();
+  query_.cancel();
+  roster_.reset();
+}
+
+// --- calls of members
+
+void SocketCall::take_push(const api::Query& query) {
+  keys::OutputRouter& router = context_.key_service->outputs;
+  if (query.get("process") != std::to_string(router.self)) return refuse(socket_is_gone());
+  auto outputs = keys::parse_push(request_body().kept());
+  if (!outputs) return refuse({api::Code::bad_request, "the push is malformed"});
+  router.receive(std::move(*outputs));
+  reply_text(204);
+}
+
+void SocketCall::take_report(const api::Query& query) {
+  const auto id_of = [&query](std::string_view name) {
+    return keys::parse_socket_id(query.get(name).value_or(""));
+  };
+  if (const auto code = parse_integer(query.get("code").value_or("")); code && id_of("closed")) {
+    const keys::Payload close{keys::Payload::Kind::close, keys::Value::make(query.get("reason").value_or("")),
+                              static_cast<std::uint16_t>(*code)};
+    return change(keys::SendToSocket{*id_of("closed"), close}, false);
+  }
+  if (const auto mark = id_of("dead")) return change(keys::DismissProcess{mark->process}, false);
+  if (const auto mark = id_of("moved")) {
+    const bool is_back = mark->process == context_.key_service->outputs.self && !context_.view->drain.leaving;
+    return is_back ? reply_text(204) : change(keys::RemoveMark{mark->process}, false);
+  }
+  query.flag("loss") ? change(keys::ReportLoss(), false)
+                     : refuse({api::Code::bad_request, "the report is malformed"});
+}
+
+// --- calls of apps
+
+void SocketCall::list(const api::Query& query, std::string_view path) {
+  if (auto refusal = api::refuse_other_parameters(query, std::array<std::string_view, 2>{"limit", "after"}))
+    return refuse(std::move(*refusal));
+  const auto limit = page_limit(query);
+  if (!limit) return refuse(limit.error());
+  const auto after = query.get("after") ? keys::parse_socket_id(*query.get("after")) : keys::SocketId();
+  if (!after) return refuse({api::Code::bad_request, "after is the id of a socket"});
+  const keys::SocketId first{after->process, after->number + 1};
+  const int most = *limit;
+  const auto show = [this, path, most](const store::Page<store::KeyedSocket>& page) {
+    reply_text(200, api::socket_page(page, path, most));
+  };
+  if (!request().has_key())
+    return query_.run(
+        {}, [=](store::Store& store) { return store.list_sockets({.first = first}, most); }, show);
+
+  const auto look = [this](const keys::Seen& seen) {
+    roster_ = seen.sockets;
+    return std::optional<keys::Change>();
+  };
+  row_.start(request().key, RowEdit::Kind::read, look, [=, this](const RowEdit::End& end) {
+    store::Page<store::KeyedSocket> page;
+    keys::for_each_socket(std::exchange(roster_, nullptr), [&](const keys::SocketPtr& socket) {
+      if (socket->id < first || page.last) return;
+      if (std::ssize(page.items) == most) return void(page.last = page.items.back());
+      page.items.push_back({request().key, socket});
+    });
+    end ? show(page) : refuse(end.error());
+  });
+}
+
+void SocketCall::send(const api::Query& query, std::string_view id) {
+  const http::RequestHead& head = request().http();
+  if (auto refusal =
+          api::refuse_other_parameters(query, std::array<std::string_view, 3>{"except", "code", "reason"}))
+    return refuse(std::move(*refusal));
+  const bool closes = head.method == "DELETE", is_repeat = call_id().is_repeat;
+  auto wanted = api::socket_change({closes, id.empty() ? std::nullopt : std::optional(id),
+                                    query.get("except"), query.get("code"), query.get("reason"),
+                                    http::find(head.fields, http::Name::content_type).value_or(""),
+                                    request_body().kept()});
+  if (!wanted) return refuse(wanted.error());
+  // A send leaves no record by which a repeat could be known.
+  if (is_repeat && !closes)
+    return refuse(
+        {api::Code::state_unconfirmed, "the key's owner was lost, and the sockets may have the message"});
+  change(std::move(*wanted), !id.empty() && scope_.ticket == 0 && !is_repeat);
+}
+
+void SocketCall::change(keys::SocketChange wanted, bool needs_socket) {
+  const keys::SocketId id = needs_socket ? std::get<keys::SendToSocket>(wanted).id : keys::SocketId();
+  const auto edit = [this, wanted = std::move(wanted)](const keys::Seen& seen) {
+    roster_ = seen.sockets;
+    return keys::Change{.sockets = {wanted}};
+  };
+  const auto on_end = [=, this](const RowEdit::End& end) {
+    const keys::SocketPtr socket = keys::find_socket(std::exchange(roster_, nullptr), id);
+    if (!end) return refuse(end.error());
+    if (needs_socket && (!socket || socket->is_mark()))
+      return refuse({.code = api::Code::not_found,
+                     .detail = "the key has no open socket with this id",
+                     .remedy = "GET /v1/sockets/{key} lists the open ones."});
+    reply_text(scope_.ticket == 0 ? 204 : 202);
+  };
+  row_.start(request().key, RowEdit::Kind::change, edit, on_end, {.turn = scope_.ticket});
+}
+
+}  // namespace ringside::worker

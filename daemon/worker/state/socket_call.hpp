@@ -1,0 +1,34 @@
+// Serves /v1/sockets at the key's owner, and the calls that members make for sockets (decisions/0116).
+#pragma once
+
+#include "daemon/api/sockets.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::worker {
+
+// The error by which an owner says that a socket is closed, and an entry that it is another process.
+[[nodiscard]] inline api::Problem socket_is_gone() {
+  return {api::Code::state_differs, "the socket is closed"};
+}
+
+class SocketCall final : public KeyCall {
+ public:
+  explicit SocketCall(HttpExchange& owner) : KeyCall(owner), row_(context_, guest_test()) {}
+
+ private:
+  void start(const IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override {}
+  void send_end(const http::Trailers&) override;
+  void cancel() override;
+
+  void take_push(const api::Query&);
+  void take_report(const api::Query&);
+  void list(const api::Query&, std::string_view path);
+  void send(const api::Query&, std::string_view id);
+  void change(keys::SocketChange, bool needs_socket);
+
+  keys::RosterPtr roster_;  // as the edit has seen it
+  RowEdit row_;
+};
+
+}  // namespace ringside::worker
