@@ -29,7 +29,8 @@ PROGRAMS = {"python": ["python3", "program.py"], "js": ["node", "program.mjs"], 
 NEW_SHELL = "<!-- a new shell -->"
 # The frameworks of the examples are Debian's packages. Another python3 or node on the machine would not find them by itself.
 SYSTEM_PROGRAMS, NODE_MODULES = "/usr/bin", "/usr/share/nodejs"
-FRAMEWORKS = {"fastapi": ["python3", "-c", "import fastapi, httpx, pytest, uvicorn"], "express": ["node", "-e", "require('express')"]}
+FRAMEWORKS = {"fastapi": ["python3", "-c", "import fastapi, httpx, pytest, uvicorn"], "express": ["node", "-e", "require('express')"],
+              "websocket": ["python3", "-c", "import websocket"]}
 
 
 @dataclass
