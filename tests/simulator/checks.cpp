@@ -82,7 +82,10 @@ class Judge {
       if (operation_of(*run).period > 0s ? !repetitions.insert(run->message_id).second
                                          : !is_first && !may_repeat)
         report("double_effect", *run, " is stored, and so is an earlier run of its operation");
-      if (run->status != 200) report("failed_turn_stored", *run, " has failed, and its value is stored");
+      const bool closes_socket =
+          operation_of(*run).kind == Operation::Kind::socket_message && run->status == Script::refusal;
+      if (run->status != 200 && !closes_socket)
+        report("failed_turn_stored", *run, " has failed, and its value is stored");
       if (refused.contains(run->operation) && !perhaps_done.contains(run->operation))
         report("refused_request_stored", *run, " is stored, and its client was told `executed: no`");
     }
@@ -166,8 +169,7 @@ class Judge {
     std::map<std::pair<Id, std::string>, const Run*> succeeded;  // by operation and message id
     for (const Run* run : key.runs) {
       const Operation& operation = operation_of(*run);
-      const bool is_once =
-          operation.kind == Operation::Kind::post || operation.kind == Operation::Kind::message;
+      const bool is_once = operation.kind != Operation::Kind::get;
       if (!is_once || operation.may_fail || operation.has_rival || run->status != 200) continue;
       const Run* const first = succeeded.try_emplace({operation.id, run->message_id}, run).first->second;
       if (first != run && !history_.has_failure({first->span.begin, run->span.begin}))

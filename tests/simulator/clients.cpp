@@ -81,6 +81,8 @@ void Clients::meet_faults() {
 }
 
 void Clients::make_load() {
+  if (plan_.has(Work::sockets)) fill_rooms();
+  if (plan_.has_only_sockets) return sleep(Plan::load_ends - now());
   meet_faults();
   for (const std::string& key : std::span(keys_).first(plan_.has(Work::streams) ? keys_with_stream : 0)) {
     call({key}, {"PUT", "/v1/stream/" + key, {{"content-type", "text/plain"}}});

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "tests/simulator/cluster.hpp"
+#include "tests/simulator/websocket.hpp"
 
 namespace ringside::simulator {
 
@@ -18,6 +19,10 @@ class Clients {
   const Call* try_all_keys();
   // Closes the streams, waits for their readers, and records what each stream contains.
   void finish_streams();
+  // Sockets stay open after the load, until this call. It waits until their clients have left.
+  void leave_rooms();
+  // A room whose list differs from its open sockets.
+  std::optional<Violation> wrong_presence();
   // These two stories play faults of their own (stories_of_jobs.cpp).
   void poison(const std::string& key);
   void live_a_year(const std::string& key);
@@ -102,6 +107,17 @@ class Clients {
   void stream_tokens(const std::string& key);
   void outgrow_retention(const std::string& key);
 
+  // --- stories_of_sockets.cpp
+  void fill_rooms();
+  Duration pause_in_room(Duration longest);
+  Script script_in_room(std::uint64_t fails_one_in);
+  void announce(const std::string& key);
+  void visit_room(const std::string& key);
+  bool shake_hands(const std::string& key, WebSocket&, Visit&);  // false: no 101 has come
+  // Returns the code with which ringside has closed the socket. Nothing: the client wants to leave.
+  std::optional<int> converse(const std::string& key, WebSocket&, Visit&);
+  void say(const std::string& key, WebSocket&, Visit&);
+
   // Stories about jobs (stories_of_jobs.cpp).
   Operation* send_job(const std::string& key, Script, Fields = {});
   void stop_job(const std::string& key);
@@ -117,7 +133,8 @@ class Clients {
   Rng rng_ = Scheduler::current()->process.chance.fork();
   std::vector<std::string> keys_;
   std::map<std::string, int> busy_;  // tasks of each key
-  std::vector<Thread*> tasks_, readers_;
+  std::vector<Thread*> tasks_, readers_, visitors_;
+  bool leaves_rooms_ = false;
 };
 
 }  // namespace ringside::simulator

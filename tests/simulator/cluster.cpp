@@ -19,7 +19,6 @@ constexpr Duration exit_time = 35s;  // drain.timeout, and the 5 s that the guid
 // All timeouts have their defaults.
 constexpr std::string_view configuration = R"(
 listen: {api: ["0.0.0.0:7600"], ingress: ["0.0.0.0:8080"], telemetry: ["0.0.0.0:9100"]}
-app: {address: "127.0.0.1:5000"}
 net: {io: epoll}
 security: {insecure: true}
 routes:
@@ -34,6 +33,9 @@ constexpr std::string_view routes_that_stay = R"(
     key: "{path ~ ^/learn/keys/([^/]+)}"
     learn: "{header:Location ~ /learn/keys/([^/]+)}"
     stay: 3s
+)";
+constexpr std::string_view route_with_sockets = R"(
+  - {match: "/rooms/{key}/**", key: "{key}", socket: true}
 )";
 
 std::string peer_address(std::size_t member) {
@@ -107,6 +109,9 @@ void Cluster::start_daemon(Member& member) {
 void Cluster::run_daemon(Member& member) {
   std::string file(configuration);
   if (plan_.has(Work::stay) || plan_.has(Work::learn)) file += routes_that_stay;
+  if (plan_.has(Work::sockets)) file += route_with_sockets;
+  if (member.host.name != plan_.gateway)
+    file += "app: {address: '127.0.0.1:" + std::to_string(app_port) + "'}\n";
   if (plan_.has(Work::little_memory))
     file += "state: {memory: " + std::to_string(Plan::little_memory) + "B}\n";
   app::Surroundings surroundings{.arguments = {"-c", "simulated.yaml", "--name", member.host.name,
@@ -245,9 +250,9 @@ bool Cluster::is_spared(const Member& member, const Fault& fault) const {
   if (fault.is_silence() || fault.is_of_store()) return false;
   if (member.is_out || !member.send_signal) return true;
   const auto remains = [&](const Member& other) {
-    return &other != &member && !other.is_out && other.is_ready;
+    return &other != &member && !other.is_out && other.is_ready && other.host.name != plan_.gateway;
   };
-  return fault.kind != Fault::Kind::shutdown && std::ranges::none_of(members_, remains);
+  return !fault.members.all() && std::ranges::none_of(members_, remains);
 }
 
 void Cluster::begin(Member& member, const Fault& fault) {

@@ -3,6 +3,7 @@
 
 #include "tests/simulator/history.hpp"
 #include "tests/simulator/remote_store.hpp"
+#include "tests/simulator/room.hpp"
 
 namespace ringside::simulator {
 
@@ -17,7 +18,7 @@ class Cluster {
   ~Cluster();
 
   // Blocks from the beginning of the fault to its end. A member is spared if an earlier fault has stopped it, or if it
-  // is the last one.
+  // is the last one with an app and the fault is not for all.
   void play(Fault);
   // Kills the app at once, unless a fault has stopped its member. A supervisor starts it again.
   void crash(const Host&, bool with_daemon);
@@ -28,6 +29,7 @@ class Cluster {
   // A host that the load balancer takes for ready, or any if it has none. It is `wanted` if that is ready.
   [[nodiscard]] const Host& entry(std::string_view wanted = {});
   [[nodiscard]] std::vector<const Host*> running() const;
+  [[nodiscard]] Rooms& rooms() { return rooms_; }  // apps and clients share them
 
   // These reach the store directly.
   [[nodiscard]] StoreServer& server() { return server_; }
@@ -63,6 +65,7 @@ class Cluster {
   std::string store_file_;
   std::unique_ptr<store::Store> store_;
   std::vector<Member> members_;  // never resized
+  Rooms rooms_;
 };
 
 }  // namespace ringside::simulator

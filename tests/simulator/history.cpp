@@ -77,7 +77,8 @@ bool History::has_move(Span span) const {
 
 std::string History::story_of(const Violation& violation) const {
   using std::to_string;
-  constexpr std::array kinds = {"POST", "GET", "GET", "PUT", "message", "alarm"};
+  constexpr std::array kinds = {"POST",           "GET",   "GET",   "PUT", "message", "alarm", "open",
+                                "socket message", "close", "resume"};
   const Span shown{violation.at - 6s, violation.at + 1s};
   std::multimap<Time, std::string> lines;
   const auto add_line = [&](Span span, const std::string& text) {

@@ -41,11 +41,23 @@ struct Script {
   std::string effects{};      // further ones, each with a comma before it
   std::string streams_to{};   // the key that gets `tokens` live appends; empty: none
   static constexpr int tokens = 12;
+  static constexpr int refusal = 403;  // the status that closes a socket; its turn is stored
 };
 
 // One intent, however often it is sent or run.
 struct Operation {
-  enum class Kind : std::uint8_t { post, get, state_get, state_put, message, alarm };
+  enum class Kind : std::uint8_t {
+    post,
+    get,
+    state_get,
+    state_put,
+    message,
+    alarm,
+    socket_open,
+    socket_message,
+    socket_close,
+    socket_resume
+  };
   Kind kind;
   std::string key;
   Script script{};

@@ -18,7 +18,10 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  void connect(Endpoint to) { socket_.connect(to); }
+  void ask(Endpoint to, const HttpMessage& request) {
+    socket_.connect(to);
+    write(request.method + " " + request.target + " HTTP/1.1\r\nhost: localhost\r\n", request);
+  }
 
   // A failure shows in the next read().
   void write(std::string text, const HttpMessage& message) {
@@ -28,13 +31,7 @@ class Connection {
     write(text + "\r\n" + message.body);
   }
 
-  void write(std::string_view rest) {
-    while (!rest.empty() && socket_.await(EPOLLOUT, deadline_)) {
-      const int count = socket_.send(rest);
-      if (count < 0) return;
-      rest.remove_prefix(static_cast<std::size_t>(count));
-    }
-  }
+  void write(std::string_view bytes) { send_all(socket_, bytes, deadline_); }
 
   // Nobody pipelines, so no byte of the next message is read.
   HttpMessage read(llhttp_type_t type) {
@@ -48,11 +45,15 @@ class Connection {
       if (count == 0) llhttp_finish(&parser);
       if (count <= 0) break;
       const auto result = llhttp_execute(&parser, buffer.data(), static_cast<std::size_t>(count));
-      if (result != HPE_OK && result != HPE_PAUSED_UPGRADE)
+      if (result == HPE_PAUSED_UPGRADE)
+        behind_upgrade_.assign(llhttp_get_error_pos(&parser), std::as_const(buffer).data() + count);
+      else if (result != HPE_OK)
         throw std::runtime_error(std::string("ringside has sent invalid HTTP: ") + parser.reason);
     }
     return std::exchange(message_, {});
   }
+
+  [[nodiscard]] const std::string& behind_upgrade() const { return behind_upgrade_; }
 
  private:
   static Connection& of(llhttp_t* parser) { return *static_cast<Connection*>(parser->data); }
@@ -99,6 +100,7 @@ class Connection {
   Time deadline_;
   HttpMessage message_;
   std::string name_;  // of the field that is being read
+  std::string behind_upgrade_;
 };
 
 std::shared_ptr<Socket> new_socket() {
@@ -120,12 +122,26 @@ std::string HttpMessage::outcome() const {
 
 HttpMessage fetch(Endpoint to, const HttpMessage& request, Duration patience, Duration stall) {
   Connection connection(new_socket(), now() + patience);
-  connection.connect(to);
-  connection.write(request.method + " " + request.target + " HTTP/1.1\r\nhost: localhost\r\n", request);
+  connection.ask(to, request);
   if (stall > 0s) sleep(stall);
   HttpMessage response = connection.read(HTTP_RESPONSE);
   if (response.status == 101) connection.write({"\x88\x80\0\0\0\0", 6});  // a close frame (RFC 6455 5.5.1)
   return response;
+}
+
+Upgraded fetch_upgrade(Endpoint to, const HttpMessage& request, Duration patience) {
+  const auto socket = new_socket();
+  Connection connection(socket, now() + patience);
+  connection.ask(to, request);
+  return {socket, connection.read(HTTP_RESPONSE), connection.behind_upgrade()};
+}
+
+void send_all(Socket& socket, std::string_view rest, Time deadline) {
+  while (!rest.empty() && socket.await(EPOLLOUT, deadline)) {
+    const int count = socket.send(rest);
+    if (count < 0) return;
+    rest.remove_prefix(static_cast<std::size_t>(count));
+  }
 }
 
 void serve_http(std::uint16_t port, const std::function<HttpMessage(const HttpMessage&)>& handler) {

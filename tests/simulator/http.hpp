@@ -26,6 +26,18 @@ struct HttpMessage {
 // The client reads nothing during `stall`.
 HttpMessage fetch(Endpoint, const HttpMessage& request, Duration patience, Duration stall = {});
 
+// A connection that goes on in another protocol. It closes with `socket`, so a kill of its process does not close it.
+struct Upgraded {
+  std::shared_ptr<Socket> socket;
+  HttpMessage response;
+  std::string input;  // what was read behind the response
+};
+// Like fetch(), but the connection stays open.
+Upgraded fetch_upgrade(Endpoint, const HttpMessage& request, Duration patience);
+
+// Gives up at the deadline, or if the connection fails.
+void send_all(Socket&, std::string_view, Time deadline);
+
 // Serves each connection with a thread of its own. Never returns.
 void serve_http(std::uint16_t port, const std::function<HttpMessage(const HttpMessage&)>& handler);
 

@@ -17,11 +17,11 @@ constexpr std::array<const char*, Fault::kinds> fault_names = {"join",        "r
                                                                "slow store",  "lost replies of the store",
                                                                "no store",    "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns",      "few writes",       "queues",        "busy keys",     "odd turns",
-    "obstructed rows", "rivals",           "little memory", "failing turns", "leaving clients",
-    "state calls",     "calls among keys", "repeats",       "alarms",        "messages",
-    "timed messages",  "streams",          "erasure",       "expiry",        "stay",
-    "learn",           "actors",           "moving shards", "jobs",          "poison"};
+    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",     "obstructed rows",
+    "rivals",     "little memory", "failing turns", "leaving clients", "state calls",   "calls among keys",
+    "repeats",    "alarms",        "messages",      "timed messages",  "streams",       "erasure",
+    "expiry",     "stay",          "learn",         "actors",          "moving shards", "jobs",
+    "poison",     "sockets"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -112,6 +112,37 @@ std::vector<Fault> draw_long_silence(Rng& rng, std::size_t members) {
   return faults;
 }
 
+// Some series of faults also add the work that shows their effects.
+void add_faults(Rng& rng, Plan& plan) {
+  if (rng.chance(1, 6)) {
+    plan.faults = draw_flapping(rng);
+    return;
+  }
+  if (rng.chance(1, 6)) {
+    plan.work.set(static_cast<std::size_t>(Work::long_turns));
+    plan.faults = draw_scaling(rng, plan.members);
+    return;
+  }
+  const std::vector<Fault::Kind> kinds = draw_kinds(rng);
+  std::size_t members = plan.members;
+  for (auto left = rng.below(13); left > 0; --left) {
+    const Fault::Kind kind = kinds[rng.below(kinds.size())];
+    Fault fault = draw_fault(rng, kind, members);
+    // The second of two faults often meets what the first has begun.
+    if (!plan.faults.empty() && rng.chance(1, 2)) {
+      const Fault& first = plan.faults.back();
+      fault.at = first.at + between(rng, 0s, one_of<Duration>(rng, {50ms, 1s}));
+      if (fault.is_silence() || fault.is_of_store()) fault.members = first.members;
+    }
+    plan.faults.push_back(fault);
+  }
+  std::ranges::sort(plan.faults, {}, &Fault::at);
+  if (rng.chance(1, 5)) {
+    plan.work.set(static_cast<std::size_t>(Work::few_writes));
+    plan.faults = draw_long_silence(rng, plan.members);
+  }
+}
+
 }  // namespace
 
 std::string member_name(std::size_t index) {
@@ -154,33 +185,23 @@ Plan draw_plan(std::uint64_t seed) {
   }
 
   if (plan.has(Work::poison) && rng.chance(1, 3)) return plan;
-  if (rng.chance(1, 6)) {
-    plan.faults = draw_flapping(rng);
-    return plan;
-  }
-  if (rng.chance(1, 6)) {
-    plan.work.set(static_cast<std::size_t>(Work::long_turns));
-    plan.faults = draw_scaling(rng, plan.members);
-    return plan;
-  }
-  const std::vector<Fault::Kind> kinds = draw_kinds(rng);
-  std::size_t members = plan.members;
-  for (auto left = rng.below(13); left > 0; --left) {
-    const Fault::Kind kind = kinds[rng.below(kinds.size())];
-    Fault fault = draw_fault(rng, kind, members);
-    // The second of two faults often meets what the first has begun.
-    if (!plan.faults.empty() && rng.chance(1, 2)) {
-      const Fault& first = plan.faults.back();
-      fault.at = first.at + between(rng, 0s, one_of<Duration>(rng, {50ms, 1s}));
-      if (fault.is_silence() || fault.is_of_store()) fault.members = first.members;
-    }
-    plan.faults.push_back(fault);
-  }
-  std::ranges::sort(plan.faults, {}, &Fault::at);
-  if (rng.chance(1, 5)) {
-    plan.work.set(static_cast<std::size_t>(Work::few_writes));
-    plan.faults = draw_long_silence(rng, plan.members);
-  }
+  add_faults(rng, plan);
+  return plan;
+}
+
+Plan draw_sockets(std::uint64_t seed) {
+  Plan plan = draw_plan(seed);
+  Rng rng = Rng(seed).fork();
+  plan.has_only_sockets = true;
+  plan.members = one_of<std::size_t>(rng, {2, 3, 3, 3, 4});
+  plan.keys = 1;
+  if (plan.members > 2 && rng.chance(1, 2)) plan.gateway = member_name(rng.below(plan.members));
+  plan.faults.clear();
+  if (rng.chance(1, 15))  // nobody is left who has seen the entries die
+    plan.faults.push_back(
+        {Fault::Kind::kill, ~Members(), Plan::load_begins + between(rng, 2s, 30s), between(rng, 100ms, 5s)});
+  while (plan.faults.empty()) add_faults(rng, plan);
+  plan.work.reset().set(static_cast<std::size_t>(Work::sockets));
   return plan;
 }
 
@@ -205,7 +226,9 @@ std::string describe(const Plan& plan) {
                      ", keys " + to_string(plan.keys) + ", tasks a second " + to_string(plan.tasks_a_second) +
                      ", network " + print_measured(plan.network.latency) + ", store " +
                      print_measured(plan.store_latency) + ", clocks within " + seconds(plan.clock_error) +
-                     " s\nwork: turns, reads";
+                     " s";
+  if (!plan.gateway.empty()) text += ", gateway " + plan.gateway;
+  text += plan.has_only_sockets ? "\nwork: turns of rooms" : "\nwork: turns, reads";
   for (std::size_t i = 0; i < kinds_of_work; ++i)
     if (plan.work[i]) text += std::string(", ") + work_names[i];
   for (const Fault& fault : plan.faults) text += "\n" + seconds(fault.at) + " " + describe(fault);

@@ -76,8 +76,9 @@ enum class Work : std::uint8_t {
   moving_shards,
   jobs,
   poison,  // messages whose handlers end their app
+  sockets,
 };
-inline constexpr std::size_t kinds_of_work = 25;
+inline constexpr std::size_t kinds_of_work = 26;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
@@ -90,13 +91,16 @@ struct Plan {
   Duration store_latency{};  // one way
   Duration clock_error{};    // a host's wall clock is up to this much ahead of the store's
   std::bitset<kinds_of_work> work{};
-  std::vector<Fault> faults{};  // by time
-  bool is_year = false;         // a daily job runs for a year, in place of the work and the faults
+  std::vector<Fault> faults{};    // by time
+  bool is_year = false;           // a daily job runs for a year, in place of the work and the faults
+  bool has_only_sockets = false;  // not even the short turns and reads
+  std::string gateway{};          // the member that has no app; empty: none
 
   [[nodiscard]] bool has(Work kind) const { return work[static_cast<std::size_t>(kind)]; }
 };
 
 [[nodiscard]] Plan draw_plan(std::uint64_t seed);
+[[nodiscard]] Plan draw_sockets(std::uint64_t seed);  // all kinds of faults in a small cluster
 [[nodiscard]] Plan draw_year(std::uint64_t seed);
 [[nodiscard]] std::string describe(const Fault&);
 [[nodiscard]] std::string describe(const Plan&);  // several lines

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -12,6 +13,7 @@
 
 #include "daemon/obs/log_tap.hpp"
 #include "tests/simulator/checks.hpp"
+#include "tests/simulator/checks_of_rooms.hpp"
 #include "tests/simulator/clients.hpp"
 #include "tests/simulator/kernel/sanitizer.hpp"
 #include "tests/simulator/silence.hpp"
@@ -25,9 +27,10 @@ constexpr rlim_t processor_seconds = 300;  // a run that needs more is in an end
 
 // These gauges are 0 in an idle member.
 constexpr std::array idle_gauges = {
-    "requests_in_flight", "request_streams", "app_requests_open", "app_streams",     "app_queue",
-    "app_waiting",        "turn_waiting",    "owner_waiting",     "state_unstored",  "stream_readers",
-    "keys_held",          "keys_placed",     "messages_due",      "messages_failing"};
+    "requests_in_flight", "request_streams",  "app_requests_open", "app_streams",
+    "app_queue",          "app_waiting",      "turn_waiting",      "owner_waiting",
+    "state_unstored",     "stream_readers",   "keys_held",         "keys_placed",
+    "messages_due",       "messages_failing", "sockets_open",      "sockets_bytes"};
 
 class Director {
  public:
@@ -59,10 +62,14 @@ class Director {
     if (has_healed) {
       clients_.await_work();
       clients_.cancel_schedules();
+      within(delivery_time, &Director::unserved_room);
+      clients_.leave_rooms();
+      within(delivery_time, &Director::unserved_room);
       has_settled = within(delivery_time, &Director::undelivered);
       clients_.finish_streams();
       if (has_settled) within(idle_time, &Director::leak);
     }
+    check_rooms(history_, cluster_);
     cluster_.stop();
     check_history(
         history_, [this](const std::string& key) { return cluster_.stored_value(key); }, has_settled);
@@ -73,20 +80,24 @@ class Director {
 
   // Looks for the trouble until it is gone. If it lasts, it is reported, and the result is false.
   bool within(Duration limit, Trouble (Director::*find)()) {
-    for (const Time deadline = now() + limit;; sleep(limit / 60)) {
+    Duration pause = 100ms;  // most trouble is brief, and idle members cost processor time too
+    for (const Time deadline = now() + limit;; sleep(pause)) {
       const bool is_last = now() >= deadline;
       const Trouble trouble = (this->*find)();
       if (trouble && is_last) history_.violations.push_back(*trouble);
       if (!trouble || is_last) return !trouble;
+      pause = std::min(2 * pause, limit / 60);
     }
   }
 
   Trouble unhealed() {
     const auto running = cluster_.running();
+    const auto gateways = static_cast<std::size_t>(std::ranges::count(running, plan_.gateway, &Host::name));
     for (const Host* host : running) {
       const std::string metrics = metrics_of(*host);
       const std::size_t servers = value_of(metrics, "ring_servers");
-      if (servers != running.size() || history_.rings[host->name] != history_.rings[running.front()->name])
+      if (servers != running.size() - gateways ||
+          history_.rings[host->name] != history_.rings[running.front()->name])
         return Violation{"not_healed", "", now(),
                          "the ring of " + host->name + " is not that of the running members"};
       if (value_of(metrics, "ready") != 1)
@@ -95,6 +106,11 @@ class Director {
     const Call* const failed = clients_.try_all_keys();
     if (failed == nullptr) return {};
     return Violation{"not_healed", failed->key, now(), failed->request + ": " + failed->response.outcome()};
+  }
+
+  Trouble unserved_room() {
+    const Trouble owed = owed_to_rooms(history_, cluster_);
+    return owed ? owed : clients_.wrong_presence();
   }
 
   Trouble undelivered() {

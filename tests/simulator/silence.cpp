@@ -64,7 +64,7 @@ void check_fault(const History::Played& played, History& history, const std::vec
 }  // namespace
 
 void check_silence(const Plan& plan, History& history, const Cluster& cluster) {
-  if (plan.faults.empty()) return;
+  if (plan.faults.empty() || plan.has_only_sockets) return;
   for (; now() < plan.faults.back().at + takeover_time + 3s; sleep(1s))
     if (!history.faults.empty() && is_only_fault(history.faults.back(), history))
       check_fault(history.faults.back(), history, cluster.running());
