@@ -88,6 +88,9 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
         --members 1 --accounts 50 --waiting 1000 --watch 0.1 --due 200 --lead 0.1)
   check(benchmark_streams benchmarks 120 python3 tests/bench/streams.py ${briefly} --only cost,appends,delay,idle,volume
         --alone --long 0.1 --readers 20 --idle 20 --watch 0.01 --volume 1)
+  check(benchmark_sockets benchmarks 300 python3 tests/bench/sockets.py ${briefly} --peers ws,ringside
+        --clients 4 --listeners 20 --sockets 20 --settle 0 --idle 20 --watch 0.1)
+  set_tests_properties(benchmark_sockets PROPERTIES SKIP_REGULAR_EXPRESSION "is missing here")  # its clients come from npm
   check(benchmark_spill benchmarks 120 python3 tests/bench/spill.py ${briefly})
   check(benchmark_against benchmarks 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
         --only two-hops,tchannel,reads,hot-file,calls)

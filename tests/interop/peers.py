@@ -1,6 +1,6 @@
 """The real peers, installed on first use: ringpop-node, npm's tchannel, ringpop-go's testpop, the tool ringpop-admin, porcupine (a
 checker of histories, which linearizable/ uses), OpenTelemetry's protobuf definitions, the stateful frameworks of frameworks/,
-the conformance suite and clients of Durable Streams, and its reference server and Restate, which benchmarks compare with.
+the conformance suite and clients of Durable Streams, and its reference server, Restate, Centrifugo and workerd, which benchmarks compare with.
 
 None of them is in this repository. Packages from npm go to build/interop (or $RINGSIDE_BUILD/interop) and are installed again
 when tests/interop/npm changes. ringpop-go has no module file and old dependencies, so it is not fetched here:
@@ -31,6 +31,7 @@ ROOT = HERE.parent.parent
 FRAMEWORKS = HERE / "frameworks" / "packages"
 BUILD = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve() / "interop"
 GO_PACKAGE = "github.com/uber/ringpop-go/scripts/testpop"
+CENTRIFUGO_VERSION = "v6.9.1"
 ADMIN_REPOSITORY = "https://github.com/uber/ringpop-admin"
 ADMIN_COMMIT = "8522dc6c90d9b2680cc6077dcb4fc8c1719319c7"
 
@@ -61,15 +62,15 @@ def _npm_ci(folder, optional=False):
           "--fetch-retries=1", "--fetch-timeout=20000"], timeout=180, cwd=folder)
 
 
-def _install_npm():
-    source, target = HERE / "npm", BUILD / "npm"
+def _install_npm(source=HERE / "npm", optional=False):
+    target = BUILD / source.name
     files = sorted(file for file in source.rglob("*") if file.is_file())
     stamp = hashlib.sha256(b"\0".join(file.read_bytes() for file in files)).hexdigest()
     done = target / "installed"
     if not done.exists() or done.read_text(encoding="ascii") != stamp:
         shutil.rmtree(target, ignore_errors=True)
         shutil.copytree(source, target)
-        _npm_ci(target)
+        _npm_ci(target, optional)
         done.write_text(stamp, encoding="ascii")
     return target
 
@@ -98,6 +99,17 @@ def _build_checker():
     BUILD.mkdir(parents=True, exist_ok=True)
     binary = BUILD / "linearizable"
     _run(["go", "build", "-o", binary, "."], timeout=300, cwd=HERE / "linearizable")
+    return binary
+
+
+def _build_centrifugo():
+    """From Go's module proxy. The first build takes minutes."""
+    binary = BUILD / f"centrifugo-{CENTRIFUGO_VERSION}" / "centrifugo"
+    if not binary.exists():
+        if not shutil.which("go"):
+            raise Missing("there is no Go compiler")
+        _run(["go", "install", f"github.com/centrifugal/centrifugo/v6@{CENTRIFUGO_VERSION}"], timeout=1800,
+             env={**os.environ, "GOBIN": str(binary.parent), "CGO_ENABLED": "0"})
     return binary
 
 
@@ -152,9 +164,12 @@ def _find_tomcat():
 
 _recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin": _fetch_admin, "porcupine": _build_checker,
             "otlp": functools.partial(_install_frameworks, "otlp"), "frameworks/tomcat": _find_tomcat,
+            "bench/centrifugo": _build_centrifugo,
+            "bench/socket_peers": functools.partial(_install_npm, ROOT / "tests" / "bench" / "socket_peers", optional=True),
             "bench/restate": functools.partial(_install_frameworks, "restate", ROOT / "tests" / "bench" / "restate"),
             "bench/durable_streams": functools.partial(_install_frameworks, "durable_streams", ROOT / "tests" / "bench" / "durable_streams"),
             **{f"streams/{what}": functools.partial(_install_frameworks, f"streams-{what}", HERE / "streams") for what in ("js", "python")},
+            **{f"sockets/{what}": functools.partial(_install_frameworks, f"sockets-{what}", HERE / "sockets") for what in ("js", "python")},
             **{f"libraries/{what}": functools.partial(_install_frameworks, f"libraries-{what}", HERE / "libraries") for what in ("js", "python")},
             **{f"frameworks/{what}": functools.partial(_install_frameworks, what)
                for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "a2a", "counter", "llama", "fastapi", "pydantic_ai", "cronsim")}}
