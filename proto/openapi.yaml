@@ -30,6 +30,7 @@ tags:
   - {name: state, description: "The state of keys (state.store)"}
   - {name: messages, description: "Stored requests for keys (state.store)"}
   - {name: streams, description: "Append-only logs of keys, by the Durable Streams protocol (state.store)"}
+  - {name: sockets, description: "WebSockets and readers of events that ringside holds for a key (state.store; proto/spec/forwarding.md has their events)"}
   - {name: ring, description: Who owns what}
   - {name: members, description: Who is there}
   - {name: events, description: What happens}
@@ -60,7 +61,7 @@ paths:
         on, and generated if missing (traceparent only if observability.traceparent is make). Via lists the
         nodes on the way. On listen.ingress, ingress.forwarded decides about X-Forwarded-For, -Host and -Proto.
         An answer without Ringside-Error comes from the app, whatever its status.
-        Ringside-Effects in the response of the app sends messages and appends to streams (config/guide/effects.md).
+        Ringside-Effects in the response of the app sends messages, appends to streams and writes to sockets (config/guide/effects.md).
         If the app answers a GET or HEAD with 200 or 204 and Ringside-Stream: NAME, the client gets that stream of
         the key, as from /v1/stream/{key}/{name}.
       responses: &route_responses
@@ -592,6 +593,72 @@ paths:
         "400": {$ref: "#/components/responses/problem"}
         "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
+
+  /v1/sockets:
+    get:
+      tags: [sockets]
+      summary: List the open sockets of all keys
+      description: All calls of /v1/sockets need the role app. An unknown parameter gets 400.
+      parameters: &socket_page
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+        - {name: after, in: query, schema: {$ref: "#/components/schemas/SocketId"}, description: as in `next` of a page}
+      responses: &sockets_listed
+        "200":
+          description: By id; `next` is the address of the next page, if there may be one
+          content: {application/json: {schema: {$ref: "#/components/schemas/Sockets"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/sockets/{key}:
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/call_chain"}
+    get:
+      tags: [sockets]
+      summary: List the open sockets of a key
+      description: A socket is not listed yet in the turn of its open, and no longer in that of its close.
+      parameters: *socket_page
+      responses: *sockets_listed
+    post:
+      tags: [sockets]
+      summary: Send a message to all sockets of a key
+      description: >-
+        The body has at most 1 MiB. It becomes a text frame if it is valid UTF-8, and its Content-Type is missing, text/*, JSON,
+        XML or a form. Otherwise it becomes a binary frame. A key without sockets is no error. The Ringside-Call-Chain of another
+        key's open turn gets 409. After 503 state_unconfirmed the sockets may have the message.
+      parameters:
+        - {name: except, in: query, schema: {$ref: "#/components/schemas/SocketId"}, description: this socket is left out}
+      requestBody: {$ref: "#/components/requestBodies/any"}
+      responses: &socket_output
+        "202": {description: "Part of the turn of Ringside-Call-Chain: it leaves after that turn's commit, or never"}
+        "204": {description: "It leaves at once. That does not confirm that a client has it"}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "413": {$ref: "#/components/responses/problem"}
+        "429": {$ref: "#/components/responses/problem_later"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/sockets/{key}/{id}:
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+      - {name: id, in: path, required: true, description: "An id that the key does not list gets 404, except in a turn", schema: {$ref: "#/components/schemas/SocketId"}}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/call_chain"}
+    post:
+      tags: [sockets]
+      summary: Send a message to one socket
+      description: The body and the chain have the same rules as for all sockets of the key.
+      requestBody: {$ref: "#/components/requestBodies/any"}
+      responses: *socket_output
+    delete:
+      tags: [sockets]
+      summary: Close a socket
+      description: The client gets the code and the reason, and so does the app in the socket's close event.
+      parameters:
+        - {name: code, in: query, schema: {type: integer, minimum: 1000, maximum: 4999, default: 1000}, description: "1000 to 1003, 1007 to 1014, or 3000 to 4999"}
+        - {name: reason, in: query, schema: {type: string}, description: UTF-8 of at most 123 bytes}
+      responses: *socket_output
 
   /v1/scatter:
     post:
@@ -2071,6 +2138,27 @@ components:
               retention: {type: string, description: as in Ringside-Retention}
               expires: {type: string, format: date-time}
         next: {type: string, description: a page with this may be short or empty, example: "/v1/streams?limit=1000&after=room%3A7&after_name=chat"}
+    SocketId: {type: string, pattern: "^[0-9a-f]{32}$", description: as in Ringside-Socket}
+    Sockets:
+      type: object
+      additionalProperties: false
+      required: [sockets]
+      properties:
+        sockets:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [id, key, state, entry, path, opened]
+            properties:
+              id: {$ref: "#/components/schemas/SocketId"}
+              key: {type: string}
+              key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
+              state: {type: string, nullable: true, description: "the attachment, as in Ringside-Socket-State"}
+              entry: {type: string, description: the name of the member that holds the connection}
+              path: {type: string, description: "of the handshake, without its query, which may have a token"}
+              opened: {type: string, format: date-time}
+        next: {type: string, description: a page with this may be short or empty, example: "/v1/sockets?limit=1000&after=5be1c07a93d2f4680000000000000400"}
     Stats:
       type: object
       additionalProperties: false

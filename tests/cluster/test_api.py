@@ -1,20 +1,15 @@
 """The API as a client finds it: every path of /openapi.json answers as the document says."""
 import json
+from urllib.parse import parse_qs
 
+from socket_case import SharedRooms, respond
 from support import ECHO, SharedClusterTest, route, run
 
 EXAMPLES = {"key": "user%3A42", "path": "echo", "name": "b", "id": "rent"}
 
 
-class Api(SharedClusterTest):
-    @classmethod
-    def make_cluster(cls, cluster):
-        for name in "abc":
-            cluster.add(name, app_command=ECHO, flags=["--dev"])  # /v1/faults needs it
-
-    def setUp(self):
-        super().setUp()
-        self.a = self.cluster.hosts[0]
+class DocumentSteps:
+    """Compares responses with the document that the host self.a serves."""
 
     def document(self):
         answer = self.a.get("/openapi.json")
@@ -62,6 +57,17 @@ class Api(SharedClusterTest):
             for i, inner in enumerate(value):
                 self.fits(document, schema.get("items", {}), inner, f"{where}[{i}]")
 
+
+class Api(DocumentSteps, SharedClusterTest):
+    @classmethod
+    def make_cluster(cls, cluster):
+        for name in "abc":
+            cluster.add(name, app_command=ECHO, flags=["--dev"])  # /v1/faults needs it
+
+    def setUp(self):
+        super().setUp()
+        self.a = self.cluster.hosts[0]
+
     def test_every_get_of_the_document_answers_as_described(self):
         document = self.document()
         tried = 0
@@ -78,7 +84,7 @@ class Api(SharedClusterTest):
                 response = self.resolve(document, responses.get(str(answer.status)) or responses["default"])
                 # The node has no cluster key, no drain and no store.
                 without = {"/v1/keyring": 409, "/v1/drained": 409, "/v1/state": 404, "/v1/alarms": 404, "/v1/messages": 404,
-                           "/v1/messages/user%3A42/rent": 404, "/v1/pauses": 404,
+                           "/v1/messages/user%3A42/rent": 404, "/v1/pauses": 404, "/v1/sockets": 404, "/v1/sockets/user%3A42": 404,
                            "/v1/state/user%3A42": 404, "/v1/streams": 404, "/v1/stream/user%3A42": 404, "/v1/stream/user%3A42/b": 404}
                 self.assertIn(answer.status, (without[path],) if path in without else (200, 204), answer.body)
                 content = response.get("content", {}).get("application/json")
@@ -146,3 +152,44 @@ class Api(SharedClusterTest):
         self.assertEqual(run("wait", "--for=members=3", "--timeout", "5s", *at)[0], 0)
         self.assertEqual(run("wait", "--for=members=4", "--timeout", "300ms", *at)[0], 5)
         self.assertEqual(run("members", "nobody", *at)[0], 4)
+
+
+class SocketsApi(DocumentSteps, SharedRooms):
+    def documented(self, status, method, path, query="", body=None, **values):
+        """Calls a path of the document with `values` in it. The document must have the parameters, the status and the body."""
+        document = self.document()
+        operation = document["paths"][path][method.lower()]
+        self.assertLessEqual(set(parse_qs(query)), {each["name"] for each in operation.get("parameters", [])})
+        answer = self.a.get(f"{path.format(**values)}?{query}", method=method, body=body)
+        self.assertEqual(answer.status, status, answer.body)
+        response = self.resolve(document, operation["responses"][str(status)])
+        if answer.body or "content" in response:
+            self.fits(document, response["content"][answer["Content-Type"].split(";")[0]]["schema"], answer.json(), path)
+        return answer
+
+    def test_pages_of_sockets_fit_the_document(self):
+        key = self.room(open=respond(Ringside_Socket_State="ada"))
+        self.connect(key)
+        self.on(key)
+        self.connect(key)
+        for path in ("/v1/sockets", "/v1/sockets/{key}"):
+            pages = [self.documented(200, "GET", path, "limit=1", key=key).json()]
+            while "next" in pages[-1]:
+                address, _, query = pages[-1]["next"].partition("?")
+                self.assertEqual(address, path.format(key=key))
+                pages.append(self.documented(200, "GET", path, query, key=key).json())
+            self.assertCountEqual([each["state"] for page in pages for each in page["sockets"] if each["key"] == key], ["ada", None])
+            self.documented(400, "GET", path, "after=nobody", key=key)
+
+    def test_sends_and_closes_answer_as_described(self):
+        client = self.connect(self.room())
+        to_all, to_one = "/v1/sockets/{key}", "/v1/sockets/{key}/{id}"
+        for step in [(204, "POST", to_all, f"except={client.id}", b"hello"),
+                     (400, "POST", to_all, "except=nobody", b"hello"),
+                     (204, "POST", to_one, "", b"hello"),
+                     (413, "POST", to_one, "", bytes(2**20 + 1)),
+                     (400, "DELETE", to_one, "code=1006"),
+                     (204, "DELETE", to_one, "code=4000&reason=over"),
+                     (404, "DELETE", to_one),
+                     (404, "POST", to_one, "", b"hello")]:
+            self.documented(*step, key=client.key, id=client.id)

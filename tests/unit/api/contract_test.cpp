@@ -405,7 +405,8 @@ TEST_CASE("every documented status of the API's own pages is produced by a sampl
     if (is_forwarding(path) || path.starts_with("/v1/state") || path == "/v1/alarms") continue;
     if (path.starts_with("/v1/send/") || path.starts_with("/v1/messages")) continue;  // likewise
     if (path.starts_with("/v1/stream") || path.starts_with("/v1/pauses")) continue;   // likewise
-    if (path == "/v1/scatter") continue;  // likewise: tests/cluster/test_scatter.py
+    if (path == "/v1/scatter") continue;            // likewise: tests/cluster/test_scatter.py
+    if (path.starts_with("/v1/sockets")) continue;  // likewise: tests/cluster/test_api.py
     for (const auto& [method, operation] : item.items())
       for (const auto& [status, response] : operation["responses"].items()) {
         const std::string promise = method + " " + path + " " + status;
