@@ -24,7 +24,7 @@ class Group(NamedTuple):
 GROUPS = {
     "slow": Group("*", rotates=False, files="""
         cluster/test_app_health cluster/test_backups cluster/test_dapr_* cluster/test_dev cluster/test_faults cluster/test_hostile_peers
-        cluster/test_dead_messages cluster/test_job_tools cluster/test_poison
+        cluster/test_dead_messages cluster/test_job_tools cluster/test_poison cluster/test_sockets_faults cluster/test_sockets_surroundings
         cluster/test_moves* cluster/test_remembered_members cluster/test_replacement cluster/test_rolling* cluster/test_run cluster/test_sessions
         cluster/test_slow_* cluster/test_state_* cluster/test_stay cluster/test_store_* cluster/test_stream_faults
         cluster/test_stream_stores cluster/test_traces cluster/test_transfers interop/test_balancers interop/test_grpc
@@ -41,6 +41,7 @@ GROUPS = {
     "browser": Group("daemon/api/ config/examples/ scripts/cmake/embed_page tests/browser/", "browser/test_*"),
     "Dapr's SDKs": Group("daemon/dapr/ tests/interop/dapr/", "interop/test_dapr_apps"),
     "stream clients": Group("daemon/keys/stream daemon/worker/state/stream tests/interop/streams/", "interop/test_stream_*"),
+    "socket clients": Group("proto/websocket/ daemon/worker/sockets/ tests/interop/sockets/", "interop/test_socket_clients"),
     "libraries": Group("proto/clients/ proto/vectors/clients/ config/examples/ daemon/worker/state/ tests/interop/libraries/ "
                        "tests/interop/example_apps", "interop/test_libraries interop/test_example_apps"),
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),

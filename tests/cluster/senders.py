@@ -69,7 +69,8 @@ class Request:
 
 
 class Apps:
-    """The apps of all members. `handlers[key](request)` returns a status, a status and header fields, CRASH, or None for 200."""
+    """The apps of all members. `handlers[key](request)` returns a status, a status with header fields and perhaps a body, CRASH,
+    or None for 200."""
 
     def __init__(self):
         self.handlers, self.requests, self.errors = {}, collections.defaultdict(list), []
@@ -85,9 +86,10 @@ class Apps:
                                              self.rfile.read(int(self.headers.get("Content-Length", 0))), self.connection))
                 self.close_connection = result == CRASH
                 if result != CRASH:
-                    status, fields = result if isinstance(result, tuple) else (result or 200, {})
+                    status, fields, *rest = result if isinstance(result, tuple) else (result or 200, {})
+                    body = rest[0] if rest else b""
                     lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
-                    self.wfile.write(f"HTTP/1.1 {status} -\r\n{lines}Content-Length: 0\r\n\r\n".encode("latin-1"))
+                    self.wfile.write(f"HTTP/1.1 {status} -\r\n{lines}Content-Length: {len(body)}\r\n\r\n".encode("latin-1") + body)
 
             do_HEAD = do_POST = do_GET
 

@@ -1,0 +1,262 @@
+"""Shared by the tests of held sockets (test_sockets*.py): a client of raw frames, a reader of events, and members with a gateway."""
+import collections
+import contextlib
+import http.client
+import json
+import os
+import signal
+import socket
+import sqlite3
+
+from followers import StreamSteps
+from keyed import WAIT_SECONDS
+from senders import PATIENT, Apps, OwnMembers, SharedMembers, call
+from stores import store_of
+from support import free_port
+
+CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
+MASK = b"\x91\x07\xe4\x5a"
+# The key is that of the example in RFC 6455, section 1.3.
+UPGRADE = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
+ROUTES = """routes:
+  - {match: "/rooms/{room}/ws", key: "{room}", socket: true, origins: ["https://app.example"]}
+  - {match: "/rooms/{room}/public", key: "{room}", socket: true, origins: ["*"]}
+  - {match: "/rooms/{room}/brief", key: "{room}", socket: true, timeout: 2s}
+"""
+LOSS_SECONDS = 30  # the promise: a socket whose entry has vanished gets its close within this time
+
+Closed = collections.namedtuple("Closed", "code reason", defaults=[""])
+Pong = collections.namedtuple("Pong", "payload")
+
+
+def frame(opcode, payload=b"", final=True):
+    """A client's frame. `opcode` may include reserved bits."""
+    size = len(payload)
+    length = bytes([0x80 | size]) if size < 126 else b"\xfe" + size.to_bytes(2) if size < 65536 else b"\xff" + size.to_bytes(8)
+    masked = int.from_bytes(payload) ^ int.from_bytes((MASK * (size // 4 + 1))[:size])
+    return bytes([final << 7 | opcode]) + length + MASK + masked.to_bytes(size)
+
+
+def close_frame(code, reason=b""):
+    return frame(CLOSE, code.to_bytes(2) + reason)
+
+
+def handshake(path, headers=None):
+    """A header with the value None is left out."""
+    fields = {"Host": "rooms.example", **UPGRADE, **(headers or {})}
+    lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items() if value is not None)
+    return f"GET {path} HTTP/1.1\r\n{lines}\r\n".encode()
+
+
+class WebSocket:
+    """Sends a handshake. It reads only when the test asks, and checks the form of each frame."""
+
+    def __init__(self, test, port, path, headers=None, tls=None):
+        self.test, self.socket = test, socket.create_connection(("127.0.0.1", port), timeout=WAIT_SECONDS + LOSS_SECONDS)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname="localhost")
+        self.file, self.write = self.socket.makefile("rb"), self.socket.sendall
+        test.addCleanup(self.vanish)
+        self.write(handshake(path, headers))
+
+    def response(self):
+        """Sets `headers` and `body`. Returns the status and Ringside-Error."""
+        status = int(self.file.readline().split()[1])
+        self.headers = http.client.parse_headers(self.file)
+        self.body = self.read(int(self.headers.get("Content-Length", 0)))
+        return status, self.headers["Ringside-Error"]
+
+    def read(self, size):
+        data = self.file.read(size)
+        self.test.assertEqual(len(data), size, "the connection has ended")
+        return data
+
+    def read_frame(self):
+        """Returns the opcode and the payload."""
+        first, size = self.read(2)
+        self.test.assertEqual((first & 0xf0, size & 0x80), (0x80, 0), "a frame is final, and has no reserved bit and no mask")
+        if size >= 126:
+            width, least = (2, 126) if size == 126 else (8, 65536)
+            size = int.from_bytes(self.read(width))
+            self.test.assertGreaterEqual(size, least, "a length has its shortest form")
+        return first & 15, self.read(size)
+
+    def next(self):
+        """Returns a str, bytes, Pong or Closed. It answers pings on the way, but not for ever."""
+        for _ in range(3):
+            opcode, payload = self.read_frame()
+            if opcode == CLOSE:
+                return Closed(int.from_bytes(payload[:2]) if payload else None, payload[2:].decode())
+            if opcode != PING:
+                return {TEXT: bytes.decode, BINARY: bytes, PONG: Pong}[opcode](payload)
+            self.write(frame(PONG, payload))
+        raise AssertionError("the socket gets only pings")
+
+    def rest(self):
+        """Returns all further messages. The last is a Closed."""
+        messages = [self.next()]
+        while not isinstance(messages[-1], Closed):
+            messages.append(self.next())
+        return messages
+
+    def expect(self, *messages):
+        for message in messages:
+            self.test.assertEqual(self.next(), message)
+
+    def send(self, *messages):
+        self.write(b"".join(frame(TEXT, each.encode()) if isinstance(each, str) else frame(BINARY, each) for each in messages))
+
+    def echo(self, message="echo"):
+        """The output of a key has one order, so this also shows that no other output was on its way."""
+        self.send(message)
+        self.expect(message)
+
+    def vanish(self):
+        self.file.close()
+        self.socket.close()
+
+
+def read_event(file):
+    """Returns the name and the data of the next server-sent event, or None at the end."""
+    name, data = "message", []
+    while line := file.readline().decode():
+        field, _, value = line.removesuffix("\n").partition(":")
+        if line == "\n" and data:
+            return name, "\n".join(data)
+        if field == "event":
+            name = value.removeprefix(" ")
+        if field == "data":
+            data.append(value.removeprefix(" "))
+    return None
+
+
+def respond(*effects, status=200, body=b"", **headers):
+    """Returns a handler that gives this response."""
+    fields = {name.replace("_", "-"): value for name, value in headers.items()}
+    return lambda _: (status, fields | ({"Ringside-Effects": json.dumps(effects)} if effects else {}), body)
+
+
+def echo(request):
+    return 200, {"Content-Type": request.headers["Content-Type"]}, request.body
+
+
+def broadcast(text):
+    return {"broadcast": True, "text": text}
+
+
+def event_of(request):
+    return request.headers.get("Ringside-Socket-Event", "plain")
+
+
+def total(host, name):
+    """The sum of a metric over its labels."""
+    lines = host.get("/metrics").body.decode().splitlines()
+    return sum(float(line.rpartition(" ")[2]) for line in lines if line.startswith((name + "{", name + " ")))
+
+
+def with_ingress(host):
+    """Gives a host that has not started ROUTES, and the port `host.ingress`."""
+    routes = host.folder / f"{host.name}.yaml"
+    routes.write_text(ROUTES)
+    host.ingress = free_port()
+    host.flags += ["-c", routes, "--listen-ingress", f"127.0.0.1:{host.ingress}"]
+    return host
+
+
+def stop_daemon(host):
+    """Sends SIGSTOP between two writes. During a write it would lock the store's file for all members."""
+    with contextlib.closing(sqlite3.connect(host.folder / "state.db", timeout=WAIT_SECONDS)) as file:
+        file.execute("BEGIN IMMEDIATE")
+        host.daemon.kill(signal.SIGSTOP)
+        os.waitid(os.P_PID, host.daemon.pid, os.WSTOPPED)
+
+
+class SocketSteps(StreamSteps):
+    """Adds to senders.Steps. Clients connect to self.entry, unless a test names another host."""
+
+    def room(self, **handlers):
+        """Returns a new key of self.a, with the handlers of on()."""
+        key = self.key(self.a)
+        self.on(key, **handlers)
+        return key
+
+    def on(self, key, **handlers):
+        """Replaces the key's handlers. They have the names of the events, or `plain`. A message is echoed by default."""
+        self.apps.handlers[key] = lambda request: {"message": echo, **handlers}.get(event_of(request), respond())(request)
+
+    def dial(self, key, host=None, end="ws", **headers):
+        fields = {name.replace("_", "-"): value for name, value in headers.items()}
+        return WebSocket(self, (host or self.entry).ingress, f"/rooms/{key}/{end}", fields)
+
+    def connect(self, key, host=None, **options):
+        client = self.dial(key, host, **options)
+        self.assertEqual(client.response(), (101, None), client.body)
+        return self.identified(client, key)
+
+    def listen(self, key, end="ws", **headers):
+        """Returns the response to an EventSource."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.entry.ingress, timeout=WAIT_SECONDS)
+        self.addCleanup(connection.close)
+        connection.request("GET", f"/rooms/{key}/{end}", headers={"Accept": "text/event-stream", **headers})
+        response = self.enterContext(connection.getresponse())
+        self.assertEqual((response.status, response.headers["Content-Type"]), (200, "text/event-stream"))
+        response.vanish = connection.close
+        return self.identified(response, key)
+
+    def identified(self, client, key):
+        """Gives the client the `key`, and the `id` of the key's last open."""
+        client.key, client.id = key, self.events(key, "open")[-1].headers["Ringside-Socket"]
+        return client
+
+    def events(self, key, name):
+        return [request for request in list(self.apps.requests[key]) if event_of(request) == name]
+
+    def sockets(self, key, field="id"):
+        return [each[field] for each in call(self.a, "GET", f"/v1/sockets/{key}").json()["sockets"]]
+
+    def push(self, target, body, **headers):
+        """Sends text without a turn. `target` is the path below /v1/sockets."""
+        answer = call(self.a, "POST", f"/v1/sockets/{target}", body, **headers)
+        self.assertEqual(answer.status, 204, answer.body)
+
+    def close_of(self, client):
+        """Waits for the socket's close event, and checks that there is no other. Returns Closed."""
+        def closes():
+            return [each for each in self.events(client.key, "close") if each.headers["Ringside-Socket"] == client.id]
+
+        self.wait(closes, "the app has the close")
+        self.wait_states(client.key)
+        self.assertEqual(len({each.id for each in closes()}), 1)
+        self.assertNotIn(client.id, self.sockets(client.key))
+        return Closed(int(closes()[0].headers["Ringside-Socket-Code"]), closes()[0].body.decode())
+
+    def assert_closed(self, client, code):
+        """The client's next frame and the app's close event have this code."""
+        last = client.next()
+        self.assertIsInstance(last, Closed)
+        client.vanish()
+        self.assertEqual((last.code, self.close_of(client).code), (code, code), last.reason)
+
+
+class SharedRooms(SocketSteps, SharedMembers):
+    """The tests of a class share the members a and b and a gateway, which have several workers."""
+
+    @classmethod
+    def make_cluster(cls, cluster):
+        class Cleaner:
+            addCleanup = cls.addClassCleanup
+
+        cls.apps, flags = Apps(), ["--state-store", cls.store(), "--workers", "2", *PATIENT]
+        cls.a, cls.b = (with_ingress(cls.apps.add(Cleaner, cluster, name, *flags)) for name in "ab")
+        cls.entry = cls.gateway = with_ingress(cluster.add("gateway", flags=flags))
+
+
+class OwnRooms(SocketSteps, OwnMembers):
+    def start(self, names="a", *flags, **options):
+        """Starts members with these names, and returns them. self.entry becomes a gateway with one worker."""
+        hosts = [with_ingress(self.add(name, *flags, **options)) for name in names]
+        self.a = hosts[0]
+        self.entry = self.cluster.add("gateway", flags=["--state-store", store_of(self.folder), "--workers", "1", *flags], **options)
+        self.restart(*hosts, with_ingress(self.entry))
+        return hosts

@@ -1,0 +1,196 @@
+"""What a client of a held socket can use up, with the close codes and the metrics; and what a socket costs the store."""
+import contextlib
+import json
+import resource
+import select
+import subprocess
+
+import pytest
+
+from followers import MIB
+from senders import Hold, append
+from socket_case import BINARY, PING, PONG, OwnRooms, broadcast, close_frame, echo, frame, read_event, respond, total
+from support import ROOT, metric
+
+pytestmark = [pytest.mark.keyed, pytest.mark.data_plane]
+OVERLOADED = (503, "overloaded")
+
+
+class Limits(OwnRooms):
+    def setUp(self):
+        super().setUp()
+        self.start()
+
+    def wait_totals(self, **expected):
+        """The names are those of the entry's metrics, without `ringside_sockets_`."""
+        for name, value in expected.items():
+            self.wait(lambda: total(self.entry, f"ringside_sockets_{name}") == value, f"{name} is {value}")
+
+    def closed(self, cause):
+        return metric(self.entry, f'ringside_sockets_closed_total{{cause="{cause}"}}')
+
+    def refusals(self):
+        return sum(metric(host, "ringside_sockets_refused_total") for host in self.cluster.hosts)
+
+    def test_the_metrics_count_sockets_and_messages(self):
+        key = self.room(message=respond(broadcast("all"), body=b"reply"))
+        clients = [self.connect(key) for _ in range(5)]
+        clients[0].send("m")
+        clients[0].expect("reply", "all")
+        self.wait_totals(open=5, closed_total=0)
+        self.assertEqual([metric(self.entry, f'ringside_socket_messages_total{{direction="{way}"}}') for way in ("in", "out")], [1, 6])
+        self.on(key, message=respond(status=500))
+        ends = {"client": lambda client: client.write(close_frame(1000)), "app": lambda client: self.turn(key, respond({"disconnect": client.id})),
+                "vanished": lambda client: client.vanish(), "invalid": lambda client: client.write(close_frame(0)),
+                "failed": lambda client: client.send("m")}
+        for client, (cause, end) in zip(clients, ends.items()):
+            end(client)
+            self.wait(lambda: self.closed(cause) == 1, f"a close has the cause {cause}")
+            client.vanish()
+        self.wait_totals(open=0, closed_total=5, bytes=0)
+        self.assertEqual((self.refusals(), metric(self.a, "ringside_socket_outputs_lost_total")), (0, 0))
+
+    def test_a_message_that_changes_nothing_writes_nothing(self):
+        client = self.connect(self.room(open=respond(Ringside_State="v", Ringside_Socket_State="ann")))
+
+        def writes(handler):
+            before = total(self.a, "ringside_state_writes_total")
+            self.on(client.key, message=handler)
+            for _ in range(5):
+                client.echo("m")
+            return total(self.a, "ringside_state_writes_total") - before
+
+        # The owner stores a mark before its first output to another member.
+        self.assertLessEqual(writes(respond(broadcast("m"))), 1)
+        self.assertEqual([writes(each) for each in (echo, respond(broadcast("m")), respond(body=b"m", Ringside_Socket_State="ann"))], [0, 0, 0])
+        self.assertEqual(writes(lambda request: (*append(request), b"m")), 5)
+
+    def test_a_broadcast_crosses_the_network_once_for_each_entry(self):
+        def received():
+            """By the entry, from other members."""
+            lines = subprocess.run(["ss", "-HOtinp", f"sport != :{self.entry.ingress}"], capture_output=True, text=True, check=True).stdout
+            words = [word for line in lines.splitlines() if f"pid={self.entry.daemon.pid}," in line for word in line.split()]
+            return sum(int(word.partition(":")[2]) for word in words if word.startswith("bytes_received:"))
+
+        key, text = self.room(), "t" * 200_000
+        clients = [self.connect(key) for _ in range(10)]
+        before = received()
+        self.push(key, text)
+        for client in clients:
+            client.expect(text)
+        self.assertEqual(round((received() - before) / len(text)), 1)
+
+    def test_the_entry_does_not_read_while_an_event_is_in_flight(self):
+        hold = Hold(self, after=respond())
+        client = self.connect(self.room(message=hold))
+        client.send("first")
+        hold.arrived()
+        data, sent = frame(BINARY, bytes(16384)), 1
+        while select.select([], [client.socket], [], 1)[1]:
+            client.write(data)
+            sent += 1
+            self.assertLess(sent * len(data), 64 * MIB, "more than the buffers of the kernel")
+        self.assertLess(metric(self.entry, "ringside_sockets_bytes"), 2 * MIB)
+        self.assertEqual(self.steps(client.key), ["app"])
+        hold.release()
+        client.write(close_frame(1000))
+        self.assert_closed(client, 1000)
+        self.assertEqual(len(self.events(client.key, "message")), sent)
+
+    def test_a_client_that_is_1_mib_behind_is_closed_and_delays_nobody(self):
+        def last_code_of_events(reader):
+            *_, (_, data) = iter(lambda: read_event(reader), None)
+            return json.loads(data)["code"]
+
+        for connect, last_code in ((self.connect, lambda client: client.rest()[-1].code), (self.listen, last_code_of_events)):
+            key, text = self.room(), "t" * (MIB // 4)
+            slow, quick = connect(key), self.connect(key)
+            for _ in range(64):  # more than the buffers of the kernel take
+                self.push(key, text)
+                quick.expect(text)
+            self.assertEqual(self.close_of(slow).code, 1013)
+            self.assertEqual(last_code(slow), 1013)
+        self.wait_totals(open=2)
+        self.assertEqual(self.closed("overloaded"), 2)
+
+    def test_the_pongs_of_a_client_that_does_not_read_do_not_pile_up(self):
+        client, pings = self.connect(self.room()), frame(PING, bytes(125)) * 8000
+        client.socket.settimeout(1)
+        with contextlib.suppress(OSError):
+            for _ in range(32):
+                client.write(pings)
+        self.assertLess(metric(self.entry, "ringside_sockets_bytes"), 3 * MIB)
+
+    def test_unfinished_messages_use_at_most_256_mib_of_a_worker(self):
+        key, unfinished = self.room(), frame(BINARY, bytes(MIB - 1), final=False)
+        idle, *clients = (self.connect(key) for _ in range(271))
+        for client in clients:
+            with contextlib.suppress(ConnectionError):
+                client.write(unfinished)
+        self.wait(lambda: len(self.events(key, "close")) >= len(clients) - 256, "the excess is closed")
+        self.assertEqual({each.headers["Ringside-Socket-Code"] for each in self.events(key, "close")}, {"1013"})
+        self.assertTrue(128 * MIB < metric(self.entry, "ringside_sockets_bytes") <= 257 * MIB)
+        for client in clients:
+            client.vanish()
+        self.wait_totals(open=1, bytes=0)
+        idle.echo()
+
+    def test_sockets_leave_a_fifth_of_the_descriptors_to_others(self):
+        resource.prlimit(self.entry.daemon.pid, resource.RLIMIT_NOFILE, (400, 400))
+        key, clients = self.room(), []
+        while (result := (client := self.dial(key)).response()) == (101, None):
+            clients.append(client)
+        self.assertEqual((result, self.refusals(), len(self.events(key, "open"))), (OVERLOADED, 1, len(clients)))
+        self.assertIn(len(clients), range(250, 321))
+        clients[0].echo()
+        for client in clients[10:]:
+            client.vanish()
+        self.wait_totals(open=10)
+        self.connect(key).echo()
+
+    def hold_readers(self, keys, count):
+        """Opens `count` sockets for each key. They use HTTP/2, and so need few descriptors."""
+        readers = self.enterContext(subprocess.Popen(
+            ["node", ROOT / "tests" / "support" / "event_readers.js", str(self.entry.ingress), str(count), *(f"/rooms/{key}/ws" for key in keys)],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.assertEqual(json.loads(readers.stdout.readline()), {"200": len(keys) * count})
+
+    @pytest.mark.nightly
+    @pytest.mark.release_only
+    def test_a_key_has_at_most_20000_sockets_and_pending_closes(self):
+        key = self.room(close=respond(status=503))
+        client = self.listen(key)
+        self.hold_readers([key], 19_999)
+        self.assertEqual((self.dial(key).response(), self.refusals()), (OVERLOADED, 1))
+        self.connect(self.room()).echo()
+        client.vanish()
+        self.wait_failures(key)
+        self.assertEqual(self.dial(key).response(), OVERLOADED)
+        self.on(key)
+        self.wait_states(key)
+        self.connect(key).echo()
+
+    @pytest.mark.nightly
+    @pytest.mark.release_only
+    def test_a_worker_has_at_most_50000_sockets(self):
+        self.hold_readers([self.room() for _ in range(100)], 500)
+        self.assertEqual((self.dial(self.room()).response(), self.refusals()), (OVERLOADED, 1))
+        self.connect(self.room(), self.a).echo()
+
+    @pytest.mark.long
+    def test_a_silent_client_is_pinged_and_given_up_unless_it_answers(self):
+        key, hold = self.room(), Hold(self, after=echo)
+        # The entry does not read this client, so it must not expect its pong.
+        waiting = self.connect(self.room(message=hold))
+        waiting.send("first", bytes(40_000))
+        hold.arrived()
+        alive, reader, silent = self.connect(key), self.listen(key), self.connect(key)
+        before = total(self.a, "ringside_state_writes_total")
+        opcode, payload = alive.read_frame()
+        alive.write(frame(PONG, payload))
+        self.assertEqual((opcode, total(self.a, "ringside_state_writes_total"), silent.read_frame()[0]), (PING, before, PING))
+        self.assertEqual(self.close_of(silent).code, 1006)
+        alive.echo()
+        self.assertCountEqual(self.sockets(key), [alive.id, reader.id])
+        hold.release()
+        waiting.expect("first", bytes(40_000))
