@@ -21,6 +21,7 @@ import mixed  # noqa: F401 (finds `support`)
 import peers
 from support import ROOT, ClusterTest, clean_environment, fetch, free_port, route, serve, wait_until
 from processes import Process, accepts
+from test_upgrade import WebSocket
 
 WAIT_SECONDS = 60  # a bound, not an expectation
 APPS, CLIENTS = peers.HERE / "libraries", ROOT / "proto" / "clients"
@@ -112,7 +113,9 @@ class Turns:
         class Api(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                test.calls.append((f"{self.command} {self.path}", of_ringside(self.headers), json.loads(body or "null")))
+                kind = self.headers.get("Content-Type", "application/json")
+                content = json.loads(body or "null") if kind == "application/json" else [kind, body.hex()]
+                test.calls.append((f"{self.command} {self.path}", of_ringside(self.headers), content))
                 fetch(test.port, "/", timeout=WAIT_SECONDS)  # gets no response if the call blocks the app's event loop
                 reply = test.replies[len(test.calls) - 1]
                 status, code = reply.get("error", (200, None))
@@ -138,8 +141,8 @@ class Turns:
             request = present({"Ringside-Key": "k", "Accept-Encoding": "gzip", **chain, **vector.get("request", {})})
             answer = fetch(self.port, "/run", "POST", request, json.dumps(vector), WAIT_SECONDS)
             self.assertEqual(answer.status, vector.get("status", 200), name)
-            self.assertEqual(self.calls, [(call["call"], present({"Ringside-Token": "secret", **chain, **call.get("headers", {})}), call.get("json"))
-                                          for call in self.replies], name)
+            self.assertEqual(self.calls, [(call["call"], present({"Ringside-Token": "secret", **chain, **call.get("headers", {})}),
+                                           call.get("raw", call.get("json"))) for call in self.replies], name)
             body = gzip.decompress(answer.body) if answer["Content-Encoding"] else answer.body
             if answer.status == 200:
                 self.assertEqual(body if "late" in vector else json.loads(body), b"head refused" if "late" in vector else vector.get("results", []), name)
@@ -149,12 +152,14 @@ class Turns:
 
     def test_a_change_in_place_after_the_head_is_logged(self):
         app, log = self.start_app(""), self.folder / "app.log"
-        for key, late, status in (("early", [["get"]], 200), ("failed", [], 503), ("late", [["push", 3]], 200)):
+        stored = {"Ringside-State": "[1]", "Ringside-Socket-State": "[1]"}
+        for key, late, status in (("early", [["get"]], 200), ("failed", [], 503), ("attached", [["push_attachment", 3]], 200), ("late", [["push", 3]], 200)):
             script = json.dumps({"steps": [["push", 2]], "late": late, "respond": status})
-            answer = fetch(self.port, "/run", "POST", {"Ringside-Key": key, "Ringside-State": "[1]"}, script, WAIT_SECONDS)
+            answer = fetch(self.port, "/run", "POST", {"Ringside-Key": key, **stored}, script, WAIT_SECONDS)
             self.assertEqual(answer.status, status)
-        wait_until(lambda: re.search("key .late. has changed", log.read_text()), WAIT_SECONDS, "the change is logged", [app])
-        self.assertEqual(log.read_text().count("is not stored"), 1)
+        for key in ("attached", "late"):
+            wait_until(lambda: re.search(f"key .{key}. has changed", log.read_text()), WAIT_SECONDS, "the change is logged", [app])
+        self.assertEqual(log.read_text().count("is not stored"), 2)
 
     def turn(self, *steps, key=KEY, status=200):
         answer = self.host.get(route(key, "/run"), method="POST", body=json.dumps({"steps": steps}, ensure_ascii=False).encode(), timeout=WAIT_SECONDS)
@@ -168,13 +173,17 @@ class Turns:
         return self.host.get(f"/v1/state?prefix={quote(KEY)}").json()["keys"][0]
 
     def test_the_daemon_stores_what_turns_do(self):
-        self.host = self.cluster.add("a", flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+        ingress = free_port()
+        self.host = self.cluster.add("a", flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1",
+                                                 "--listen-ingress", f"127.0.0.1:{ingress}",
+                                                 "--routes", '[{match: /run, key: "{query:key}", socket: true}]'])
         self.host.app = self.start_app(f"http://{self.host.api_address}")
         self.host.app_address = f"127.0.0.1:{self.port}"
         self.cluster.start()
         self.check_values()
         self.check_streams()
         self.check_messages()
+        self.check_sockets(ingress)
 
     def check_values(self):
         for value in (["é"], ["ж" * 500_000], ["small"], ["x" * 5000], None, "x" * (2 ** 20 - 2)):
@@ -227,6 +236,32 @@ class Turns:
             self.assertEqual(names(), ["ж, é"])
             self.turn(["cancel", "missing", {}], ["cancel", "ж, é", {"receiver": "ü", "if_exists": False}], *cancelling)
             self.assertEqual(names(), [])
+
+    def check_sockets(self, ingress):
+        def connect():
+            client = self.enterContext(WebSocket(ingress, "unused", f"/run?key={quote(KEY, safe='')}"))
+            (event, socket, attachment, _), = json.loads(client.next()[1])
+            self.assertEqual((event, attachment), ("open", None))
+            return client, socket
+
+        def say(*steps):
+            eve.say(json.dumps({"steps": steps}).encode())
+            return json.loads(eve.next()[1])
+
+        text, binary, close = 1, 2, 8
+        reason = '{"steps": [], "é": "&+"}'  # the app runs it as the body of the close
+        eve, eve_id = connect()
+        for attachment in (["é"], None, "eve"):
+            say(["attachment", attachment])
+            self.assertEqual(say(["event"], ["sockets"]), [["message", eve_id, attachment, 0], {eve_id: attachment}])
+        for filler in ([], BY_API):
+            bob, bob_id = connect()
+            self.turn(["broadcast", "lost", {}], ["cancel", "missing", {"if_exists": False}], *filler, status=500 if filler else 502)
+            self.turn(["broadcast", "é", {"except": eve_id}], ["emit", bob_id, {"hex": "41"}], ["emit", bob_id, ""], ["emit", "0" * 32, "gone"],
+                      ["disconnect", "0" * 32, 1000, ""], ["disconnect", bob_id, 4000, reason], *filler, ["broadcast", [1], {}])
+            self.assertEqual([bob.next() for _ in range(4)],
+                             [(text, "é".encode()), (binary, b"A"), (text, b""), (close, (4000).to_bytes(2) + reason.encode())])
+            self.assertEqual(eve.next(), (text, b"[1]"))
 
     def test_a_send_waits_for_a_daemon_that_starts_on_a_unix_socket(self):
         self.start_app(f"unix://{self.folder}/api")

@@ -1,4 +1,4 @@
-// Package ringside gives a handler of net/http the state, messages and streams of its key. README.md has the rules and examples.
+// Package ringside gives a handler of net/http the state, messages, streams and sockets of its key. README.md has the rules and examples.
 package ringside
 
 import (
@@ -34,7 +34,7 @@ func (e Error) Error() string { return string(e) }
 // ErrTurnAborted means that the turn was cancelled, has timed out or has ended. The handler should stop.
 const ErrTurnAborted Error = "turn_aborted"
 
-// An Effect is an object of Ringside-Effects. Its member "json" is a json.RawMessage.
+// An Effect is an object of Ringside-Effects. Its member "json" is a json.RawMessage, and "base64" has the plain bytes.
 type Effect map[string]any
 
 // Options are further members of an effect, such as {"delay": "30s"}. README.md lists them. An unknown one panics.
@@ -43,8 +43,9 @@ type Options map[string]any
 var optionHeaders = map[string]map[string]string{
 	"send": {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
 		"timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead"},
-	"append": {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
-	"cancel": {"receiver": "", "if_exists": ""},
+	"append":    {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
+	"cancel":    {"receiver": "", "if_exists": ""},
+	"broadcast": {"except": ""},
 }
 
 // A Turn is what one request reads and changes. A test makes one as a literal, and needs no daemon.
@@ -60,9 +61,15 @@ type Turn[V any] struct {
 	Followed          *string          // the argument of Follow
 	Streams           map[string][]any // only in tests, by "KEY/NAME": what Read and AppendLive use
 
-	chain, stored     string
-	sent              [3]string // the value, the lifetime and the alarm when the head left
-	isServed, hasLeft bool
+	Event      string          // of a socket: "open", "message", "close" or "resume"; empty in other requests
+	Socket     string          // its id; empty in "resume"
+	Attachment json.RawMessage // that socket's own value, which Attach sets; nil: it has none
+	CloseCode  int             // in "close"
+	Presence   map[string]any  // only in tests: what Sockets decodes
+
+	chain, stored, attached string
+	sent                    [4]string // the value, the lifetime, the alarm and the attachment when the head left
+	isServed, hasLeft       bool
 }
 
 // Send sends a message if the turn is stored. The path is percent-encoded. A body other than nil becomes JSON.
@@ -90,6 +97,57 @@ func (t *Turn[V]) Close(stream string) { t.add(Effect{"close": stream}) }
 func (t *Turn[V]) Follow(stream string) {
 	t.checkOpen()
 	t.Followed = &stream
+}
+
+// Attach sets the attachment of the event's socket, in "open" or "message": up to 1 KiB as JSON. nil deletes it.
+func (t *Turn[V]) Attach(value any) {
+	t.checkOpen()
+	t.Attachment = encode(value)
+}
+
+// Broadcast sends to all sockets of this key if the turn is stored. The option {"except": ID} leaves one out.
+// A string is text, a []byte is binary, and the rest becomes JSON.
+func (t *Turn[V]) Broadcast(data any, options ...Options) {
+	effect := Effect{"broadcast": true}.withFrame(data).with("broadcast", options)
+	if effect["except"] == "" { // Socket is empty in "resume"
+		delete(effect, "except")
+	}
+	t.add(effect)
+}
+
+// Emit is like Broadcast, but sends to one socket. One that is gone is no error. An empty id panics.
+func (t *Turn[V]) Emit(socket string, data any) {
+	t.add(Effect{"socket": socketID(socket)}.withFrame(data))
+}
+
+// Disconnect closes a socket of this key if the turn is stored. The normal code is 1000, and an app's own are 4000 to 4999.
+// The reason has up to 123 bytes. An empty id panics.
+func (t *Turn[V]) Disconnect(socket string, code int, reason string) {
+	t.add(Effect{"disconnect": socketID(socket), "code": code, "reason": reason})
+}
+
+// Sockets decodes the stored attachments of this key's sockets into a pointer to a map, by id.
+// A socket is not listed in its own "open" and "close".
+func (t *Turn[V]) Sockets(into any) error {
+	found := map[string]any{}
+	for id, attachment := range t.Presence {
+		found[id] = attachment
+	}
+	// Without a key, the call would list the sockets of all keys.
+	for path := pathOf("sockets", t.Key, ""); t.isServed && t.Key != "" && path != ""; {
+		var page struct {
+			Sockets []struct{ ID, State string }
+			Next    string
+		}
+		if err := call("GET", path, t.chain, nil, nil, &page); err != nil {
+			return err
+		}
+		for _, each := range page.Sockets {
+			found[each.ID] = rawJSON(each.State)
+		}
+		path = page.Next
+	}
+	return json.Unmarshal(encode(found), into)
 }
 
 // AppendLive appends at once, to a stream of any key. The error wraps ErrTurnAborted once the turn has ended.
@@ -158,7 +216,7 @@ func Handle[V any](handler func(*Turn[V], http.ResponseWriter, *http.Request) er
 		}()
 		must(t.begin(r.Header))
 		must(handler(t, held, r))
-		if held.isReleased && held.status < 500 && t.sent != [3]string{ascii(t.Value), t.TTL, t.Alarm} {
+		if held.isReleased && held.status < 500 && t.sent != [4]string{ascii(t.Value), t.TTL, t.Alarm, ascii(t.Attachment)} {
 			log.Printf("ringside: the key %q has changed after the head of the response; the change is not stored", t.Key)
 		}
 		held.release()
@@ -198,6 +256,10 @@ func (t *Turn[V]) begin(header http.Header) (err error) {
 	t.Sender, _ = url.PathUnescape(header.Get("Ringside-Sender"))
 	t.Attempt, _ = strconv.Atoi(header.Get("Ringside-Attempt"))
 	t.MessageID, t.chain = header.Get("Ringside-Message-Id"), header.Get("Ringside-Call-Chain")
+	t.Socket, t.Event = header.Get("Ringside-Socket"), header.Get("Ringside-Socket-Event")
+	t.CloseCode, _ = strconv.Atoi(header.Get("Ringside-Socket-Code"))
+	t.Attachment = rawJSON(header.Get("Ringside-Socket-State"))
+	t.attached = ascii(t.Attachment)
 	if !utf8.ValidString(t.Key) || !utf8.ValidString(t.Sender) {
 		return errors.New("a key is not UTF-8") // JSON would turn it into another key
 	} else if header.Get("Ringside-State-Length") != "" {
@@ -215,7 +277,17 @@ func (t *Turn[V]) finish(status int, header http.Header) {
 		return
 	}
 	state, added := ascii(t.Value), fields{"Ringside-State-TTL": t.TTL, "Ringside-Alarm": t.Alarm}
-	t.sent = [3]string{state, t.TTL, t.Alarm}
+	attached := ascii(t.Attachment)
+	t.sent = [4]string{state, t.TTL, t.Alarm, attached}
+	switch {
+	case attached == t.attached:
+	case t.Event != "open" && t.Event != "message":
+		panic("only the events open and message can change an attachment")
+	case attached == "null":
+		header.Set("Ringside-Socket-State", "")
+	default:
+		added["Ringside-Socket-State"] = attached
+	}
 	switch {
 	case t.Key == "" && (state != t.stored || t.TTL+t.Alarm != "" || t.Effects != nil || t.Followed != nil):
 		panic("the request has no Ringside-Key, so it cannot change a key")
@@ -309,6 +381,25 @@ func (e Effect) with(kind string, options []Options) Effect {
 	return e
 }
 
+func (e Effect) withFrame(data any) Effect {
+	switch data := data.(type) {
+	case string:
+		e["text"] = data
+	case []byte:
+		e["base64"] = append([]byte{}, data...) // a copy, because the handler may change the data later
+	default:
+		e["json"] = encode(data)
+	}
+	return e
+}
+
+func socketID(socket string) string {
+	if socket == "" { // a call of the API without an id would reach all sockets
+		panic("the id of the socket is empty")
+	}
+	return socket
+}
+
 // apply makes the call of the API that equals the effect.
 func (e Effect) apply(key, chain string, header fields) error {
 	for member, option := range e {
@@ -317,12 +408,29 @@ func (e Effect) apply(key, chain string, header fields) error {
 		}
 	}
 	body, _ := e["json"].(json.RawMessage)
+	if text, ok := e["text"].(string); ok {
+		body, header["Content-Type"] = []byte(text), "text/plain"
+	} else if data, ok := e["base64"].([]byte); ok {
+		body, header["Content-Type"] = data, "application/octet-stream"
+	}
 	if receiver, ok := e["send"].(string); ok {
 		return call("POST", pathOf("send", receiver, "")+e["path"].(string), chain, body, header, nil)
 	} else if stream, ok := e["append"].(string); ok {
 		return call("POST", pathOf("stream", key, stream), chain, body, header, nil)
 	} else if stream, ok := e["close"].(string); ok {
 		return call("POST", pathOf("stream", key, stream), chain, nil, fields{"Stream-Closed": "true", "Content-Type": "application/json"}, nil)
+	} else if socket, ok := e["socket"].(string); ok || e["broadcast"] == true {
+		path := pathOf("sockets", key, socket)
+		if other, ok := e["except"].(string); ok {
+			path += "?except=" + escape(other)
+		}
+		return call("POST", path, chain, body, header, nil)
+	} else if socket, ok := e["disconnect"].(string); ok {
+		query := fmt.Sprintf("?code=%d", e["code"])
+		if reason := e["reason"].(string); reason != "" {
+			query += "&reason=" + escape(reason)
+		}
+		return call("DELETE", pathOf("sockets", key, socket)+query, chain, nil, nil, nil)
 	}
 	path := pathOf("messages", key, e["cancel"].(string))
 	if receiver, ok := e["receiver"].(string); ok {
@@ -357,11 +465,11 @@ func call(method, path, chain string, body []byte, header fields, into any) erro
 	if err != nil {
 		return err
 	}
-	header.addTo(request.Header)
 	fields{"Ringside-Call-Chain": chain}.addTo(request.Header)
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
+	header.addTo(request.Header)
 	tokens, _ := os.ReadFile(os.Getenv("RINGSIDE_API_TOKEN_FILE")) // ringside tells if a token is missing
 	if token := appToken.FindSubmatch(tokens); token != nil {
 		request.Header.Set("Ringside-Token", string(token[1]))
@@ -422,6 +530,13 @@ func ascii(value any) string {
 		}
 	}
 	return text.String()
+}
+
+func rawJSON(text string) json.RawMessage {
+	if text == "" {
+		return nil
+	}
+	return json.RawMessage(text)
 }
 
 func hasEntries(text []byte) bool { return string(text) != "[]" && string(text) != "null" }

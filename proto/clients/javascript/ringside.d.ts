@@ -29,7 +29,7 @@ export interface StreamOptions {
 /** What one request reads and changes. A change after the head of the response throws, or is logged if it is in place. */
 export class Turn<Value = any> {
   /** Makes a turn for a test. It needs no daemon. */
-  constructor(key: string, value?: Value, message?: {sender?: string; messageId?: string; attempt?: number});
+  constructor(key: string, value?: Value, request?: Partial<Pick<Turn, "sender" | "messageId" | "attempt" | "socket" | "event" | "attachment" | "closeCode">>);
   /** Empty in a request without a key. */
   readonly key: string;
   /** The key whose turn has sent this message, or empty. */
@@ -50,6 +50,16 @@ export class Turn<Value = any> {
   readonly followed: string | undefined;
   /** Only in tests, by "KEY/NAME": what `read` and `appendLive` use. */
   streams: Record<string, unknown[]>;
+  /** The event of a socket. Empty in other requests. */
+  readonly event: "" | "open" | "message" | "close" | "resume";
+  /** The id of that socket. Empty in "resume". */
+  readonly socket: string;
+  /** That socket's own value: up to 1 KiB as JSON, which "open" and "message" can change. `undefined`: it has none. */
+  attachment: any;
+  /** The code in "close", otherwise 0. */
+  readonly closeCode: number;
+  /** Only in tests: what `sockets` returns. */
+  presence: Record<string, unknown>;
 
   /** Sends a message if the turn is stored. `path` is percent-encoded, and `body` becomes JSON. */
   send(key: string, path: string, body?: unknown, options?: SendOptions): void;
@@ -61,6 +71,17 @@ export class Turn<Value = any> {
   close(stream: string): void;
   /** Lets ringside serve a stream of this key in place of the body. The response to the GET must be 200 or 204. */
   follow(stream: string): void;
+  /**
+   * Sends to all sockets of this key, or all but one, if the turn is stored.
+   * A string is text, an ArrayBuffer or a view such as a Buffer is binary, and the rest becomes JSON.
+   */
+  broadcast(data: unknown, options?: {except?: string}): void;
+  /** Like `broadcast`, but to one socket. One that is gone is no error. */
+  emit(socket: string, data: unknown): void;
+  /** Closes a socket of this key if the turn is stored, by default with 1000. An app's own codes are 4000 to 4999. `reason` has up to 123 bytes. */
+  disconnect(socket: string, code?: number, reason?: string): void;
+  /** The stored attachments of this key's sockets, by id. A socket is not listed in its own "open" and "close". */
+  sockets<Attachment = any>(): Promise<Record<string, Attachment | null>>;
   /** Appends at once, to a stream of any key. Rejects with TurnAborted once the turn has ended. */
   appendLive(stream: string, data: unknown, options?: StreamOptions & {key?: string}): Promise<void>;
   /** The stored entries of a JSON stream of any key: all, or the last ones. A missing stream is empty. */

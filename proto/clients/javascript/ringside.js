@@ -1,4 +1,4 @@
-// The state, messages and streams of a ringside key. ringside.d.ts documents each function, and README.md has examples.
+// The state, messages, streams and sockets of a ringside key. ringside.d.ts documents each function, and README.md has examples.
 "use strict";
 const {readFile} = require("node:fs/promises");
 const http = require("node:http");
@@ -32,14 +32,16 @@ class Turn {
   effects = [];
   followed;
   streams = {};
+  presence = {};
   #chain; // undefined in tests
   #stored;
-  #sent; // the value and its JSON when the head left, unless the turn has failed
+  #attached;
+  #sent; // the value, the attachment and their JSON when the head left, unless the turn has failed
   #hasLeft = false;
   #hasEnded = false;
 
-  constructor(key, value, {sender = "", messageId = "", attempt = 0} = {}) {
-    Object.assign(this, {key, value, sender, messageId, attempt});
+  constructor(key, value, {sender = "", messageId = "", attempt = 0, socket = "", event = "", attachment, closeCode = 0} = {}) {
+    Object.assign(this, {key, value, sender, messageId, attempt, socket, event, attachment, closeCode});
     Object.preventExtensions(this); // a misspelt field would store nothing
   }
 
@@ -61,6 +63,30 @@ class Turn {
 
   follow(stream) {
     this.followed = stream;
+  }
+
+  broadcast(data, options) {
+    this.#add({broadcast: true, ...frame(data), ...members(options, {except: ""})});
+  }
+
+  emit(socket, data) {
+    this.#add({socket: socketId(socket), ...frame(data)});
+  }
+
+  disconnect(socket, code = 1000, reason = "") {
+    this.#add({disconnect: socketId(socket), code, reason});
+  }
+
+  async sockets() {
+    if (this.#chain === undefined) return {...this.presence};
+    if (!this.key) return {}; // the call would list the sockets of all keys
+    const found = {};
+    for (let path = pathOf("sockets", this.key); path;) {
+      const {sockets, next} = JSON.parse(await call("GET", path, this.#chain, {}));
+      for (const {id, state} of sockets) found[id] = JSON.parse(state || "null");
+      path = next;
+    }
+    return found;
   }
 
   async appendLive(stream, data, {key, ...options} = {}) {
@@ -88,19 +114,24 @@ class Turn {
       sender: decodeURIComponent(field("ringside-sender") ?? ""),
       messageId: field("ringside-message-id") ?? "",
       attempt: Number(field("ringside-attempt") ?? 0),
+      socket: field("ringside-socket") ?? "",
+      event: field("ringside-socket-event") ?? "",
+      attachment: JSON.parse(field("ringside-socket-state") || "null") ?? undefined,
+      closeCode: Number(field("ringside-socket-code") ?? 0),
     });
     turn.#chain = field("ringside-call-chain") ?? "";
     let state = field("ringside-state");
     if (field("ringside-state-length")) state = await call("GET", pathOf("state", turn.key), turn.#chain, {accepted: "no_state"});
     turn.value = JSON.parse(state || "null") ?? undefined;
     turn.#stored = ascii(turn.value ?? null); // another writer's spelling of the same value is no change
+    turn.#attached = ascii(turn.attachment ?? null);
     return turn;
   }
 
   // Makes the calls that must precede the response, and returns its headers.
   async [FINISH](status) {
     this.#hasLeft = true;
-    for (const name of ["value", "ttl", "alarm", "followed"]) {
+    for (const name of ["value", "ttl", "alarm", "followed", "attachment"]) {
       const last = this[name];
       const get = () => {
         if (this.#hasEnded) setImmediate(() => this[END]()); // a handler may go on after its response
@@ -113,8 +144,13 @@ class Turn {
     if (!this.key && (isChanged || this.ttl || this.alarm || this.effects.length || this.followed !== undefined)) {
       throw new Error("the request has no Ringside-Key, so it cannot change a key");
     }
-    this.#sent = {value: this.value ?? null, state};
+    const attached = ascii(this.attachment ?? null);
+    this.#sent = {values: [this.value, this.attachment], json: `[${state},${attached}]`};
     const headers = [];
+    if (attached !== this.#attached) {
+      if (!["open", "message"].includes(this.event)) throw new Error("only the events open and message can change an attachment");
+      headers.push(["Ringside-Socket-State", attached === "null" ? "" : attached]);
+    }
     if (isChanged && state.length > STATE_BYTES) {
       await call("PUT", pathOf("state", this.key), this.#chain, {json: this.value, headers: {"Ringside-State-TTL": this.ttl}});
     } else {
@@ -135,7 +171,7 @@ class Turn {
   [END]() {
     this.#hasEnded = true;
     try {
-      if (!this.#sent || ascii(this.#sent.value) === this.#sent.state) return;
+      if (!this.#sent || ascii(this.#sent.values) === this.#sent.json) return;
     } catch {
       // The value is no longer JSON, so it has changed.
     }
@@ -243,6 +279,17 @@ function message(key, path, body, options) {
   return {send: key, path, json: body ?? undefined, ...members(options, SEND_HEADERS)};
 }
 
+function frame(data) {
+  if (data instanceof ArrayBuffer) data = new Uint8Array(data);
+  if (ArrayBuffer.isView(data)) return {base64: Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString("base64")};
+  return typeof data === "string" ? {text: data} : {json: data ?? null};
+}
+
+function socketId(socket) {
+  if (!socket) throw new TypeError("the id of the socket is empty"); // a call of the API without an id would reach all sockets
+  return socket;
+}
+
 // Makes the call of the API that equals an effect.
 function apply(effect, key, chain, headers = {}) {
   for (const [member, name] of Object.entries({...SEND_HEADERS, ...STREAM_HEADERS})) headers[name] = effect[member];
@@ -250,16 +297,26 @@ function apply(effect, key, chain, headers = {}) {
   if ("append" in effect) return call("POST", pathOf("stream", key, effect.append), chain, {json: effect.json, headers});
   const closing = {"Stream-Closed": "true", "Content-Type": "application/json"};
   if ("close" in effect) return call("POST", pathOf("stream", key, effect.close), chain, {headers: closing});
+  if ("broadcast" in effect || "socket" in effect) {
+    const path = pathOf("sockets", key, effect.socket) + (effect.except ? `?except=${encodeURIComponent(effect.except)}` : "");
+    if ("json" in effect) return call("POST", path, chain, {json: effect.json});
+    if ("text" in effect) return call("POST", path, chain, {body: Buffer.from(effect.text), headers: {"Content-Type": "text/plain"}});
+    return call("POST", path, chain, {body: Buffer.from(effect.base64, "base64"), headers: {"Content-Type": "application/octet-stream"}});
+  }
+  if ("disconnect" in effect) {
+    const query = `?code=${effect.code}` + (effect.reason ? `&reason=${encodeURIComponent(effect.reason)}` : "");
+    return call("DELETE", pathOf("sockets", key, effect.disconnect) + query, chain, {});
+  }
   const query = effect.receiver ? `?receiver=${encodeURIComponent(effect.receiver)}` : "";
   return call("DELETE", pathOf("messages", key, effect.cancel) + query, chain, {accepted: effect.if_exists ? "not_found" : undefined});
 }
 
 // The error `accepted` gives an empty text. ringside limits the time of each call.
-async function call(method, path, chain, {json, headers, accepted}) {
+async function call(method, path, chain, {json, body, headers, accepted}) {
   const {RINGSIDE_ADDR: address = "", RINGSIDE_API_TOKEN_FILE: tokens} = process.env;
   if (!/^(http|unix):\/\//.test(address)) throw new Error("RINGSIDE_ADDR must be http://HOST:PORT or unix://PATH");
   const socketPath = address.match(/^unix:\/\/(.*)/)?.[1];
-  const body = json === undefined ? undefined : Buffer.from(JSON.stringify(json));
+  if (json !== undefined) body = Buffer.from(JSON.stringify(json));
   const token = tokens && (await readFile(tokens, "utf8")).match(/^(?:app[ \t]+)?([^#\s]\S*)\s*$/m)?.[1];
   const fields = Object.entries({"Ringside-Call-Chain": chain, "Ringside-Token": token, "Content-Type": body && "application/json", ...headers})
     .filter(([, text]) => text)

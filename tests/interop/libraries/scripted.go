@@ -1,7 +1,8 @@
-// An app that runs the steps of proto/vectors/clients. A GET follows the stream `s`.
+// An app that runs the steps of proto/vectors/clients. A plain GET follows the stream `s`.
 package main
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io"
@@ -11,6 +12,13 @@ import (
 
 	"ringside"
 )
+
+func frame(data any) any {
+	if object, _ := data.(map[string]any); object["hex"] != nil {
+		data, _ = hex.DecodeString(object["hex"].(string))
+	}
+	return data
+}
 
 func run(t *ringside.Turn[any], steps [][]any) (results []any, err error) {
 	results = []any{}
@@ -52,6 +60,26 @@ func run(t *ringside.Turn[any], steps [][]any) (results []any, err error) {
 			if err = t.AppendLive(text(1), text(2), step[3], options); errors.Is(err, ringside.ErrTurnAborted) {
 				results, err = append(results, "aborted"), nil
 			}
+		case "event":
+			results = append(results, []any{t.Event, t.Socket, t.Attachment, t.CloseCode})
+		case "attachment":
+			t.Attach(step[1])
+		case "push_attachment":
+			var list []any
+			json.Unmarshal(t.Attachment, &list)
+			t.Attachment, err = json.Marshal(append(list, step[1]))
+		case "presence":
+			t.Presence = options
+		case "broadcast":
+			t.Broadcast(frame(step[1]), options)
+		case "emit":
+			t.Emit(text(1), frame(step[2]))
+		case "disconnect":
+			t.Disconnect(text(1), int(step[2].(float64)), text(3))
+		case "sockets":
+			var sockets map[string]any
+			err = t.Sockets(&sockets)
+			results = append(results, sockets)
 		case "fail":
 			err = errors.New("the script fails")
 		}
@@ -68,7 +96,9 @@ func serve(t *ringside.Turn[any], w http.ResponseWriter, r *http.Request) error 
 		Offline     bool
 		Respond     int
 	}{Respond: 200}
-	if json.NewDecoder(r.Body).Decode(&script) == io.EOF {
+	if isEmpty := json.NewDecoder(r.Body).Decode(&script) == io.EOF; isEmpty && t.Event != "" {
+		script.Steps = [][]any{{"event"}}
+	} else if isEmpty {
 		t.Follow("s")
 	}
 	if script.Offline {

@@ -1,4 +1,4 @@
-// Apps that run the steps of proto/vectors/clients: scripted.mjs express|listener|fetch. A GET follows the stream `s`.
+// Apps that run the steps of proto/vectors/clients: scripted.mjs express|listener|fetch. A plain GET follows the stream `s`.
 // TypeScript checks this file against the library's types.
 import {createServer} from "node:http";
 import {Readable} from "node:stream";
@@ -9,6 +9,7 @@ import express from "express";
 import {Turn, TurnAborted, fetchHandler, listener, middleware, send} from "ringside";
 
 const camel = ({max_attempts, on_dead, ...rest}) => ({maxAttempts: max_attempts, onDead: on_dead, ...rest});
+const frame = (data) => data?.hex === undefined ? data : Buffer.from(data.hex, "hex");
 
 /** @param {Turn} turn */
 async function run(turn, steps) {
@@ -29,6 +30,14 @@ async function run(turn, steps) {
     read: async (key, stream, last) => results.push(await turn.read(stream, {key, last})),
     live: (key, stream, data, options) => turn.appendLive(stream, data, {key, ...options})
       .catch((error) => error instanceof TurnAborted ? results.push("aborted") : Promise.reject(error)),
+    event: () => results.push([turn.event, turn.socket, turn.attachment, turn.closeCode]),
+    attachment: (value) => turn.attachment = value,
+    push_attachment: (value) => turn.attachment.push(value),
+    presence: (sockets) => turn.presence = sockets,
+    broadcast: (data, options) => turn.broadcast(frame(data), options),
+    emit: (socket, data) => turn.emit(socket, frame(data)),
+    disconnect: (socket, code, reason) => turn.disconnect(socket, code, reason),
+    sockets: async () => results.push(await turn.sockets()),
     fail: () => Promise.reject(new Error("the script fails")),
   };
   for (const [name, ...rest] of steps) await actions[name](...rest);
@@ -37,7 +46,7 @@ async function run(turn, steps) {
 
 // Returns the status, the first part of the body, and a function that makes the rest.
 async function play(body, turn) {
-  const {steps, late, offline, respond = 200} = JSON.parse(body || '{"steps": [["follow", "s"]]}');
+  const {steps, late, offline, respond = 200} = body ? JSON.parse(body) : {steps: [turn.event ? ["event"] : ["follow", "s"]]};
   const results = await run(offline ? new Turn("t", [1]) : turn, steps);
   return [respond, late ? "head " : JSON.stringify(results), () => run(turn, late ?? []).then(() => "", () => "refused")];
 }

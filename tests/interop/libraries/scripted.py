@@ -1,18 +1,24 @@
-"""Apps in FastAPI, Flask and Django that run the steps of proto/vectors/clients. A GET follows the stream `s`."""
+"""Apps in FastAPI, Flask and Django that run the steps of proto/vectors/clients. A plain GET follows the stream `s`."""
 import asyncio
 import json
 
 import ringside
 
 
+def frame(data):
+    return bytes.fromhex(data["hex"]) if isinstance(data, dict) and "hex" in data else data
+
+
 def run(turn, steps):
     results = []
     for step in steps:
         match step:
-            case ["value" | "ttl" | "alarm" as field, value]:
+            case ["value" | "ttl" | "alarm" | "attachment" | "presence" as field, value]:
                 setattr(turn, field, value)
             case ["push", value]:
                 turn.value.append(value)
+            case ["push_attachment", value]:
+                turn.attachment.append(value)
             case ["get"]:
                 results.append({field: getattr(turn, field) for field in ("key", "sender", "message_id", "attempt", "value")})
             case ["effects"]:
@@ -30,6 +36,16 @@ def run(turn, steps):
                     turn.append_live(stream, data, key=key, **options)
                 except ringside.TurnAborted:
                     results.append("aborted")
+            case ["event"]:
+                results.append([turn.event, turn.socket, turn.attachment, turn.close_code])
+            case ["broadcast", data, options]:
+                turn.broadcast(frame(data), except_=options.get("except", ""))
+            case ["emit", socket, data]:
+                turn.emit(socket, frame(data))
+            case ["disconnect", *arguments]:
+                turn.disconnect(*arguments)
+            case ["sockets"]:
+                results.append(turn.sockets())
             case ["fail"]:
                 raise ValueError("the script fails")
     return results
@@ -46,13 +62,15 @@ async def run_async(turn, steps):
                     await turn.append_live_async(stream, data, key=key, **options)
                 except ringside.TurnAborted:
                     results.append("aborted")
+            case ["sockets"]:
+                results.append(await turn.sockets_async())
             case _:
                 results += await asyncio.to_thread(run, turn, [step])
     return results
 
 
 def prepare(body, turn):
-    script = json.loads(body) if body else {"steps": [["follow", "s"]]}
+    script = json.loads(body) if body else {"steps": [["event"] if turn.event else ["follow", "s"]]}
     return script, ringside.Turn("t", [1]) if script.get("offline") else turn
 
 

@@ -1,5 +1,6 @@
-"""The state, messages and streams of a ringside key, for ASGI and WSGI apps. README.md has the rules and examples."""
+"""The state, messages, streams and sockets of a ringside key, for ASGI and WSGI apps. README.md has the rules and examples."""
 import asyncio
+import base64
 import contextlib
 import contextvars
 import functools
@@ -59,9 +60,11 @@ class Turn:
 
     # A misspelt field raises AttributeError, because it would store nothing.
     __slots__ = ("key", "sender", "message_id", "attempt", "value", "ttl", "alarm", "effects", "followed", "streams",
-                 "_chain", "_stored", "_sent", "_has_left", "_token")
+                 "socket", "event", "attachment", "close_code", "presence",
+                 "_chain", "_stored", "_attached", "_sent", "_has_left", "_token")
 
-    def __init__(self, key: str, value: Any = None, *, sender: str = "", message_id: str = "", attempt: int = 0):
+    def __init__(self, key: str, value: Any = None, *, sender: str = "", message_id: str = "", attempt: int = 0,
+                 socket: str = "", event: str = "", attachment: Any = None, close_code: int = 0):
         self._has_left = False
         self.key, self.sender, self.message_id, self.attempt = key, sender, message_id, attempt
         self.value = value  # anything that JSON can hold; None: the key has no value
@@ -70,9 +73,14 @@ class Turn:
         self.effects: list[dict[str, Any]] = []  # as in Ringside-Effects
         self.followed: str | None = None  # the argument of `follow`
         self.streams: dict[str, list[Any]] = {}  # only in tests, by "KEY/NAME": what `read` and `append_live` use
+        self.event = event  # of a socket: "open", "message", "close" or "resume"; empty in other requests
+        self.socket = socket  # its id; empty in "resume"
+        self.attachment = attachment  # that socket's own value: up to 1 KiB as JSON, which "open" and "message" can change
+        self.close_code = close_code  # in "close"
+        self.presence: dict[str, Any] = {}  # only in tests: what `sockets` returns
         self._chain: str | None = None  # None in tests
-        self._stored = "null"
-        self._sent = ""  # the value when the head left, unless the turn has failed
+        self._stored = self._attached = "null"
+        self._sent: tuple[str, str] | None = None  # the value and the attachment when the head left, unless the turn has failed
 
     def __setattr__(self, name: str, value: Any) -> None:
         if not name.startswith("_"):
@@ -107,6 +115,32 @@ class Turn:
         """Lets ringside serve a stream of this key in place of the body. The response to the GET must be 200 or 204."""
         self.followed = stream
 
+    def broadcast(self, data: Any, *, except_: str = "") -> None:
+        """Sends to all sockets of this key, or all but one, if the turn is stored. A str is text, bytes are binary, and the rest becomes JSON."""
+        self._add({"broadcast": True, **_frame(data), **({"except": except_} if except_ else {})})
+
+    def emit(self, socket: str, data: Any) -> None:
+        """Like `broadcast`, but to one socket. One that is gone is no error."""
+        self._add({"socket": _socket_id(socket), **_frame(data)})
+
+    def disconnect(self, socket: str, code: int = 1000, reason: str = "") -> None:
+        """Closes a socket of this key if the turn is stored. An app's own codes are 4000 to 4999. `reason` has up to 123 bytes."""
+        self._add({"disconnect": _socket_id(socket), "code": code, "reason": reason})
+
+    def sockets(self) -> dict[str, Any]:
+        """The stored attachments of this key's sockets, by id. A socket is not listed in its own "open" and "close"."""
+        if self._chain is None:
+            return dict(self.presence)
+        if not self.key:  # the call would list the sockets of all keys
+            return {}
+        found: dict[str, Any] = {}
+        path = _path("sockets", self.key)
+        while path:
+            page = json.loads(_call("GET", path, self._chain))
+            found |= {each["id"]: json.loads(each["state"] or "null") for each in page["sockets"]}
+            path = page.get("next")
+        return found
+
     def append_live(self, stream: str, data: Any, *, key: str = "", **options: Unpack[StreamOptions]) -> None:
         """Appends at once, to a stream of any key. Raises TurnAborted once the turn has ended."""
         effect = {"append": stream, "json": data, **_known(options, StreamOptions)}
@@ -130,13 +164,17 @@ class Turn:
         """`read` for `async def`."""
         return await asyncio.wrap_future(_threads.submit(self.read, stream, key=key, last=last))
 
+    async def sockets_async(self) -> dict[str, Any]:
+        """`sockets` for `async def`."""
+        return await asyncio.wrap_future(_threads.submit(self.sockets))
+
     def _check_open(self) -> None:
         if self._has_left:
             raise RuntimeError("the head of the response has left, so the turn cannot change")
 
     def _report_late_change(self) -> None:
         """An assignment raises, but only a comparison finds a change in place."""
-        if self._sent and self._sent != _ascii(self.value):
+        if self._sent and self._sent != (_ascii(self.value), _ascii(self.attachment)):
             logging.getLogger("ringside").error("the key %r has changed after the head of the response; the change is not stored", self.key)
 
     def _add(self, effect: dict[str, Any]) -> None:
@@ -150,7 +188,11 @@ class Turn:
             return [], []
         headers = {name: text for name, text in (("Ringside-State-TTL", self.ttl), ("Ringside-Alarm", self.alarm)) if text}
         calls: list[Callable[[], object]] = []
-        state = self._sent = _ascii(self.value)
+        state, attached = self._sent = _ascii(self.value), _ascii(self.attachment)
+        if attached != self._attached:
+            if self.event not in ("open", "message"):
+                raise RuntimeError("only the events open and message can change an attachment")
+            headers["Ringside-Socket-State"] = "" if self.attachment is None else attached
         if state != self._stored and len(state) <= _STATE_BYTES:
             headers["Ringside-State"] = "" if self.value is None else state
         elif state != self._stored:
@@ -239,7 +281,7 @@ class WSGI:
 
         with turn:
             body = self.app(environ, start_with_changes)
-        return body if turn._sent == "null" else _Body(body, turn)  # a wrapper keeps the server from using sendfile
+        return body if turn._sent == ("null", "null") else _Body(body, turn)  # a wrapper keeps the server from using sendfile
 
 
 class _Body:
@@ -265,6 +307,10 @@ def _begin(fields: Mapping[str, str]) -> Turn:
     state = _call("GET", _path("state", key), turn._chain, accepted="no_state") if is_large else fields.get("ringside-state")
     turn.value = json.loads(state or "null")
     turn._stored = _ascii(turn.value)  # another writer's spelling of the same value is no change
+    turn.socket, turn.event = fields.get("ringside-socket", ""), fields.get("ringside-socket-event", "")
+    turn.close_code = int(fields.get("ringside-socket-code", 0))
+    turn.attachment = json.loads(fields.get("ringside-socket-state") or "null")
+    turn._attached = _ascii(turn.attachment)
     return turn
 
 
@@ -293,6 +339,18 @@ def _message(key: str, path: str, body: Any, options: SendOptions) -> dict[str, 
     return {"send": key, "path": path, **({} if body is None else {"json": body}), **_known(options, SendOptions)}
 
 
+def _frame(data: Any) -> dict[str, Any]:
+    if isinstance(data, (bytes, bytearray, memoryview)):
+        return {"base64": base64.b64encode(data).decode()}
+    return {"text" if isinstance(data, str) else "json": data}
+
+
+def _socket_id(socket: str) -> str:
+    if not socket:  # a call of the API without an id would reach all sockets
+        raise ValueError("the id of the socket is empty")
+    return socket
+
+
 def _path(api: str, key: str, name: str = "") -> str:
     return f"/v1/{api}/{quote(key, safe='')}" + (f"/{quote(name, safe='')}" if name else "")
 
@@ -301,12 +359,22 @@ def _apply(effect: dict[str, Any], key: str, chain: str | None, headers: dict[st
     """Makes the call of the API that equals an effect."""
     headers = headers | {header: str(effect[name]) for name, header in _HEADERS.items() if name in effect}
     body = _utf8(effect["json"]) if "json" in effect else b""
+    if "text" in effect:
+        body, headers["Content-Type"] = effect["text"].encode(), "text/plain"
+    elif "base64" in effect:
+        body, headers["Content-Type"] = base64.b64decode(effect["base64"]), "application/octet-stream"
     if "send" in effect:
         _call("POST", _path("send", effect["send"]) + effect["path"], chain, body, headers)
     elif "append" in effect:
         _call("POST", _path("stream", key, effect["append"]), chain, body, headers)
     elif "close" in effect:
         _call("POST", _path("stream", key, effect["close"]), chain, headers={"Stream-Closed": "true", "Content-Type": "application/json"})
+    elif "broadcast" in effect or "socket" in effect:
+        query = f"?except={quote(effect['except'], safe='')}" if "except" in effect else ""
+        _call("POST", _path("sockets", key, effect.get("socket", "")) + query, chain, body, headers)
+    elif "disconnect" in effect:
+        query = f"?code={effect['code']}" + (f"&reason={quote(effect['reason'], safe='')}" if effect["reason"] else "")
+        _call("DELETE", _path("sockets", key, effect["disconnect"]) + query, chain)
     else:
         query = f"?receiver={quote(effect['receiver'], safe='')}" if "receiver" in effect else ""
         _call("DELETE", _path("messages", key, effect["cancel"]) + query, chain, accepted="not_found" if effect["if_exists"] else None)
