@@ -24,12 +24,19 @@ def post_until_stored(test, path, text, headers=None):
     test.wait(is_stored, f"POST {path} succeeds")
 
 
+def marked_lines(file):
+    return len(re.findall(r"(?:#|//) R$", (EXAMPLES / file).read_text(encoding="utf-8"), re.MULTILINE))
+
+
 class Lines(unittest.TestCase):
     def test_the_guide_has_the_numbers_of_marked_lines(self):
         guide = (EXAMPLES.parent / "guide" / "libraries.md").read_text(encoding="utf-8")
         for file in ("agent/app.py", "saga/main.go", "talks/app.js"):
-            marked = re.findall(r"(?:#|//) R$", (EXAMPLES / file).read_text(encoding="utf-8"), re.MULTILINE)
-            self.assertIn(f"{file}) | {len(marked)} |", guide)
+            self.assertIn(f"{file}) | {marked_lines(file)} |", guide)
+
+    def test_planning_poker_has_at_most_ten_marked_lines(self):
+        for file in ("poker/app.py", "poker/app.php"):
+            self.assertIn(marked_lines(file), range(1, 11), file)
 
 
 class Agent(ExampleApp):

@@ -1,0 +1,3 @@
+routes:
+  - {match: "/rooms/{room}/ws", key: "room:{room}", socket: true}
+  - {match: "/rooms/{room}", missing: local} # the page needs no key
