@@ -3,6 +3,7 @@
   GET /anything    counts in memory
   POST /anything   counts in Ringside-State, which outlives the app if state.store is set
   POST /later      the same, and sets an alarm: ringside sends POST /alarm in a second, which counts again
+  POST /rooms/NAME the same, and broadcasts the count. In scale.yaml the messages and closes of sockets are such POSTs
   GET /ask/KEY     asks the ringside beside it for another key, as an app calls another instance of itself
 """
 import http.client
@@ -65,7 +66,8 @@ class Handler(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         count = int(self.headers.get("Ringside-State", 0)) + 1
         alarm = {"Ringside-Alarm": "1s"} if self.path == "/later" else {}
-        self.answer(200, counted(self.headers.get("Ringside-Key", ""), count), {"Ringside-State": str(count), **alarm})
+        effects = {"Ringside-Effects": json.dumps([{"broadcast": True, "json": count}])} if self.path.startswith("/rooms/") else {}
+        self.answer(200, counted(self.headers.get("Ringside-Key", ""), count), {"Ringside-State": str(count), **alarm, **effects})
 
     def answer(self, status, data, headers=None):
         self.send_response(status)

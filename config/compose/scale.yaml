@@ -1,13 +1,20 @@
 # As many app containers as you like behind one port. `ringside run` starts the app and its ringside in one container. The
 # gateway is a ringside without an app: it owns no keys and sends each request to the owner.
+# It also holds the sockets of /rooms/NAME, so they stay open while the apps are replaced.
 #
 #   docker compose -f config/compose/scale.yaml up --scale app=5
 #   curl -X POST localhost:8080/cart -H 'Ringside-Key: user:42'
+#   curl -N localhost:8080/rooms/tea -H 'Accept: text/event-stream'
+#   curl -X POST localhost:8080/rooms/tea
 #   docker compose -f config/compose/scale.yaml exec gateway ringside members
 #   config/compose/rolling-update -f config/compose/scale.yaml app
 
 x-settings: &settings
   RINGSIDE_CLUSTER_KEY_FILE: /run/keys/ring_key
+  RINGSIDE_STATE_STORE: file:/srv/state/state.db # the gateway needs it for sockets. For several machines: postgres://...
+  RINGSIDE_ROUTES: >-
+    [{match: "/rooms/{room}", key: "room:{room}", socket: true},
+    {match: "/**", key: "{header:Ringside-Key}"}]
   # On one machine answers take no time, so the keys of lost containers can move sooner than by default.
   RINGSIDE_GOSSIP_PING_REQ_TIMEOUT: 1500ms
   RINGSIDE_GOSSIP_SUSPECT_TIMEOUT: 2s
@@ -32,7 +39,7 @@ services:
     build: {context: ../..}
     command: agent --name gateway --join dns://app:7601 --listen-ingress 0.0.0.0:8080 --listen-peer 0.0.0.0:7601
     environment: *settings
-    volumes: ["keys:/run/keys:ro"]
+    volumes: ["keys:/run/keys:ro", "state:/srv/state"]
     ports: ["127.0.0.1:8080:8080"]
     depends_on: {app: {condition: service_healthy}} # so it opens last and closes first
 
@@ -41,9 +48,7 @@ services:
     image: ringside-demo
     build: {context: ../.., target: demo}
     command: run --join dns://app:7601 --join dns://gateway:7601 --listen-peer 0.0.0.0:7601 -- python3 /demo/app.py
-    environment:
-      <<: *settings
-      RINGSIDE_STATE_STORE: file:/srv/state/state.db # for several machines: postgres://...
+    environment: *settings
     volumes: ["keys:/run/keys:ro", "state:/srv/state"]
     tmpfs: [/tmp]
     depends_on: {key: {condition: service_completed_successfully}}

@@ -73,8 +73,8 @@ class Namespace:
                     "stringData": {"cluster_key": "\n".join(keys), "store_password": STORE_PASSWORD}})
 
     def pods(self, app="shop"):
-        """Also those that are ending."""
-        return json.loads(self.kubectl("get", "pods", f"--selector=ringside-cluster={app}-ringside", "-o", "json"))["items"]
+        """Also those that are ending, but no gateways."""
+        return json.loads(self.kubectl("get", "pods", f"--selector=ringside-cluster={app}-ringside,app!={app}-gateway", "-o", "json"))["items"]
 
     def get(self, pod, port, path, **options):
         return self.kubectl("get", "--raw", f"/api/v1/namespaces/{self.name}/pods/{pod}:{port}/proxy{path}", **options)
@@ -120,11 +120,11 @@ class Namespace:
 
 class Load:
     """The clients of shop/load.go. After stop(), `requests`, `answers` and `sockets` have the records of all that has ended.
-    `turns` has the POSTs with long turns, and `runs` the calls of their handlers."""
+    `turns` has the POSTs with long turns, and `runs` the calls of their handlers. `players` has the sockets of shop/rooms.go."""
 
     def __init__(self, namespace):
         self.namespace = namespace
-        self.requests = self.answers = self.sockets = self.turns = self.runs = self.counts = None
+        self.requests = self.answers = self.sockets = self.turns = self.runs = self.players = self.counts = None
         namespace.start_pod("load")
         self.go_on(9)  # until the last stream is open
 
@@ -135,11 +135,15 @@ class Load:
         self.namespace.get("load", 8000, "/turns")
         self.go_on(10)  # until turns of every age run
 
+    def add_players(self, service):
+        self.namespace.get("load", 8000, f"/players?at={service}")
+        self.go_on(2)  # until all have sent messages
+
     def stop(self):
         """Prints the figures."""
         records = json.loads(self.namespace.get("load", 8000, "/stop"))
         self.requests, self.answers, self.sockets = (sorted(records[kind], key=lambda each: each["due"]) for kind in ("count", "answer", "ws"))
-        self.turns, self.runs = records["turn"], records["run"]
+        self.turns, self.runs, self.players = records["turn"], records["run"], records["rooms"]
         assert all(each["status"] == 200 for each in records["stored"]), [each for each in records["stored"] if each["status"] != 200]
         self.counts = counts.compare(self.requests, {each["key"]: int(each["said"]) for each in records["stored"]})
         seconds = [each["ended"] - each["due"] for each in self.requests]

@@ -3,6 +3,7 @@
 The short form has one rollout. `scripts/dev nightly kubernetes` sets RINGSIDE_KUBE_ROLLOUTS=20, which also adds the class Nightly.
 Times are printed beside their targets, and fail no test.
 """
+import collections
 import datetime
 import json
 import os
@@ -109,6 +110,26 @@ class Short(InNamespace, unittest.TestCase):
     def test_rollouts_and_scaling_lose_nothing_with_run(self):
         self.check_rollouts("run")
 
+    @pytest.mark.nightly
+    def test_five_rollouts_of_the_app_close_no_socket_at_a_gateway(self):
+        before = set(map(name_of, self.start("gateway")))
+        self.space.kubectl("rollout", "status", "deployment/shop-gateway", "--timeout=5m")
+        gateways = json.loads(self.space.kubectl("get", "pods", "--selector=app=shop-gateway", "-o", "json"))["items"]
+        for pod in gateways:
+            self.space.keep_log(pod)
+        load = Load(self.space)
+        load.add_players("shop-gateway")
+        self.roll_out(5)
+        self.assertFalse(before & set(map(name_of, self.space.wait_ready(3))))
+        self.assert_nothing_lost(load)
+        self.assert_none([each for each in load.players if each["status"] != 101])
+        self.assertEqual([each["pod"] in before for each in load.players], [True] * 40, "the first pods have accepted the sockets")
+        sent = collections.Counter()
+        for each in load.players:
+            sent[each["key"]] += int(each["said"])
+        print(f"{len(load.players)} sockets have stayed open, and sent {sent.total()} messages")
+        self.assertEqual({room: int(self.space.get(name_of(gateways[0]), 7680, f"/rooms/{room}")) for room in sent}, sent)
+
     def test_the_lines_of_the_guide_give_each_of_two_apps_its_own_cluster(self):
         guide = (self.manifests / "README.md").read_text(encoding="utf-8")
         added = dict(re.findall(r"^```text\n# (\S+)\n(.*?)^```", guide, re.MULTILINE | re.DOTALL))
@@ -138,10 +159,11 @@ class Short(InNamespace, unittest.TestCase):
             budget = ["get", f"poddisruptionbudget/{prefix}game-rooms-ringside", "-o", "jsonpath={.status.currentHealthy}"]
             self.space.wait(lambda: self.space.kubectl(*budget) == "2", "the budget counts the pods of its app")
 
-    def test_the_api_server_accepts_the_statefulsets_as_restricted(self):
+    def test_the_api_server_accepts_the_statefulsets_and_the_gateways_as_restricted(self):
         self.space.kubectl("label", "namespace", self.space.name, "pod-security.kubernetes.io/warn=restricted")
-        for example in ("sidecar-statefulset", "run-statefulset"):
-            self.assertIn("statefulset.apps/shop created",
+        for example, workload in (("sidecar-statefulset", "statefulset.apps/shop"), ("run-statefulset", "statefulset.apps/shop"),
+                                  ("gateway", "deployment.apps/shop-gateway")):
+            self.assertIn(f"{workload} created",
                           self.space.kubectl("apply", "--dry-run=server", "--warnings-as-errors", "-k", self.manifests / example))
 
 

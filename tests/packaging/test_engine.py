@@ -12,7 +12,7 @@ import unittest
 import pytest
 
 from engine import BUILDS, Engine, Load, Project
-from shared import CONFIG, ROOT, wait_until
+from shared import CONFIG, ROOT, Process, wait_until
 
 sys.path.insert(0, str(ROOT / "scripts" / "lib"))
 from postgres import Postgres, programs  # noqa: E402
@@ -240,8 +240,12 @@ class Changes(EngineTest):
         self.assertLess(report["longest"], seconds, report)
         return report
 
-    def test_scaling_a_restart_and_a_rolling_update_cost_no_request(self):
+    def test_scaling_a_restart_and_a_rolling_update_cost_no_request_and_no_socket(self):
         self.start(5)
+        reader = Process("curl", ["nsenter", f"--net=/proc/{engine.init}/ns/net", "curl", "-sSN", "localhost:8080/rooms/tea",
+                                  "-H", "Accept: text/event-stream"], engine.folder / "reader.log", env=engine.environment)
+        self.addCleanup(reader.stop)
+        wait_until(lambda: "room:tea" in reader.log(), 60, "the socket is open", [reader])
         for apps in (2, 6):
             self.project.scale(app=apps)
             self.wait_members("gateway", apps)
@@ -251,6 +255,8 @@ class Changes(EngineTest):
         old = self.project.containers("app")
         engine.must(CONFIG / "compose" / "rolling-update", *self.project.options, "app")
         self.assertEqual((len(self.project.containers("app")), set(old) & set(self.project.containers("app"))), (6, set()))
+        count = json.loads(self.get("localhost:8080/rooms/tea", "-X", "POST")[1])["count"]
+        wait_until(lambda: re.search(rf"(?m)^data: ?{count}$", reader.log()), 60, "the socket gets the broadcast", [reader])
         self.load.go_on(REQUESTS)
         self.assertEqual(self.end()["failed"], {})
 

@@ -6,3 +6,4 @@ routes:
   - {match: "/count/{id}", key: "count:{id}"}
   - {match: "/answer/{id}", key: "answer:{id}"}
   - {match: "/ws/{id}", key: "ws:{id}", upgrade: true, timeout: 0}
+  - {match: "/rooms/{id}", key: "room:{id}", socket: true}

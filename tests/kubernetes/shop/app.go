@@ -1,7 +1,7 @@
 // The app of config/kubernetes/shop, and its clients.
 //
 //	shop               the app, on port 3000
-//	shop load ADDRESS  the clients (load.go, turns.go)
+//	shop load ADDRESS  the clients (load.go, turns.go, rooms.go)
 package main
 
 import (
@@ -31,7 +31,7 @@ func main() {
 		load(os.Args[2])
 	}
 	pod, _ := os.Hostname()
-	for path, handler := range map[string]http.HandlerFunc{"/count/": count, "/answer/": answer, "/ws/": webSocket} {
+	for path, handler := range map[string]http.HandlerFunc{"/count/": count, "/answer/": answer, "/ws/": webSocket, "/rooms/": room} {
 		handler := handler
 		http.HandleFunc(path, func(response http.ResponseWriter, request *http.Request) {
 			response.Header().Set("Pod", pod)

@@ -3,6 +3,7 @@
 //
 //	/more?counts=N   answers when N more POSTs have ended
 //	/turns           adds POSTs with long turns (turns.go)
+//	/players?at=HOST adds sockets that ringside holds (rooms.go)
 //	/stop            ends the POSTs, and answers with all records and the stored counts
 package main
 
@@ -60,7 +61,7 @@ func (c *clients) send(client *http.Client, method, kind string, key int, query 
 	if method == http.MethodPost { // Go repeats no request whose body it cannot read again
 		request.Body, request.ContentLength = io.NopCloser(strings.NewReader("1")), 1
 	}
-	if kind == "ws" {
+	if kind == "ws" || kind == "rooms" {
 		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
 			"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}}
 	}
@@ -102,22 +103,40 @@ func lastEvent(body io.Reader) (string, error) {
 	return events[len(events)-1], err
 }
 
-// closeCode reads frames, which are all short, until the close frame.
+// The first bytes of whole frames.
+const textFrame, closeFrame, pingFrame, pongFrame = 0x81, 0x88, 0x89, 0x8a
+
+// readFrame reads a frame of at most 125 bytes.
+func readFrame(socket io.Reader) (kind byte, payload []byte, err error) {
+	head := make([]byte, 2)
+	if _, err = io.ReadFull(socket, head); err == nil {
+		payload = make([]byte, head[1])
+		_, err = io.ReadFull(socket, payload)
+	}
+	return head[0], payload, err
+}
+
+// writeFrame writes such a frame, with a mask of zeros. The next read reports a failure.
+func writeFrame(socket io.Writer, kind byte, payload []byte) {
+	socket.Write(append([]byte{kind, 0x80 | byte(len(payload)), 0, 0, 0, 0}, payload...))
+}
+
+// closeCode reads until the close frame.
 func closeCode(body io.Reader) (string, error) {
 	for {
-		head := make([]byte, 2)
-		if _, err := io.ReadFull(body, head); err != nil {
+		kind, payload, err := readFrame(body)
+		if err != nil {
 			return "", err
 		}
-		payload := make([]byte, head[1])
-		if _, err := io.ReadFull(body, payload); err != nil {
-			return "", err
-		}
-		if head[0] == 0x88 && len(payload) >= 2 {
-			body.(io.Writer).Write([]byte{0x88, 0x82, 0, 0, 0, 0, payload[0], payload[1]})
+		if kind == closeFrame && len(payload) >= 2 {
+			writeFrame(body.(io.Writer), closeFrame, payload[:2])
 			return strconv.Itoa(int(binary.BigEndian.Uint16(payload))), nil
 		}
 	}
+}
+
+func newSocketClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{ResponseHeaderTimeout: timeout}}
 }
 
 func newClient(kept bool) *http.Client {
@@ -159,12 +178,12 @@ func (c *clients) keepOpen(client *http.Client, method, kind string, key int, re
 }
 
 func load(address string) {
-	c := &clients{address, sync.NewCond(&sync.Mutex{}), map[string][]record{"count": {}, "answer": {}, "ws": {}, "turn": {}, "run": {}}}
+	c := &clients{address, sync.NewCond(&sync.Mutex{}), map[string][]record{"count": {}, "answer": {}, "ws": {}, "turn": {}, "run": {}, "rooms": {}}}
 	stop, running := make(chan struct{}), &sync.WaitGroup{}
 	running.Add(1)
 	go c.count(stop, running)
 	for key := 0; key < webSockets; key++ {
-		go c.keepOpen(&http.Client{Transport: &http.Transport{ResponseHeaderTimeout: timeout}}, http.MethodGet, "ws", key, closeCode)
+		go c.keepOpen(newSocketClient(), http.MethodGet, "ws", key, closeCode)
 	}
 	for key := 0; key < answers; key++ {
 		go c.keepOpen(newClient(false), http.MethodPost, "answer", key, lastEvent)
@@ -180,6 +199,9 @@ func load(address string) {
 	http.HandleFunc("/turns", func(_ http.ResponseWriter, request *http.Request) {
 		running.Add(1)
 		go c.longTurns(fmt.Sprint(request.Context().Value(http.LocalAddrContextKey)), stop, running)
+	})
+	http.HandleFunc("/players", func(_ http.ResponseWriter, request *http.Request) {
+		c.addPlayers(request.FormValue("at"), stop, running)
 	})
 	http.HandleFunc("/run", c.run)
 	http.HandleFunc("/stop", func(response http.ResponseWriter, _ *http.Request) {
