@@ -210,10 +210,26 @@ MESSAGE_MUTATIONS = [
     ("a key forgets the receipts that it has stored", "key.cpp",
      "responses->add({kept.id, kept.expires, kept.response.size()}, now.wall);", "static_cast<void>(kept);"),
     ("a write is compared with messages that are not stored", "key.cpp",
-     "if (!has_unstored()) traffic->writes.stored_outbox = row.outbox;", "traffic->writes.stored_outbox = row.outbox;"),
+     "if (!has_unstored()) {\n    traffic->writes.stored_outbox = row.outbox;", "traffic->writes.stored_outbox = row.outbox;\n  if (!has_unstored()) {"),
     ("an alarm stays after its delivery", "key.cpp", "if (change.delivered == alarm_id(row.alarm)) row.alarm = {};", ""),
     ("the messages of a turn are not committed with it", "transaction.cpp", "response.messages = std::move(calls.messages);", ""),
     ("an aborted turn counts as committed", "transaction.cpp", "aborted_.contains(ticket) ? aborted : committed", "committed"),
+]
+
+# Faults in held sockets. Their paths begin at daemon/keys too.
+SOCKET_MUTATIONS = [
+    ("the roster forgets which message it has handled", "roster.cpp", "handled->handled = message->number;", ""),
+    ("output leaves before its commit", "key.cpp", "traffic->outputs.waiting.push_back(std::move(output));",
+     "traffic->outputs.in_flight += output.process != edit.self;\ncontext.outputs.push_back(std::move(output));"),
+    ("a key moves while its output is in flight", "key.cpp", " traffic->outputs.in_flight > 0 ||", ""),
+    ("the mark of a dead owner causes no resume", "roster.cpp", "if (find_socket(roster, {dead.process})) take(ReportLoss());", ""),
+    ("a mark stays after a planned move", "../worker/sockets/sweeps.cpp", 'reports_.add(key, "moved=" + to_string(mark));', "--left;"),
+    ("a queue does not report what it has given up", "output_queue.cpp", "lost_.insert(output.sockets.begin(), output.sockets.end());", ""),
+    ("an entry delivers a repeated push again", "../key_service/output_router.cpp", "if (serial != 0 && serial <= sender.serial) continue;", ""),
+    ("the sockets of a dead entry stay listed", "roster.cpp", "socket->id.process == dead.process", "socket->id.number == dead.process"),
+    ("an entry that renews its lease counts as dead", "process_watch.cpp", "each.beat_since = now;", "each.heard_at = now;"),
+    ("the audit leaves a socket open that is not listed", "../worker/sockets/held_sockets.cpp", "socket.end(unlisted());", "socket.schedule();"),
+    ("the audit leaves a socket listed that is gone", "../worker/sockets/held_sockets.cpp", "if (!sockets_.contains(id.number))", "if (false)"),
 ]
 
 
@@ -291,7 +307,7 @@ def main():
     for folder, mutations, *_ in SUITES.values():
         for mutation in mutations:
             planted_in(folder, mutation)
-    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS:
+    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS + SOCKET_MUTATIONS:
         planted_in("daemon/keys", mutation)
     if options.fit:
         return

@@ -14,6 +14,7 @@ constexpr Duration unlisted_time = 15s;    // an entry compares its sockets with
 constexpr Duration mute_time = 30s;        // a ping after 20 s, and 10 s for the pong
 constexpr Duration forward_timeout = 60s;  // the default
 constexpr Duration harmless_silence = 4s;  // an entry that is silent for longer may be declared dead
+constexpr Duration fatal_pause = 25s;      // one that pauses for longer must be
 constexpr Duration output_time = 3s;       // from a turn to its clients, without a failure
 
 class RoomJudge {
@@ -113,7 +114,8 @@ class RoomJudge {
       const Run& run = history_.run(id);
       if (run.operation != visit.open && open == 0)
         report("wrong_event", visit, run.span.begin, "has an event without an open");
-      if (run.operation != visit.close && close != 0 && run.saw >= close)
+      // An outdated owner may not know of the close, but it cannot commit.
+      if (run.operation != visit.close && close != 0 && run.saw >= close && commits_.contains(run.saw))
         report("event_after_close", visit, run.span.begin, "has run " + to_string(id) + " after its close");
       if (!commits_.contains(id)) continue;
       if (event.attachment != attachment)
@@ -230,13 +232,28 @@ class RoomJudge {
     });
   }
 
-  // When the first such fault has hit the socket's entry; `forever`: none has.
-  Time entry_hit_at(const Visit& visit, std::initializer_list<Fault::Kind> kinds) {
+  // `forever`: the entry has outlived the socket.
+  Time death_of_entry(const Visit& visit) {
+    for (const auto& [at, member] : history_.deaths)
+      if (member == visit.entry && life_of(visit).overlaps({at, at})) return at;
+    return forever;
+  }
+
+  // When a pause has begun that is too long to go unnoticed; `forever`: none has.
+  Time long_pause_of_entry(const Visit& visit) {
     for (const auto& [fault, span] : history_.faults)
-      if (std::ranges::count(kinds, fault.kind) > 0 && fault.hits(visit.entry) &&
-          span.overlaps(life_of(visit)))
+      if (fault.kind == Fault::Kind::pause && fault.hits(visit.entry) && fault.lasts > fatal_pause &&
+          span.begin > visit.accepted)
         return span.begin;
     return forever;
+  }
+
+  bool has_entry_left(const Visit& visit) {
+    const auto stops_it = [&](const Fault& fault) {
+      return (fault.kind == Fault::Kind::restart || fault.kind == Fault::Kind::shutdown) &&
+             fault.hits(visit.entry);
+    };
+    return history_.has_fault(life_of(visit), stops_it, 0s);
   }
 
   // Either side of a cut may give up the other one.
@@ -269,16 +286,15 @@ class RoomJudge {
   }
 
   bool has_cause(const Visit& visit) {
-    using enum Fault::Kind;
     switch (visit.code) {
       case 1001:
         return may_seem_dead(visit) || (was_closed_by_app(visit) && history_.has_failure(life_of(visit)));
       case WebSocket::no_close_frame:
-        return entry_hit_at(visit, {kill, power_loss}) != forever ||
+        return death_of_entry(visit) != forever ||
                (visit.is_mute && visit.ended > life_of(visit).begin + mute_time - 1s);
       case 1008: return has_response(visit, 4);
       case 1011: return has_response(visit, 5) || has_lost_three_attempts(visit);
-      case 1012: return entry_hit_at(visit, {restart, shutdown}) != forever;
+      case 1012: return has_entry_left(visit);
       case 1013: return has_timed_out(visit);
       default: return visit.code == Room::disconnect_code;  // its reason is judged as output
     }
@@ -299,19 +315,18 @@ class RoomJudge {
     int failures = 0;
     return history_.has_fault(span, [&](const Fault& fault) {
       if (fault.is_planned()) return false;
-      return ++failures > 1 || (fault.kind != kill && fault.kind != power_loss);
+      return ++failures > 1 || (fault.kind != kill && fault.kind != power_loss && fault.kind != pause);
     });
   }
 
   // `first` is the first run of its close event.
   void check_close(const Visit& visit, const Run& first) {
-    const Time came = first.span.begin,
-               entry_died = entry_hit_at(visit, {Fault::Kind::kill, Fault::Kind::power_loss});
-    const Time gone = std::min(visit.ended, entry_died);
+    const Time came = first.span.begin, entry_died = death_of_entry(visit);
+    const Time gone = std::min({visit.ended, entry_died, long_pause_of_entry(visit)});
     if (came > gone + close_time && !may_delay_close({gone, came}))
       report("late_close", visit, came, "has been gone since " + seconds(gone));
 
-    const Time seen = std::min(gone, now());
+    const Time seen = std::min({visit.ended, entry_died, now()});
     const auto is_failure = [](const Fault& fault) { return !fault.is_planned(); };
     if (visit.accepted != forever && seen > came + unlisted_time &&
         !history_.has_fault({seen - unlisted_time, seen}, is_failure, store_healing_time))

@@ -221,6 +221,11 @@ void Cluster::play(Fault fault) {
   span.end = now();
 }
 
+void Cluster::await_write(const Fault& fault, Duration patience) {
+  const auto is_hit = [&](const Member& member) { return fault.members[member.index]; };
+  std::ranges::find_if(members_, is_hit)->store.written.wait(now() + patience);
+}
+
 void Cluster::crash(const Host& host, bool with_daemon) {
   Member& member = members_[host.ip - first_ip];
   if (std::exchange(member.is_out, true)) return;
@@ -258,6 +263,7 @@ bool Cluster::is_spared(const Member& member, const Fault& fault) const {
 void Cluster::begin(Member& member, const Fault& fault) {
   using enum Fault::Kind;
   if (!fault.is_silence() && !fault.is_of_store()) member.is_out = fault.kind != join;
+  if (fault.kind == kill || fault.kind == power_loss) history_.deaths.emplace_back(now(), member.host.name);
   switch (fault.kind) {
     case join:
       spawn([this, &member] { check_readiness(member); });

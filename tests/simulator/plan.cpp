@@ -193,14 +193,18 @@ Plan draw_sockets(std::uint64_t seed) {
   Plan plan = draw_plan(seed);
   Rng rng = Rng(seed).fork();
   plan.has_only_sockets = true;
-  plan.members = one_of<std::size_t>(rng, {2, 3, 3, 3, 4});
+  plan.members = one_of<std::size_t>(rng, {2, 2, 3, 3, 3});  // gossip and leases cost more than the rooms
   plan.keys = 1;
-  if (plan.members > 2 && rng.chance(1, 2)) plan.gateway = member_name(rng.below(plan.members));
+  if (plan.members > 2 && rng.chance(2, 3)) plan.gateway = member_name(rng.below(plan.members));
   plan.faults.clear();
   if (rng.chance(1, 15))  // nobody is left who has seen the entries die
     plan.faults.push_back(
         {Fault::Kind::kill, ~Members(), Plan::load_begins + between(rng, 2s, 30s), between(rng, 100ms, 5s)});
+  else if (rng.chance(1, 15))  // the time of a close is checked only for a failure that is alone
+    plan.faults.push_back({Fault::Kind::pause, Members().set(rng.below(plan.members)),
+                           Plan::load_begins + between(rng, 2s, 8s), 35s});
   while (plan.faults.empty()) add_faults(rng, plan);
+  for (Fault& fault : plan.faults) fault.follows_write = rng.chance(fault.is_planned() ? 1 : 3, 4);
   plan.work.reset().set(static_cast<std::size_t>(Work::sockets));
   return plan;
 }

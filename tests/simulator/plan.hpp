@@ -41,7 +41,8 @@ struct Fault {
   Kind kind;
   Members members;
   Time at;
-  Duration lasts;  // may be `forever`
+  Duration lasts;              // may be `forever`
+  bool follows_write = false;  // it waits up to a second, to come between a commit and its output
 
   [[nodiscard]] bool hits(const std::string& member) const;
   [[nodiscard]] bool is_planned() const { return kind <= Kind::drain; }

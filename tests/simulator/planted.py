@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Does the simulator find what is wrong? Plants the faults of keyed state, placement and messages (scripts/lib/mutations.py)
+"""Does the simulator find what is wrong? Plants the faults of keyed state, placement, messages and sockets (scripts/lib/mutations.py)
 and those of the random tester in a copy of the sources below the build folder. Fails if it misses one.
 
 All faults are compiled into one program, and the environment variable PLANTED_FAULT selects one of them.
@@ -15,10 +15,10 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path += [str(ROOT / "scripts" / "lib"), str(ROOT)]
 from mutations import (BUILDS, HANDOVER_MUTATIONS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS, SILENCE_MUTATIONS,  # noqa: E402
-                       STATE_MUTATIONS, build, copy_sources, run)
+                       SOCKET_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run)
 from tests.monkey import planted as monkey  # noqa: E402
 
-FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS, *HANDOVER_MUTATIONS, *SILENCE_MUTATIONS]
+FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS, *HANDOVER_MUTATIONS, *SILENCE_MUTATIONS, *SOCKET_MUTATIONS]
 TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS]
 BEYOND_REACH = {"a request that ends changes the table without the lock":
                 "a data race, and simulated threads switch only at locks; tests/monkey/planted.py finds it"}
@@ -77,7 +77,8 @@ def main():
             print(f"{number:3}  {title:65}  not tried: {BEYOND_REACH[title]}")
             continue
         began = time.monotonic()
-        played = run([tree / "ringside_simulator", "--count", options.count, "--brief"], cwd=ROOT,
+        work = ["--sockets"] if any(title == each for each, *_ in SOCKET_MUTATIONS) else []
+        played = run([tree / "ringside_simulator", "--count", options.count, "--brief", *work], cwd=ROOT,
                      env={**os.environ, "PLANTED_FAULT": str(number)})
         violation = re.search(r"^seed \d+ violates \w+", played.stdout, re.MULTILINE)
         if played.returncode != 0 and not violation:

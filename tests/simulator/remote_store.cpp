@@ -45,6 +45,7 @@ class RemoteStore final : public store::Store {
     std::vector<keys::Write> free(writes.begin(), writes.end());
     std::erase_if(free, [&](const keys::Write& each) { return obstacles.contains(each.key); });
     auto results = engine_->write(free, time);
+    link_.written.wake_all();
     for (auto each = writes.begin(); results && each != writes.end(); ++each) {
       link_.server.note_statement(each->key);
       if (const auto found = obstacles.find(each->key); found != obstacles.end())

@@ -31,6 +31,7 @@ struct StoreLink {
   StoreServer& server;
   Duration latency;                          // one way
   int slow = 0, loses_replies = 0, cut = 0;  // how many faults of each kind are in effect
+  mutable WaitQueue written{};               // woken when rows are stored, and the reply is on its way
 };
 
 // For the simulator's own statements, which cannot fail.

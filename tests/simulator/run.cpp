@@ -50,6 +50,7 @@ class Director {
     for (const Fault& fault : plan_.faults)
       faults.push_back(&spawn([this, fault] {
         sleep(fault.at - now());
+        if (fault.follows_write) cluster_.await_write(fault, 1s);
         cluster_.play(fault);
       }));
     faults.push_back(&spawn([this] { check_silence(plan_, history_, cluster_); }));
