@@ -2,7 +2,8 @@
 // Rooms behind a route with `socket: true`, whose clients count from 1. usage: node socket_rooms.js NAME PORT
 //
 // The state is {turns, members: {ID: its last number}, flaws}. The app accepts each event, and notes a wrong one as a flaw.
-// Clients get "id ID" at first, "reply NUMBER" for their own messages, "turn TURNS" for all messages, and "snapshot TURNS" after a resume.
+// Clients get "reply NUMBER" for their own messages, "turn TURNS" for all messages, and "snapshot TURNS" at first and after a resume.
+// The response to a handshake has the socket's id in X-Socket.
 const http = require('http');
 
 const TURN_MILLISECONDS = 30;  // a fault must meet turns that are running
@@ -16,7 +17,7 @@ function handle(room, event, id, number) {
     case 'open':
       check(!(id in room.members));
       room.members[id] = 0;
-      return {reply: `id ${id}`};
+      return {reply: `snapshot ${room.turns}`};
     case 'message':
       check(number === room.members[id] + 1);
       room.members[id] = number;
@@ -39,6 +40,7 @@ http.createServer((request, response) => {
     const room = state ? JSON.parse(state) : {turns: 0, members: {}, flaws: []};
     const {reply, text} = handle(room, event, id, Number(body));
     response.setHeader('Ringside-State', JSON.stringify(room));
+    if (event === 'open') response.setHeader('X-Socket', id);
     if (text) response.setHeader('Ringside-Effects', JSON.stringify([{broadcast: true, text}]));
     setTimeout(() => response.end(reply), Math.random() * TURN_MILLISECONDS);
   });

@@ -1,12 +1,11 @@
 """Shared by the tests of held sockets (test_sockets*.py): a client of raw frames, a reader of events, and members with a gateway."""
 import collections
-import contextlib
+import fcntl
 import http.client
 import json
 import os
 import signal
 import socket
-import sqlite3
 
 from followers import StreamSteps
 from keyed import WAIT_SECONDS
@@ -166,8 +165,8 @@ def with_ingress(host):
 
 def stop_daemon(host):
     """Sends SIGSTOP between two writes. During a write it would lock the store's file for all members."""
-    with contextlib.closing(sqlite3.connect(host.folder / "state.db", timeout=WAIT_SECONDS)) as file:
-        file.execute("BEGIN IMMEDIATE")
+    with open(host.folder / "state.db-lock", "ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
         host.daemon.kill(signal.SIGSTOP)
         os.waitid(os.P_PID, host.daemon.pid, os.WSTOPPED)
 

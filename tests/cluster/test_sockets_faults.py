@@ -6,6 +6,7 @@ import collections
 import contextlib
 import itertools
 import random
+import re
 import resource
 import selectors
 import signal
@@ -35,7 +36,7 @@ class Player:
 
     def __init__(self, entry, room):
         self.entry, self.room, self.socket = entry, room, socket.create_connection(("127.0.0.1", entry.ingress))
-        self.id = self.end = self.head = None
+        self.id = self.end = None
         self.unread, self.sent, self.got = b"", 0, {"reply": [], "turn": [], "snapshot": []}
         self.write(handshake(f"/rooms/{room}/ws"))
 
@@ -54,11 +55,14 @@ class Player:
         self.unread += data
         if not data:
             self.end = "broken"
-        elif not self.head and b"\r\n\r\n" in self.unread:
-            self.head, self.unread = self.unread.split(b"\r\n\r\n", 1)
-            self.end = None if self.head.startswith(b"HTTP/1.1 101") else self.head.decode()
+        elif not self.id and b"\r\n\r\n" in self.unread:
+            head, self.unread = self.unread.split(b"\r\n\r\n", 1)
+            if head.startswith(b"HTTP/1.1 101"):
+                self.id = re.search(r"(?i)x-socket: (\w+)", head.decode())[1]
+            else:
+                self.end = head.decode()
         # All frames are shorter than 126 bytes.
-        while self.head and not self.end and len(self.unread) >= 2 and len(self.unread) >= (size := 2 + self.unread[1]):
+        while self.id and not self.end and len(self.unread) >= 2 and len(self.unread) >= (size := 2 + self.unread[1]):
             self.take(self.unread[0] & 15, self.unread[2:size])
             self.unread = self.unread[size:]
 
@@ -67,8 +71,6 @@ class Player:
             self.write(frame(PONG, payload))
         elif opcode == CLOSE:
             self.end = int.from_bytes(payload[:2])
-        elif payload.startswith(b"id "):
-            self.id = payload[3:].decode()
         else:
             kind, number = payload.decode().split()
             self.got[kind].append(int(number))
@@ -225,7 +227,7 @@ class Owners(Rooms):
         turns = self.inflict([self.drain, self.replace], changes // 2)
         for player in self.crowd.players:
             self.wait(lambda: turns[player.room] in player.got["turn"], f"the last broadcast of {player.room}")
-            self.assertEqual(player.got, {"reply": list(range(1, player.sent + 1)), "turn": list(range(1, turns[player.room] + 1)), "snapshot": []})
+            self.assertEqual(player.got, {"reply": list(range(1, player.sent + 1)), "turn": list(range(1, turns[player.room] + 1)), "snapshot": [0]})
 
         turns, lost = self.inflict([self.kill_until_keys_move, self.kill_and_restart], changes // 2), 0
         for player in self.crowd.players:
@@ -297,7 +299,10 @@ class Entries(Rooms):
                           f"{room} has its closes after {fault.__name__} of {entry.name}", began + LOSS_SECONDS - time.monotonic(), 0.25)
             print(f"{fault.__name__} of {entry.name}: all closes after {time.monotonic() - began:.1f} s")
         self.wait(self.cluster.agree, "the members agree")
-        self.wait(lambda: all(each.end for each in doomed) and all(each.id or each.end for each in late), "the entry has closed its clients")
+        self.wait(lambda: all(each.end for each in doomed), "the entry has closed its clients")
+        self.wait(lambda: all(each.id or each.end for each in late), "each late handshake has a response")
+        # An owner drops its output for an entry until it learns of the entry's return. A resume follows.
+        self.wait(lambda: all(each.got["snapshot"] or each.end for each in late), "each late socket has a snapshot, or is closed")
         self.assertLessEqual({each.end for each in doomed}, {1001, "broken"})
         self.assert_open(spared)
         for each in late:

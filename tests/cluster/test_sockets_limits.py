@@ -113,13 +113,14 @@ class Limits(OwnRooms):
         self.wait_totals(open=2)
         self.assertEqual(self.closed("overloaded"), 2)
 
-    def test_the_pongs_of_a_client_that_does_not_read_do_not_pile_up(self):
+    def test_the_pongs_of_a_client_that_does_not_read_are_not_kept(self):
         client, pings = self.connect(self.room()), frame(PING, bytes(125)) * 8000
         client.socket.settimeout(1)
         with contextlib.suppress(OSError):
             for _ in range(32):
                 client.write(pings)
-        self.assertLess(metric(self.entry, "ringside_sockets_bytes"), 3 * MIB)
+        # A client may be over 1 MiB behind for a second.
+        self.wait(lambda: metric(self.entry, "ringside_sockets_bytes") < 3 * MIB, "the entry drops the pongs")
 
     def test_unfinished_messages_use_at_most_256_mib_of_a_worker(self):
         key, unfinished = self.room(), frame(BINARY, bytes(MIB - 1), final=False)

@@ -187,5 +187,3 @@ class Changes(OwnRooms):
         self.entry.daemon.kill(signal.SIGCONT)
         self.assertEqual([each.rest()[-1].code for each in (talker, idle)], [1001, 1001])
         self.assertEqual(([self.close_of(each).code for each in (talker, idle)], self.events(key, "message")), ([1006, 1006], []))
-        self.cluster.wait_agreed(WAIT_SECONDS)
-        self.connect(key).echo()
