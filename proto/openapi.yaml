@@ -2094,6 +2094,7 @@ components:
         timeout: {type: string, example: 10m}
         max_attempts: {type: integer, minimum: 1}
         on_dead: {type: string, example: /refund}
+        socket_event: {type: string, enum: [close, resume], description: The message is this event of a held socket.}
         attempts: {type: integer, minimum: 1, description: those that have reached the app and have ended}
         crashes: {type: integer, minimum: 1, description: the trials during which the app has ended}
         failures: {type: integer, minimum: 1}

@@ -39,6 +39,7 @@ Json message_json(const store::KeyedMessage& keyed, const MessageStates& states)
   if (options.timeout != Millis::zero()) json["timeout"] = print_duration(options.timeout);
   if (options.most_runs > 0) json["max_attempts"] = options.most_runs;
   if (!options.on_dead.empty()) json["on_dead"] = options.on_dead;
+  if (!options.socket.empty()) json["socket_event"] = keys::parse_socket_event(options.socket).word();
   if (message.attempts.runs > 0) json["attempts"] = message.attempts.runs;
   if (message.failures > 0) json["failures"] = message.failures;
   if (message.attempts.crashes > 0) json["crashes"] = message.attempts.crashes;

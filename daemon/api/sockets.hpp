@@ -1,4 +1,4 @@
-// The texts of held sockets: calls of /v1/sockets, effects, and what a client gets (proto/spec/sockets.md). Pure.
+// The texts of held sockets: calls of /v1/sockets, effects, and what a client gets (proto/spec/forwarding.md). Pure.
 #pragma once
 
 #include "daemon/api/query.hpp"
@@ -30,7 +30,7 @@ struct SocketOrder {
 // What the entry makes of the app's response to an open.
 struct AcceptedSocket {
   Response head;
-  std::optional<StreamRead> feed{};
+  std::optional<Result<StreamRead, Problem>> feed{};  // an error closes the socket, whose open is committed
 };
 
 }  // namespace ringside::api

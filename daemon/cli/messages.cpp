@@ -154,8 +154,10 @@ void pause_or_resume(const Context& cli, const std::string& flag) {
 
 // The notice of a message's death has a copy of its body.
 Json list_incoming(const Context& cli, const std::string& filter) {
-  Json listed = fetch_all(cli, "/v1/messages?" + filter, "messages");
-  std::map<std::string, std::set<std::string>> notices;  // their names, by the key of the outbox
+  Json listed = Json::array();
+  for (const Json& item : fetch_all(cli, "/v1/messages?" + filter, "messages"))
+    if (!item.contains("socket_event")) listed.push_back(item);  // the erasure itself closes sockets
+  std::map<std::string, std::set<std::string>> notices;          // their names, by the key of the outbox
   for (const Json& item : listed)
     if (item.at("state") == "dead" && item.contains("on_dead"))
       notices[listed_key(item)].insert(std::string(keys::notice_prefix) + text_at(item, "id"));

@@ -20,6 +20,17 @@ Instant Socket::Connected::too_slow_at() const {
   return behind_since == never ? never : behind_since + limits::socket_backlog_time;
 }
 
+void Socket::accepted(Instant now) {
+  client_ = Connected{now};
+  probe_at_ = now + limits::socket_pong_time;
+}
+
+bool Socket::takes_probe(Instant now) {
+  if (now < probe_at_) return false;
+  probe_at_ = now + limits::socket_pong_time;
+  return true;
+}
+
 void Socket::heard(Instant now) {
   if (auto* const client = std::get_if<Connected>(&client_)) *client = {now, never, client->behind_since};
 }
@@ -33,7 +44,7 @@ void Socket::set_backlog(Instant now, std::size_t bytes) {
 void Socket::client_left(Instant now) {
   if (is_opening() && !ending_)
     ending_ = {{Cause::vanished, websocket::abnormal_closure}, now + limits::socket_close_time};
-  client_ = Gone();
+  client_ = Gone{now + limits::socket_close_time};
 }
 
 void Socket::add_message(Instant now, Millis timeout) {
@@ -43,7 +54,11 @@ void Socket::add_message(Instant now, Millis timeout) {
 }
 
 Millis Socket::time_for_attempt(Instant now) const {
-  return std::max<Millis>(std::chrono::ceil<Millis>(message_->deadline - now), Millis(1));
+  return std::max<Millis>(std::chrono::ceil<Millis>(message_->deadline - now), Millis::zero());
+}
+
+bool Socket::is_last_attempt() const {
+  return message_->apps_lost + 1 == limits::socket_attempts;
 }
 
 // Half of the pause is random, as the sockets of a key fail together.
@@ -89,6 +104,8 @@ void Socket::drop_message() {
 }
 
 Socket::Step Socket::poll_client(Instant now) {
+  if (const auto* gone = std::get_if<Gone>(&client_); gone != nullptr && now >= gone->reads_until)
+    end({Cause::vanished, websocket::abnormal_closure});
   auto* const client = std::get_if<Connected>(&client_);
   if (client != nullptr && now >= client->too_slow_at()) {
     client->behind_since = never;

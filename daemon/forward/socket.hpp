@@ -43,10 +43,12 @@ class Socket {
 
   // --- events
 
-  void accepted(Instant now) { client_ = Connected{now}; }
+  void accepted(Instant now);
   void heard(Instant now);  // the client has sent something, or has read
+  // Whether to ping a client whose input waits. Its FIN would wait too, and only a write shows that it has left.
+  [[nodiscard]] bool takes_probe(Instant now);
   void set_backlog(Instant now, std::size_t bytes);
-  void client_left(Instant now);                  // its input may still be read. Call end() after that
+  void client_left(Instant now);  // its input is still read for a moment. Call end() after the last
   void add_message(Instant now, Millis timeout);  // requires takes_frames(), and no other message
   void attempt_ended(Instant now, Attempt, Rng&);
   void end(End);                    // has no effect if there is one
@@ -66,7 +68,8 @@ class Socket {
   }
   [[nodiscard]] bool has_message() const { return message_.has_value(); }
   [[nodiscard]] std::int64_t messages() const { return messages_; }  // so far
-  [[nodiscard]] Millis time_for_attempt(Instant now) const;
+  [[nodiscard]] Millis time_for_attempt(Instant now) const;  // 0: the message is not to be sent any more
+  [[nodiscard]] bool is_last_attempt() const;
   [[nodiscard]] const End& ending() const { return ending_->end; }
 
  private:
@@ -81,7 +84,9 @@ class Socket {
   struct Closing {
     Instant until;
   };
-  struct Gone {};
+  struct Gone {
+    Instant reads_until;
+  };
   struct Message {
     Instant due;  // `never`: it is in flight
     Instant deadline;
@@ -101,6 +106,7 @@ class Socket {
   std::optional<Message> message_;
   std::optional<Ending> ending_;
   std::int64_t messages_ = 0;
+  Instant probe_at_{};
 };
 
 }  // namespace ringside::forward

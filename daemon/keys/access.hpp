@@ -119,8 +119,8 @@ struct Change {
   std::vector<SocketChange> sockets{};
 
   [[nodiscard]] bool is_only_for_sockets() const {
-    return !value && !lifetime && !alarm && !response && !delivered && messages.empty() && streams.empty() &&
-           !call;
+    return !sockets.empty() && !value && !lifetime && !alarm && !response && !delivered && messages.empty() &&
+           streams.empty() && !call;
   }
 };
 

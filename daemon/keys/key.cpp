@@ -31,7 +31,7 @@ std::optional<CallResult> result_of_call(const Change& change, const Row& row) {
 
 bool repeats_change(const Change& change, const Row& row) {
   return (change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh) ||
-         (row.sockets && repeats_event(row.sockets, change.sockets));
+         (!change.sockets.empty() && repeats_event(row.sockets, change.sockets));
 }
 
 }  // namespace
@@ -180,8 +180,8 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
                                    repeats_change(*change, row) || !apply_to_streams(*change, now.wall))) {
     committed = Committed::changed;
   } else if (change != nullptr) {
-    change->sockets.empty() && !change->erases ? apply(*change, run, now, context)
-                                               : apply_with_sockets(*change, run, now, context);
+    change->sockets.empty() && !row.sockets ? apply(*change, run, now, context)
+                                            : apply_with_sockets(*change, run, now, context);
     if (has_unstored()) {
       traffic->queue.committing.push_back({id, row.version});
       committed = Committed::waits;
@@ -288,7 +288,10 @@ void Key::apply_with_sockets(const Change& change, const TurnQueue::Running& run
   RosterEdit edit{name,        context.settings.process,     now.wall, context.rng,
                   row.sockets, !change.is_only_for_sockets()};
   edit.apply(change.sockets, change.erases);
-  if (edit.writes) apply(change, run, now, context);
+  if (edit.writes) {
+    apply(change, run, now, context);
+    edit.store_closes(row.outbox);
+  }
   row.sockets = std::move(edit.roster);
   if (!edit.messages.empty()) row.outbox = Outbox::with(row.outbox, edit.messages, now.wall, row.version);
   for (Output& output : edit.outputs) {

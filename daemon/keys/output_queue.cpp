@@ -5,11 +5,12 @@
 namespace ringside::keys {
 
 void OutputQueue::add(Output output, Instant now) {
-  if (is_down_) return lose(output);
+  // Large output has only a part of the room, so that one key cannot displace the talk of all others.
+  const bool is_large = output.bytes() > limits::socket_input_bytes;
+  if (bytes_ > limits::push_queue_bytes / 4 * (is_large ? 3 : 4)) return lose(output);
   if (queue_.empty()) moved_at_ = now;
   bytes_ += output.bytes();
   queue_.push_back({++serial_, std::move(output)});
-  if (bytes_ > limits::push_queue_bytes) give_up();
 }
 
 // A report of loss has no serial, because a repeat of it does no harm.
@@ -32,7 +33,6 @@ void OutputQueue::confirmed(Instant now) {
     ended_.keys.push_back(std::move(queue_.front().output.key));
   }
   reported_.clear();
-  is_down_ = false;
   moved_at_ = now;
 }
 
@@ -49,7 +49,6 @@ void OutputQueue::lose(Output& output) {
 void OutputQueue::give_up() {
   for (SerialOutput& each : std::exchange(queue_, {})) lose(each.output);
   bytes_ = 0;
-  is_down_ = true;
 }
 
 }  // namespace ringside::keys

@@ -40,7 +40,6 @@ class OutputQueue {
   std::size_t bytes_ = 0;
   std::uint64_t sent_ = 0;                   // the last serial of the push in flight
   std::set<std::uint64_t> lost_, reported_;  // numbers of sockets; the push in flight has `reported_`
-  bool is_down_ = false;
   Instant moved_at_{};
   Ended ended_;
 };

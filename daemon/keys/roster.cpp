@@ -13,7 +13,7 @@ constexpr std::array<std::string_view, 4> socket_event_words{"open", "message", 
 
 std::size_t socket_bytes(const Socket& socket) {
   return sizeof(Socket) + 2 * sizeof(SocketPtr) + socket.entry.size() + socket.target.size() +
-         socket.state.size();
+         socket.state.size() + socket.client.size();
 }
 
 // The only page in which the id may be. There must be a page.
@@ -43,6 +43,7 @@ RosterPtr Roster::make(std::span<const SocketPtr> ascending) {
   auto roster = std::make_unique<Roster>();
   for (const SocketPtr& socket : ascending) {
     roster->sockets += !socket->is_mark();
+    roster->closed += socket->close.has_value();
     roster->bytes += socket_bytes(*socket);
   }
   while (!ascending.empty()) {
@@ -63,11 +64,13 @@ RosterPtr Roster::with(const RosterPtr& before, SocketId id, SocketPtr socket) {
   auto at = std::ranges::lower_bound(page, id, {}, &Socket::id);
   if (at != page.end() && (*at)->id == id) {
     roster->sockets -= !(*at)->is_mark();
+    roster->closed -= (*at)->close.has_value();
     roster->bytes -= socket_bytes(**at);
     at = page.erase(at);
   }
   if (socket) {
     roster->sockets += !socket->is_mark();
+    roster->closed += socket->close.has_value();
     roster->bytes += socket_bytes(*socket);
     page.insert(at, std::move(socket));
   }
@@ -92,7 +95,7 @@ void for_each_socket(const RosterPtr& roster, const std::function<void(const Soc
   const RosterPtr kept = roster;  // `visit` may replace it
   for (const auto& page : kept->pages)
     for (const SocketPtr& socket : *page)
-      if (!socket->is_mark()) visit(socket);
+      if (socket->is_open()) visit(socket);
 }
 
 std::vector<SocketPtr> only_in(const RosterPtr& some, const RosterPtr& others) {
@@ -115,7 +118,8 @@ std::string_view SocketEvent::word() const {
 std::string to_string(const SocketEvent& event) {
   std::string text =
       std::string(event.word()) + " " + to_string(event.id) + " " + std::to_string(event.number);
-  if (!event.state.empty()) text.append(" ").append(event.state);
+  if (event.kind > SocketEvent::Kind::message)
+    text.append(" ").append(event.state).append("\n").append(event.client);
   return text;
 }
 
@@ -125,7 +129,7 @@ SocketEvent parse_socket_event(std::string_view text) {
   const auto id = parse_socket_id(take_until(text, ' '));
   const auto number = parse_integer(take_until(text, ' '));
   return {static_cast<SocketEvent::Kind>(word - socket_event_words.begin()), id.value_or(SocketId()),
-          number ? *number : 0, text};
+          number ? *number : 0, take_until(text, '\n'), text};
 }
 
 // --- changes
@@ -143,8 +147,9 @@ bool repeats_event(const RosterPtr& roster, std::span<const SocketChange> change
     if (const auto* open = std::get_if<OpenSocket>(&change))
       return find_socket(roster, open->socket->id) != nullptr;
     const auto* message = std::get_if<HandleMessage>(&change);
-    const SocketPtr socket = message == nullptr ? nullptr : find_socket(roster, message->id);
-    return socket && socket->handled >= message->number;
+    if (message == nullptr) return false;
+    const SocketPtr socket = find_socket(roster, message->id);
+    return socket && socket->is_open() ? socket->handled >= message->number : message->state.has_value();
   });
 }
 
@@ -187,13 +192,32 @@ void RosterEdit::take(const HandleMessage& message) {
 
 void RosterEdit::take(const SendToSocket& send) {
   const SocketPtr socket = find_socket(roster, send.id);
-  if (!socket || socket->is_mark()) return;
+  if (!socket || !socket->is_open()) return;
   add_output(*socket, send.payload);
   outputs.back().reply_to = send.reply_to;
   if (send.payload.kind != Payload::Kind::close) return;
-  put(send.id, nullptr);
-  add_message(*socket, {SocketEvent::Kind::close, send.id, send.payload.code, socket->state}, {},
-              send.payload.data->bytes());
+  const auto closed = std::make_shared<Socket>(*socket);
+  closed->close = send.payload;
+  put(send.id, closed);
+}
+
+// The result of each delivery is a write, so no close is left behind. One that fails makes room for the next.
+void RosterEdit::store_closes(const OutboxPtr& outbox) {
+  if (!roster || roster->closed == 0) return;
+  const auto is_untried = [](const MessagePtr& each) {
+    return !each->options().socket.empty() && each->failures == 0;
+  };
+  if (std::cmp_greater_equal(std::ranges::count_if(messages_of(outbox), is_untried), page_sockets)) return;
+  for (const RosterPtr before = roster; const auto& page : before->pages) {
+    for (const SocketPtr& socket : *page) {
+      if (!socket->close) continue;
+      put(socket->id, nullptr);
+      add_message(*socket,
+                  {SocketEvent::Kind::close, socket->id, socket->close->code, socket->state, socket->client},
+                  {}, socket->close->data->bytes());
+    }
+    if (messages.size() >= page_sockets) return;
+  }
 }
 
 // The sockets of an entry lie next to each other.
@@ -225,7 +249,8 @@ void RosterEdit::take(const RemoveMark& mark) {
 void RosterEdit::take(const ReportLoss&) {
   SocketPtr any;
   for_each_socket(roster, [&any](const SocketPtr& socket) { any = socket; });
-  if (any) add_message(*any, {SocketEvent::Kind::resume}, "sockets:resume", {});
+  if (any)
+    add_message(*any, {.kind = SocketEvent::Kind::resume, .client = any->client}, "sockets:resume", {});
 }
 
 void RosterEdit::put(SocketId id, SocketPtr socket) {

@@ -1,7 +1,8 @@
 // The sockets of one key (decisions/0116). Pure.
 //
 // The roster is part of the key's row, so the row's version guards it. A socket leaves it only in the write that
-// stores its close message. So each open has exactly one.
+// stores its close message. So each open has exactly one. Each delivery costs as much as the outbox is long, so the
+// closes of a large room wait in the roster, and become messages a few at a time.
 //
 // The roster also has a *mark* for each owner that may have output on its way to another member. If that process
 // dies, its mark becomes the message `resume`.
@@ -20,9 +21,12 @@ struct Socket {
   std::string target{};  // path and query of its events
   std::string state{};   // the attachment; empty: none
   WallTime opened{};
-  std::int64_t handled = 0;  // the number of its last message that has changed the row
+  std::string client{};            // the header fields of its events, as lines
+  std::int64_t handled = 0;        // the number of its last message that has changed the row
+  std::optional<Payload> close{};  // is set while its close waits
 
   [[nodiscard]] bool is_mark() const { return id.number == 0; }
+  [[nodiscard]] bool is_open() const { return !is_mark() && !close; }
 };
 using SocketPtr = std::shared_ptr<const Socket>;
 
@@ -36,11 +40,12 @@ class Roster : public boost::intrusive_ref_counter<Roster> {
 
   std::vector<std::shared_ptr<const Page>> pages;  // ascending by id; none is empty
   std::size_t sockets = 0;                         // without marks
+  std::size_t closed = 0;                          // of these
   std::size_t bytes = 0;                           // of memory
 };
 
 [[nodiscard]] SocketPtr find_socket(const RosterPtr&, SocketId);                       // null: none
-void for_each_socket(const RosterPtr&, const std::function<void(const SocketPtr&)>&);  // without marks
+void for_each_socket(const RosterPtr&, const std::function<void(const SocketPtr&)>&);  // the open ones
 // Returns the sockets and marks of `some` that `others` does not have in the same form.
 [[nodiscard]] std::vector<SocketPtr> only_in(const RosterPtr& some, const RosterPtr& others);
 
@@ -50,8 +55,8 @@ struct SocketEvent {
 
   Kind kind = Kind::resume;
   SocketId id{};
-  std::int64_t number = 0;   // of a message: counts from 1. Of a close: its code
-  std::string_view state{};  // of a close
+  std::int64_t number = 0;             // of a message: counts from 1. Of a close: its code
+  std::string_view state{}, client{};  // of a stored one, as in Socket
 
   [[nodiscard]] std::string_view word() const;  // the value of Ringside-Socket-Event
 };
@@ -89,7 +94,7 @@ using SocketChange =
     std::variant<OpenSocket, HandleMessage, SendToSocket, Broadcast, DismissProcess, RemoveMark, ReportLoss>;
 
 [[nodiscard]] std::size_t bytes_of(const SocketChange&);  // of memory
-// Whether another run of the changes' open or message has changed the row.
+// Whether another run of the changes' open or message has changed the row, or a close has overtaken a new attachment.
 [[nodiscard]] bool repeats_event(const RosterPtr&, std::span<const SocketChange>);
 
 // Works out what the changes of one commit lead to.
@@ -104,6 +109,7 @@ struct RosterEdit {
   std::vector<Output> outputs{};  // without row_count
 
   void apply(std::span<const SocketChange>, bool erases);
+  void store_closes(const OutboxPtr&);  // call if the row is written, with the outbox after the other changes
 
  private:
   void take(const OpenSocket&);

@@ -11,6 +11,8 @@ namespace {
 constexpr std::size_t record_overhead = 272;  // bytes in addition to key and value: Key, Value and Slot
 constexpr std::size_t calls_overhead = 32;    // the same for Row::calls
 constexpr std::size_t message_overhead = 96;  // the same for a message: its pointers and allocations
+// A large room would otherwise evict itself after each message. Its connections limit its memory.
+constexpr std::size_t counted_roster = 128 << 10;
 constexpr std::size_t spare_traffic = 64;
 constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
@@ -58,7 +60,8 @@ void Table::rest(Key& key) {
       (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
       (key.row.calls ? calls_overhead + key.row.calls->bytes().size() : 0) +
       (key.row.outbox ? key.row.outbox->bytes + message_overhead * key.row.outbox->messages.size() : 0) +
-      (key.row.streams ? key.row.streams->bytes : 0) + (key.row.sockets ? key.row.sockets->bytes : 0);
+      (key.row.streams ? key.row.streams->bytes : 0) +
+      (key.row.sockets ? std::min(key.row.sockets->bytes, counted_roster) : 0);
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.traffic->idle()) return;

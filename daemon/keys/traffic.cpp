@@ -279,7 +279,7 @@ void Repeats::drop_unstored() {
   erasure_.reset();
 }
 
-// --- all four
+// --- all five
 
 bool Traffic::idle() const {
   return !queue.is_busy() && !cache.is_busy() && !writes.is_busy() && !repeats.is_busy() &&

@@ -20,23 +20,25 @@ struct TableColumns {
   std::vector<std::string> numbers, texts, bytes;
 };
 const std::vector<TableColumns>& copied_tables() {
-  static const std::vector<TableColumns> all{
-      {"ringside_state",
-       {"version", "was", "expires", "changed", "alarm", "next_message", "streams_until", "value_version",
-        "sockets"},
-       {"type"},
-       {"value", "alarm_trace", "calls"}},
-      {"ringside_answers", {"expires"}, {"id"}, {"answer"}},
-      {"ringside_messages",
-       {"number", "due", "every", "failures", "failing_since"},
-       {"id", "name", "receiver", "cause"},
-       {"request"}},
-      {"ringside_streams",
-       {"version", "length", "closed", "lifetime", "expires"},
-       {"name", "type", "retention", "forks"},
-       {"producers", "tail"}},
-      {"ringside_chunks", {"start"}, {"name"}, {"bytes"}},
-      {"ringside_sockets", {"opened", "handled"}, {"id", "entry", "state"}, {"target"}}};
+  static const std::vector<TableColumns> all{{"ringside_state",
+                                              {"version", "was", "expires", "changed", "alarm",
+                                               "next_message", "streams_until", "value_version", "sockets"},
+                                              {"type"},
+                                              {"value", "alarm_trace", "calls"}},
+                                             {"ringside_answers", {"expires"}, {"id"}, {"answer"}},
+                                             {"ringside_messages",
+                                              {"number", "due", "every", "failures", "failing_since"},
+                                              {"id", "name", "receiver", "cause"},
+                                              {"request"}},
+                                             {"ringside_streams",
+                                              {"version", "length", "closed", "lifetime", "expires"},
+                                              {"name", "type", "retention", "forks"},
+                                              {"producers", "tail"}},
+                                             {"ringside_chunks", {"start"}, {"name"}, {"bytes"}},
+                                             {"ringside_sockets",
+                                              {"opened", "handled", "code"},
+                                              {"id", "entry", "state"},
+                                              {"target", "client", "reason"}}};
   return all;
 }
 

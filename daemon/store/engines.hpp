@@ -84,7 +84,8 @@ inline const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stre
 // Bytes of chunks in one transaction; more would delay the writes of other keys.
 inline constexpr std::int64_t deleted_at_once = 8 << 20;
 
-inline const std::string socket_column_names = "key, slice, id, entry, target, state, opened, handled";
+inline const std::string socket_column_names =
+    "key, slice, id, entry, target, state, opened, client, handled, code, reason";
 KeyedSocket socket_of(const ResultRow&);
 
 // Names a row for a sweep. The texts are as they are stored.

@@ -38,6 +38,11 @@ struct KeyRange {
   std::string from, until;
 };
 
+KeyedSocket socket_id_of(const ResultRow& row) {
+  const keys::SocketId id = keys::parse_socket_id(row.text(1)).value_or(keys::SocketId());
+  return {key_of(row.text(0)), std::make_shared<const keys::Socket>(keys::Socket{id})};
+}
+
 Listed listed_of(const ResultRow& row) {
   const bool has_value = !row.is_null(1);
   return {.key = key_of(row.text(0)),
@@ -115,14 +120,13 @@ Answer<Page<KeyedStream>> SqlStore::list_streams(std::string_view key, std::stri
 
 Answer<Page<KeyedSocket>> SqlStore::list_sockets(const SocketScan& scan, int most) {
   const std::string sql =
-      "SELECT " +
-      (scan.only_ids ? "key, '', id, '', '', '', CAST(0 AS bigint), CAST(0 AS bigint)"
-                     : socket_column_names) +
-      " FROM ringside_sockets WHERE (id, key) > ($1, $2) AND id <= $3 ORDER BY id, key LIMIT $4";
+      "SELECT " + (scan.only_ids ? "key, id" : socket_column_names) +
+      " FROM ringside_sockets WHERE (id, key) > ($1, $2) AND id <= $3 AND code = 0 ORDER BY id, key LIMIT $4";
   const auto read = [&](int rows, const OnRow& on_row) {
     return select(sql, {to_string(scan.first), key_text(scan.after), to_string(scan.last), rows}, on_row);
   };
-  return read_page(most, read, socket_of, [](const ResultRow&) { return true; });
+  return read_page(most, read, scan.only_ids ? socket_id_of : socket_of,
+                   [](const ResultRow&) { return true; });
 }
 
 // The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds and only filters by

@@ -176,6 +176,9 @@ class BatchWrite {
       if (writes_[i].erases && !erase_answers(keys_.texts[i], keys_.slices[i])) return false;
       parts.add(writes_[i]);
     }
+    // A table is often nearly empty, and a plan that reads all of it would still be used when it has grown.
+    if (!(parts.removals.empty() && parts.removed_messages.empty()) && !connection().is_cockroach())
+      connection().send_prepared("SET LOCAL enable_seqscan = off");
     for (const SqlCall& each : parts.removals)
       connection().send_prepared(each.sql, parameters_of(each.parameters));
     send_removals(parts.removed_messages);
@@ -236,12 +239,10 @@ class BatchWrite {
     return statements.size();
   }
 
-  // The table is often nearly empty, and a plan that reads all of it would still be used when it has grown.
   void send_removals(std::span<const keys::RepeatId> messages) {
     Numbers slices;
     for (const keys::RepeatId id : messages) slices.push_back(keys::slice_of(id));
-    if (!slices.empty() && !connection().is_cockroach())
-      connection().send_prepared("SET LOCAL enable_seqscan = off");
+
     for (const auto& rows : statements_for(slices)) {
       std::vector<keys::RepeatId> ids;
       for (const std::size_t row : rows) ids.push_back(messages[row]);

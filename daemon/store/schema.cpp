@@ -88,9 +88,10 @@ std::vector<Part> all_parts(Dialect dialect) {
       table("ringside_sockets",
             of_key + "id " + bytewise + " NOT NULL, entry text NOT NULL, target " + bytes +
                 " NOT NULL, state text NOT NULL, opened bigint NOT NULL, handled bigint NOT NULL, "
-                "PRIMARY KEY (key, slice, id)",
+                "code bigint NOT NULL, client " +
+                bytes + " NOT NULL, reason " + bytes + " NOT NULL, PRIMARY KEY (key, slice, id)",
             with_room),
-      index("ringside_sockets_id", "ringside_sockets (id, key)"),
+      index("ringside_sockets_id", "ringside_sockets (id, key) WHERE code = 0"),
       table("ringside_members",
             "id text PRIMARY KEY, cluster text NOT NULL, name text NOT NULL, address text NOT NULL, "
             "role bigint NOT NULL, ring bigint NOT NULL, settled bigint NOT NULL, doubts bigint NOT NULL, "

@@ -40,7 +40,10 @@ KeyedSocket socket_of(const ResultRow& row) {
                       std::string(row.text(4)),
                       std::string(row.text(5)),
                       row.time(6),
-                      row.number(7)};
+                      std::string(row.text(7)),
+                      row.number(8)};
+  if (const auto code = static_cast<std::uint16_t>(row.number(9)); code != 0)
+    socket.close = {keys::Payload::Kind::close, keys::Value::make(row.text(10)), code};
   return {key_of(row.text(0)), std::make_shared<const keys::Socket>(std::move(socket))};
 }
 

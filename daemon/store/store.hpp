@@ -98,7 +98,7 @@ struct KeyedSocket {
   keys::SocketPtr socket;
 };
 
-// Which sockets and marks a list has. They are ordered by id and encoded key.
+// Which open sockets and marks a list has. They are ordered by id and encoded key.
 struct SocketScan {
   keys::SocketId first{};
   std::string after{};  // of those with the id `first`, only the keys after this one

@@ -19,9 +19,9 @@ const InsertSql insert_streams("ringside_streams", stream_column_names,
         tail = excluded.tail, retention = excluded.retention)");
 const InsertSql insert_chunks("ringside_chunks", "key, slice, name, start, bytes",
                               " ON CONFLICT (key, slice, name, start) DO UPDATE SET bytes = excluded.bytes");
-const InsertSql insert_sockets(
-    "ringside_sockets", socket_column_names,
-    " ON CONFLICT (key, slice, id) DO UPDATE SET state = excluded.state, handled = excluded.handled");
+const InsertSql insert_sockets("ringside_sockets", socket_column_names,
+                               " ON CONFLICT (key, slice, id) DO UPDATE SET state = excluded.state, handled "
+                               "= excluded.handled, code = excluded.code, reason = excluded.reason");
 const std::string delete_socket = "DELETE FROM ringside_sockets WHERE key = $1 AND slice = $2 AND id = $3";
 // No encoded name begins with %%. The row is no longer read, and the next sweep finds it expired.
 const std::string abandon_streams =
@@ -120,7 +120,8 @@ void PartRows::add_sockets(const keys::Write& write) {
       removals.push_back({delete_socket, {key_, slice_, keep(to_string(had->id))}});
   for (const keys::SocketPtr& has : keys::only_in(write.row.sockets, write.had_sockets))
     add_row(sockets, {keep(to_string(has->id)), keep(key_text(has->entry)), Bytes{has->target}, has->state,
-                      millis(has->opened), has->handled});
+                      millis(has->opened), Bytes{has->client}, has->handled,
+                      has->close ? has->close->code : 0, Bytes{has->close ? has->close->data->bytes() : ""}});
 }
 
 void PartRows::add_streams(const keys::Write& write) {

@@ -17,7 +17,8 @@ import due_alarms  # noqa: E402
 from due_alarms import slice_of  # noqa: E402
 
 ON_CITUS = os.environ.get("RINGSIDE_TEST_STORE") == "citus"
-TABLES = ("ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks")  # those with slices
+# Those with slices.
+TABLES = ("ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks", "ringside_sockets")
 
 
 def drop_tables(server):

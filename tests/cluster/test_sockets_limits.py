@@ -119,8 +119,7 @@ class Limits(OwnRooms):
         with contextlib.suppress(OSError):
             for _ in range(32):
                 client.write(pings)
-        # A client may be over 1 MiB behind for a second.
-        self.wait(lambda: metric(self.entry, "ringside_sockets_bytes") < 3 * MIB, "the entry drops the pongs")
+        self.assertLess(metric(self.entry, "ringside_sockets_bytes"), MIB)
 
     def test_unfinished_messages_use_at_most_256_mib_of_a_worker(self):
         key, unfinished = self.room(), frame(BINARY, bytes(MIB - 1), final=False)

@@ -2,7 +2,7 @@
 # all others one test binary plays the checked-in corpora through them.
 ringside_join(
   sources fuzz_targets
-  api.cpp canary.cpp carried.cpp config.cpp effects.cpp gossip.cpp http1.cpp http1_agree.cpp http2.cpp proxy_protocol.cpp routes.cpp
+  api.cpp canary.cpp carried.cpp config.cpp effects.cpp gossip.cpp held_socket.cpp http1.cpp http1_agree.cpp http2.cpp proxy_protocol.cpp routes.cpp
   second_reader.cpp tchannel.cpp templates.cpp websocket.cpp)
 add_library(fuzz_targets STATIC ${sources})
 target_include_directories(fuzz_targets PUBLIC ${CMAKE_SOURCE_DIR})

@@ -24,6 +24,7 @@ void gossip(const Input&);
 void proxy(const Input&);
 void proxy_protocol(const Input&);
 void websocket(const Input&);
+void held_socket(const Input&);
 void api(const Input&);
 void effects(const Input&);
 void config(const Input&);
@@ -49,6 +50,7 @@ inline constexpr std::array targets{
     Target{"proxy", proxy},
     Target{"proxy_protocol", proxy_protocol},
     Target{"websocket", websocket},
+    Target{"held_socket", held_socket},
     Target{"api", api},
     Target{"effects", effects},
     Target{"config", config},

@@ -73,7 +73,7 @@ FAULTS = {
     "a turn that sends a message loses its appends": [
         ("keys/transaction.cpp", "  response.streams = ", "  if (!PLANTED || response.messages.empty()) response.streams = ")],
     "a reader that is slow loses the rest of its page": [
-        ("worker/downstream/stream_reader.cpp", "    if (piece.empty()) return;\n",
+        ("worker/state/stream_reader.cpp", "    if (piece.empty()) return;\n",
          "    if (PLANTED && piece.empty()) break;\n    if (piece.empty()) return;\n")],
 }
 

@@ -135,7 +135,8 @@ class ClientRequest {
     return kind_ == Kind::exchange ? exchange_->body_finished() : body_ended_;
   }
   [[nodiscard]] bool is_exchange() const { return kind_ == Kind::exchange && exchange_->active(); }
-  [[nodiscard]] bool is_mostly_idle() const { return kind_ == Kind::stream || kind_ == Kind::socket; }
+  [[nodiscard]] bool reads_stream() const { return kind_ == Kind::stream; }
+  [[nodiscard]] bool is_socket() const { return kind_ == Kind::socket; }
   [[nodiscard]] bool is_command() const { return kind_ == Kind::command; }
   [[nodiscard]] bool refused() const { return refused_; }  // if true, the request body may be partly unread
   [[nodiscard]] bool to_head() const { return to_head_; }

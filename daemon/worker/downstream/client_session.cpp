@@ -401,7 +401,7 @@ void ClientSession::on_drained() {
   switch (state_) {
     case State::request:
       request_.drained();
-      if (request_.is_mostly_idle()) stream_.shrink(idle_reader_bytes);
+      if (request_.reads_stream() || request_.is_socket()) stream_.shrink(idle_reader_bytes);
       return;
     case State::answered: return context_.batch.flush(*this);
     case State::lingering: return timer_.after(limits::linger_time);
@@ -458,7 +458,8 @@ void ClientSession::on_broken(boost::system::error_code error) {
 }
 
 void ClientSession::on_reset() {
-  if (!upgraded_) close();  // a tunnel stays open until the app has the bytes received before the reset
+  // A tunnel stays open until the app has the bytes received before the reset.
+  if (!upgraded_ || request_.is_socket()) close();
 }
 
 // --- a client that has ended its half of the connection

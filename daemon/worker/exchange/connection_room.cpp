@@ -44,7 +44,8 @@ std::size_t ConnectionRoom::limit(Listener listener) const {
   const std::size_t of_all =
       percent_of_descriptors(listener == Listener::ingress ? limits::descriptors_percent_ingress
                                                            : limits::descriptors_percent_telemetry);
-  // Held sockets have limits of their own, and need no connection to the app. So they count for less here.
+  // Held sockets have limits of their own, and need no connection to the app. So they count for less here:
+  // they can reach descriptors_percent_lasting even if the workers have unequal shares.
   const auto held =
       listener == Listener::ingress ? static_cast<std::size_t>(context_.metrics.sockets_open.value()) : 0;
   return std::min(context_.client_limits.connections + held,

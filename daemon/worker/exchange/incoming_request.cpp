@@ -151,7 +151,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   http::RequestHead own;
   own.method = request.method;
   own.target = request.target;
-  own.authority = request.host.empty() ? context.view->app_settings.health.host : request.host;
+  own.authority = context.view->app_settings.health.host;
   own.framing = {http::BodyKind::length, request.body.size()};
   own.takes_trailers = is_grpc_type(request.type);
   if (!request.type.empty()) own.fields.push_back({"Content-Type", request.type, http::Name::content_type});

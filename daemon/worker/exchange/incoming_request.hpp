@@ -33,7 +33,6 @@ struct OwnRequest {
   bool awaits_news = false;             // as Metadata::awaits_news
   std::string_view node{};              // in place of `key`: the name of the member that is asked
   std::string_view socket{};            // as in Metadata
-  std::string_view host{};              // empty: that of the health check
 
   // Whether the key has sent the message to itself. The request's turn then removes the message.
   [[nodiscard]] bool is_own_message() const { return !message.empty() && receiver == key; }
@@ -114,9 +113,9 @@ struct IncomingRequest {
 
   // --- held sockets (keys/roster.hpp)
   [[nodiscard]] bool is_push() const { return metadata.of_state && http().target.starts_with(push_path); }
+  [[nodiscard]] bool is_report() const { return metadata.of_state && http().target.starts_with(report_path); }
   [[nodiscard]] bool is_socket_call() const {
-    return is_push() || (metadata.of_state && (http().target.starts_with(sockets_prefix) ||
-                                               http().target.starts_with(report_path)));
+    return is_push() || is_report() || (metadata.of_state && http().target.starts_with(sockets_prefix));
   }
 
   // --- sessions (routes/session.hpp)

@@ -8,6 +8,7 @@ namespace ringside::worker {
 namespace {
 
 constexpr std::string_view nonce_field = "sec-websocket-key";
+constexpr std::array client_fields{"X-Forwarded-Proto", "X-Forwarded-For", "X-Forwarded-Host", "Forwarded"};
 
 bool is_among(std::string_view word, std::initializer_list<std::string_view> words) {
   return std::ranges::any_of(words,
@@ -98,6 +99,27 @@ api::Response accepting_response(const http::RequestHead& open, const http::Resp
         {{"Content-Type", "text/event-stream"}, {"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}});
   }
   return response;
+}
+
+std::string describe_client(const http::RequestHead& for_app) {
+  const auto kept = [](std::string_view value) {
+    return value.size() <= limits::message_field_bytes ? value : "";
+  };
+  std::string lines(kept(for_app.authority));
+  for (const std::string_view name : client_fields) {
+    std::string values;
+    for (const http::Field& field : for_app.fields)
+      if (http::equals_ignore_case(field.name, name))
+        values.append(values.empty() ? "" : ", ").append(field.value);
+    lines.append("\n").append(kept(values));
+  }
+  return lines;
+}
+
+void restore_client(http::RequestHead& for_app, std::string_view client) {
+  if (const auto host = take_until(client, '\n'); !host.empty()) for_app.authority = host;
+  for (const std::string_view name : client_fields)
+    if (const auto value = take_until(client, '\n'); !value.empty()) for_app.fields.emplace_back(name, value);
 }
 
 }  // namespace ringside::worker

@@ -19,4 +19,9 @@ namespace ringside::worker {
 [[nodiscard]] api::Response accepting_response(const http::RequestHead& open,
                                                const http::ResponseHead& of_app);
 
+// Later events have the open's Host and forwarding fields, by which an app checks its name and the client's TLS. The
+// first function makes a text of them. After the second the head points into that text.
+[[nodiscard]] std::string describe_client(const http::RequestHead& for_app);
+void restore_client(http::RequestHead& for_app, std::string_view client);
+
 }  // namespace ringside::worker

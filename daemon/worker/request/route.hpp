@@ -85,7 +85,7 @@ inline constexpr std::string_view send_prefix = "/v1/send", messages_prefix = "/
 // A path of the app follows the first of these. Only members call the second.
 inline constexpr std::string_view pauses_prefix = "/v1/pauses", deliveries_prefix = "/v1/deliveries/";
 inline constexpr std::string_view streams_page = "/v1/streams", sockets_prefix = "/v1/sockets";
-// What members call for sockets (proto/spec/sockets.md): an owner at an entry, and any member at an owner.
+// What members call for sockets (proto/spec/forwarding.md): an owner at an entry, and any member at an owner.
 inline constexpr std::string_view push_path = "/v1/rosters/push", report_path = "/v1/rosters/report";
 
 // The routing functions below overwrite `out` and reuse its memory, because they run for every request.

@@ -26,10 +26,7 @@ void HeldSocket::accept(const api::AcceptedSocket& accepted) {
   else
     head.framing.kind = http::BodyKind::chunked;
   client_->send_reply(head, false);
-  if (accepted.feed && accepted.feed->offset == api::last_event)
-    end({Cause::app, websocket::normal_closure, "the stream is closed"});
-  else if (accepted.feed)
-    feed_ = std::make_unique<Feed>(*this, *accepted.feed);
+  if (accepted.feed) follow(*accepted.feed);
   is_blocked_ = true;  // frames may have come with the handshake
   schedule();
 }
@@ -98,12 +95,15 @@ void HeldSocket::schedule() {
 bool HeldSocket::advance(Instant now) {
   using Step = forward::Socket::Step;
   if (const auto answer = request_ ? request_->answer() : std::nullopt) take_answer(now, *answer);
+  if (!core_.has_message()) leave_place();
   pass_output(now);
   read_frames(now);
   for (Step step; (step = core_.poll(now)) != Step::none; carry_out(now, step))
     if (step == Step::remove) return false;
 
-  if (!core_.has_message()) message_.reset();
+  if (!core_.has_message()) leave_place();
+  if (!core_.has_message() || (!request_ && core_.time_for_attempt(now) == Millis::zero())) message_.reset();
+  if (is_blocked_ && core_.takes_probe(now) && client_ != nullptr) carry_out(now, Step::ping);
   if (const Instant wake = core_.wake_at(); wake < (timer_.pending() ? timer_.due() : never)) timer_.at(wake);
   if (client_ != nullptr && input_room() > 0 && std::exchange(is_blocked_, false)) client_->more_body();
   count_memory();
@@ -114,39 +114,48 @@ bool HeldSocket::advance(Instant now) {
 void HeldSocket::take_answer(Instant now, MessageRequest::Answer answer) {
   using enum forward::Socket::Attempt;
   all_.give_back(std::move(request_));
-  const bool is_gone = answer.error == socket_is_gone().code;
-  const bool is_final = !answer.error || is_gone || answer.error == api::Code::effect_refused;
+  constexpr std::array lasting{api::Code::effect_refused, api::Code::bad_request, api::Code::bad_key,
+                               api::Code::reserved_path};
+  const bool is_final = !answer.error || std::ranges::count(lasting, *answer.error) > 0;
   core_.attempt_ended(now,
                       is_final                               ? answered
                       : answer.error == api::Code::app_error ? app_lost
                                                              : postponed,
                       context_.rng);
-  if (is_gone) return core_.end(HeldSockets::unlisted());
+  if (answer.status == socket_is_gone) return core_.end(HeldSockets::unlisted());
   if (!is_final || answer.status / 100 == 2) return;
-  if (answer.status / 100 == 4) return core_.end({Cause::app, websocket::policy_violation});
+  if (answer.status / 100 == 4 && !answer.error) return core_.end({Cause::app, websocket::policy_violation});
   core_.end({Cause::failed, websocket::internal_error, "the app has failed on a message"});
 }
 
 // A client that does not read gets no further replies, but its control frames count.
 void HeldSocket::read_frames(Instant now) {
+  const bool is_behind = !output_.empty();
   std::string_view rest = input_;
   while (core_.takes_frames()) {
-    const bool takes_data = !core_.has_message() && (output_.empty() || has_input_ended_);
+    if (!is_behind) answer_ping();
+    const bool takes_data = !core_.has_message() && (!is_behind || has_input_ended_);
     auto received = frames_.next(rest, takes_data);
     if (!received && takes_data && has_input_ended_)
       core_.end({Cause::vanished, websocket::abnormal_closure});
     if (!received) break;
     take(now, std::move(*received));
   }
-  input_.erase(0, input_.size() - rest.size());
+  input_.erase(0, input_.size() - (core_.takes_frames() ? rest.size() : 0));
   if (input_.empty()) input_.shrink_to_fit();
   if (!core_.takes_frames()) std::exchange(frames_, websocket::FrameReader(limits::socket_message_bytes));
+}
+
+// A client that is behind gets only the pong for its last ping (RFC 6455 5.5.3).
+void HeldSocket::answer_ping() {
+  if (ping_)
+    send({keys::Value::make(websocket::frame(websocket::Opcode::pong, *std::exchange(ping_, std::nullopt)))});
 }
 
 void HeldSocket::take(Instant now, websocket::Received received) {
   using enum websocket::Opcode;
   if (received.opcode == pong) return;
-  if (received.opcode == ping) return send({keys::Value::make(websocket::frame(pong, received.data))});
+  if (received.opcode == ping) return void(ping_ = std::move(received.data));
   if (received.opcode != binary && !is_utf8(received.data))
     return core_.end({Cause::invalid, websocket::invalid_data, "a text is not UTF-8"});
   if (received.opcode == close)
@@ -160,7 +169,7 @@ void HeldSocket::take(Instant now, websocket::Received received) {
 void HeldSocket::carry_out(Instant now, forward::Socket::Step step) {
   using enum forward::Socket::Step;
   switch (step) {
-    case send_message: return this->send_message(now);
+    case send_message: return seek_place(now);
     case ping:
       if (!handshake.is_websocket) progress_ = client_->reply_progress(output_.sent());
       return send({keys::Value::make(handshake.is_websocket ? websocket::frame(websocket::Opcode::ping, {})
@@ -179,10 +188,28 @@ void HeldSocket::carry_out(Instant now, forward::Socket::Step step) {
   }
 }
 
+// A message keeps its place while it pauses. Last attempts run one at a time, so that a message which ends the app does
+// not use up those of others.
+void HeldSocket::seek_place(Instant now) {
+  forward::MessageGate& gate = core_.is_last_attempt() ? all_.last_attempts_ : all_.messages_;
+  if (gate_ == &gate) return send_message(now);
+  leave_place();
+  gate_ = &gate;
+  gate.enter(handshake.key, handshake.id.number);
+}
+
+void HeldSocket::leave_place() {
+  if (gate_ != nullptr) std::exchange(gate_, nullptr)->leave(handshake.key);
+}
+
 void HeldSocket::send_message(Instant now) {
   const std::string event =
       to_string(keys::SocketEvent{keys::SocketEvent::Kind::message, handshake.id, core_.messages()});
   const Millis time = core_.time_for_attempt(now);
+  if (time == Millis::zero()) {
+    core_.attempt_ended(now, forward::Socket::Attempt::postponed, context_.rng);
+    return schedule();
+  }
   request_ = all_.take_request();
   request_->send({.key = handshake.key,
                   .method = "POST",
@@ -191,8 +218,7 @@ void HeldSocket::send_message(Instant now) {
                   .type = message_->opcode == websocket::Opcode::text ? "text/plain; charset=utf-8"
                                                                       : "application/octet-stream",
                   .timeout = time == context_.config.forward.timeout ? std::nullopt : std::optional(time),
-                  .socket = event,
-                  .host = handshake.host},
+                  .socket = event},
                  [this] { schedule(); });
 }
 
@@ -215,6 +241,20 @@ void HeldSocket::count_memory() {
 }
 
 // --- the stream
+
+void HeldSocket::follow(const Result<api::StreamRead, api::Problem>& read) {
+  if (!read) {
+    const api::CodeRow& error = api::row(read.error().code);
+    const std::string name(error.name);
+    if (error.code == api::Code::overloaded)
+      return end({Cause::overloaded, websocket::try_again_later, name});
+    return error.status >= 500 ? end({Cause::failed, websocket::internal_error, name})
+                               : end({Cause::invalid, websocket::policy_violation, name});
+  }
+  if (read->offset == api::last_event)
+    return end({Cause::app, websocket::normal_closure, "the stream is closed"});
+  feed_ = std::make_unique<Feed>(*this, *read);
+}
 
 void HeldSocket::Feed::send_reply(const http::ResponseHead& head, bool) {
   if (head.status != 200)

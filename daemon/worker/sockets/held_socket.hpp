@@ -6,6 +6,7 @@
 #pragma once
 
 #include "daemon/api/sockets.hpp"
+#include "daemon/forward/message_gate.hpp"
 #include "daemon/forward/socket.hpp"
 #include "daemon/worker/sockets/client_output.hpp"
 #include "daemon/worker/sockets/message_request.hpp"
@@ -20,7 +21,7 @@ class HeldSocket {
  public:
   struct Handshake {
     keys::SocketId id;
-    std::string key, target, host;
+    std::string key, target;
     Millis timeout;  // of a message
     bool is_websocket;
   };
@@ -61,6 +62,7 @@ class HeldSocket {
     StreamReader reader_;
   };
 
+  void follow(const Result<api::StreamRead, api::Problem>&);
   void schedule();
   void end(forward::Socket::End);
   void send(ClientOutput::Item);
@@ -70,8 +72,11 @@ class HeldSocket {
   void read_frames(Instant now);
   void take(Instant now, websocket::Received);
   void carry_out(Instant now, forward::Socket::Step);
+  void seek_place(Instant now);
+  void leave_place();
   void send_message(Instant now);
   void pass_output(Instant now);
+  void answer_ping();
   void count_memory();
 
   HeldSockets& all_;
@@ -85,6 +90,8 @@ class HeldSocket {
   websocket::FrameReader frames_{limits::socket_message_bytes};
   std::optional<websocket::Received> message_;
   std::unique_ptr<MessageRequest> request_;  // null: none is in flight
+  forward::MessageGate* gate_ = nullptr;     // at which the message waits, or has a place
+  std::optional<std::string> ping_;          // the last one that is not answered
 
   keys::OutputFilter filter_;
   ClientOutput output_;

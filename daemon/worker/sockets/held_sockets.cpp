@@ -11,6 +11,9 @@ HeldSockets::HeldSockets(Context& context, std::size_t worker, std::function<voi
       router_(context.key_service->outputs),
       worker_(worker),
       first_(std::uint64_t{worker} << keys::SocketId::worker_shift | 1),
+      // Most places are left to other requests, and to other entries.
+      messages_(static_cast<std::size_t>(context.config.forward.queue_per_key) / 4 + 1,
+                static_cast<std::size_t>(context.config.forward.in_flight + 1) / 2),
       pusher_(context, std::move(on_progress)) {
   router_.connect(worker_, [this] { context_.batch.post([this] { take_outputs(); }); });
 }
@@ -41,16 +44,20 @@ Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head
   HeldSocket::Handshake handshake{{router_.self, next_},
                                   route.key,
                                   route.target,
-                                  std::string(head.authority),
+
                                   timeout == Millis::zero() ? limits::timeout_max : timeout,
                                   asks_for_websocket(head)};
   return &sockets_.try_emplace(next_++, *this, client, std::move(handshake)).first->second;
 }
 
-// Links are flushed before connections, so the output of all sockets leaves together.
+// Links are flushed before connections, so the output of all sockets leaves together. In a crowded room each message
+// waits for many turns anyway, and its end is cheaper together with the next few.
 void HeldSockets::schedule(HeldSocket& socket) {
   scheduled_.push_back(socket.handshake.id.number);
-  context_.batch.flush_link(*this);
+  const bool may_wait = socket.request_ && scheduled_.size() < limits::socket_batch &&
+                        socket.gate_->is_crowded(socket.handshake.key);
+  if (!may_wait) return context_.batch.flush_link(*this);
+  if (!batch_timer_.pending()) batch_timer_.after(limits::socket_batch_time);
 }
 
 void HeldSockets::flush() {
@@ -61,6 +68,8 @@ void HeldSockets::flush() {
     at->second.is_scheduled_ = false;
     if (!at->second.advance(now)) remove(at->second);
   }
+  for (forward::MessageGate* gate : {&messages_, &last_attempts_})
+    while (const auto number = gate->next()) sockets_.at(*number).send_message(now);
   if (context_.metrics.sockets_bytes.value() > limits::sockets_bytes) limit_memory();
 }
 
@@ -74,6 +83,7 @@ void HeldSockets::remove(HeldSocket& socket) {
     (context_.metrics.*by_cause[static_cast<std::size_t>(socket.core_.ending().cause)]).add();
   }
   context_.metrics.sockets_bytes.add(-static_cast<std::int64_t>(socket.memory_));
+  socket.leave_place();
   sockets_.erase(sockets_.find(socket.handshake.id.number));
 }
 
@@ -84,7 +94,8 @@ void HeldSockets::limit_memory() {
   limited_at_ = now;
   std::multimap<std::size_t, HeldSocket*, std::greater<>> largest;
   for (auto& [number, socket] : sockets_)
-    if (socket.memory_ > 0) largest.emplace(socket.memory_, &socket);
+    if (socket.memory_ > limits::sockets_bytes / limits::worker_sockets)
+      largest.emplace(socket.memory_, &socket);
   std::int64_t excess = context_.metrics.sockets_bytes.value() - limits::sockets_bytes / 8 * 7;
   for (auto next = largest.begin(); next != largest.end() && excess > 0; ++next) {
     HeldSocket& socket = *next->second;

@@ -48,6 +48,7 @@ class HeldSockets final : net::Flushable {
   std::map<std::uint64_t, HeldSocket> sockets_;
   std::vector<std::uint64_t> scheduled_;
   std::vector<std::unique_ptr<MessageRequest>> spare_;
+  forward::MessageGate messages_, last_attempts_{1, 1};
   Instant limited_at_{};
 
   struct Leaving {
@@ -63,6 +64,7 @@ class HeldSockets final : net::Flushable {
   RosterScan scan_{context_};
   OrphanSweep orphans_{context_};
   MarkSweep marks_{context_};
+  net::Timer batch_timer_{context_.timers, [this] { context_.batch.flush_link(*this); }};
   net::Timer audit_timer_{context_.timers, [this] { audit(); }};
   net::Timer leave_timer_{context_.timers, [this] { leave(); }};
 };

@@ -33,10 +33,11 @@ class MessageRequest final : Downstream {
     const auto name = head.status < 400 ? std::nullopt : http::find(head.fields, "ringside-error");
     const api::CodeRow* const row = name ? api::find_row(*name) : nullptr;
     answer_ = {head.status, row == nullptr ? std::nullopt : std::optional(row->code)};
-    if (end) abort_reply();
+    if (end) report();
   }
-  void send_reply_end(const http::Trailers&) override { abort_reply(); }
-  void abort_reply() override { std::exchange(on_end_, nullptr)(); }
+  void send_reply_end(const http::Trailers&) override { report(); }
+  void abort_reply() override { report(); }
+  void report() { std::exchange(on_end_, nullptr)(); }
 
   std::function<void()> on_end_;
   Answer answer_;

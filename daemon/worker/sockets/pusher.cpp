@@ -48,8 +48,7 @@ void Pusher::push(Entry& entry) {
                    .timeout = limits::push_timeout,
                    .node = entry.name},
                   [this, &entry](const OwnCall::Answer& answer) {
-                    pushed(entry,
-                           answer.status == 204 || answer.status == api::row(socket_is_gone().code).status);
+                    pushed(entry, answer.status == 204 || answer.status == socket_is_gone);
                   });
 }
 

@@ -16,7 +16,7 @@ class RosterReports {
   RosterReports(Context& context, Repeats repeats) : context_(context), repeats_(repeats) {}
 
   // `subject` and `details` are parts of a query. A report is dropped if one with its key and subject is pending, or
-  // if too many are. The next scan finds what it would have mended.
+  // if too many are. The next scan finds a socket or mark that is left.
   void add(std::string key, std::string subject, std::string details = {});
   void drop_waiting();
   [[nodiscard]] bool idle() const { return pending_.empty(); }

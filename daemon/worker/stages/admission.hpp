@@ -119,7 +119,10 @@ class AdmissionStage final : public Stage, RingWaiter {
     if (is_page && awaits_news) count_as(Count::awaited_page);
     if (awaits_news && !is_page && !may_last()) return false;
     if (count_ != Count::nothing) return true;
-    if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight) return false;
+    // Pushes and reports are few, and finish work that was admitted.
+    if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight && !request_.is_push() &&
+        !request_.is_report())
+      return false;
     count_as(Count::in_flight);
     return true;
   }

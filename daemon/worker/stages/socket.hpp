@@ -21,12 +21,10 @@ class HandshakeStage final : public Stage {
     api::AcceptedSocket accepted{accepting_response(request_.http(), response.head)};
     if (response.notes.stream) {
       using enum api::StreamRead::Frames;
-      auto read = stream_.read_named_by_app(*response.notes.stream);
-      if (!read) return answer(read.error());
-      read->mode = api::StreamRead::Mode::events;
-      if (accepted.head.status == 101)
+      auto& read = accepted.feed.emplace(stream_.read_named_by_app(*response.notes.stream));
+      if (read) read->mode = api::StreamRead::Mode::events;
+      if (read && accepted.head.status == 101)
         read->frames = query_of(request_.http().target)->flag("control") ? with_control : data;
-      accepted.feed = std::move(*read);
     }
     exchange_.finish();
     exchange_.downstream().serve_socket(accepted);
@@ -43,7 +41,10 @@ class SocketStage final : public Stage {
  public:
   SocketStage(HttpExchange& exchange, TurnStage& turn) : Stage(exchange), turn_(turn) {}
 
-  void on_source(RequestSource) override { event_ = keys::parse_socket_event(request_.metadata.socket); }
+  void on_source(RequestSource) override {
+    event_ = keys::parse_socket_event(request_.metadata.socket);
+    was_forwarded_ = false;
+  }
 
   Next on_app() override {
     if (!turn_.turn().has_state()) return answer({api::Code::bad_key, "a socket needs a key with state"});
@@ -51,15 +52,19 @@ class SocketStage final : public Stage {
     const keys::Seen& seen = *turn_.turn().seen();
     socket_ = keys::find_socket(seen.sockets, event_.id);
     if (event_.kind == Kind::open) return admit(seen);
-    if (!socket_) return answer(socket_is_gone());
-    if (socket_->handled < event_.number) return Next::go;
+    const bool is_open = socket_ && socket_->is_open();
+    if (is_open && socket_->handled < event_.number) return Next::go;
     http::ResponseHead confirmation;
-    confirmation.status = 204;
-    context_.metrics.replays.add();
+    confirmation.status = is_open ? 204 : socket_is_gone;
+    if (is_open) context_.metrics.replays.add();
     return pass_on(confirmation);
   }
 
   void on_send(UpstreamHead& head) override {
+    if (event_.kind == Kind::open)
+      client_ = describe_client(head.get());
+    else
+      restore_client(head.get(), socket_ ? socket_->client : event_.client);
     head.add("Ringside-Socket-Event", event_.word());
     if (event_.kind == Kind::resume) return;
     head.add("Ringside-Socket", id_ = to_string(event_.id));
@@ -68,7 +73,17 @@ class SocketStage final : public Stage {
       head.add(state_field, state);
   }
 
-  void on_forward(UpstreamHead& head) override { head.add("Ringside-Socket", request_.metadata.socket); }
+  void on_forward(UpstreamHead& head) override {
+    head.add("Ringside-Socket", request_.metadata.socket);
+    was_forwarded_ = true;
+  }
+
+  // Another member may have committed the open, and even its close. The roster would then not know a repeat.
+  Next on_action(const forward::Action& action) override {
+    const bool repeats = forwarding_.routing().executed_maybe() &&
+                         (leaves_app(action) || std::holds_alternative<forward::SendToApp>(action));
+    return event_.kind == Kind::open && was_forwarded_ && repeats ? answer(open_is_lost()) : Next::go;
+  }
 
   // The entry counts app_error against the message.
   void on_failure(forward::Failure, api::Problem& problem) override {
@@ -119,10 +134,13 @@ class SocketStage final : public Stage {
   using Kind = keys::SocketEvent::Kind;
   static constexpr std::string_view state_field = "Ringside-Socket-State";
 
+  static api::Problem open_is_lost() {
+    return {api::Code::state_unconfirmed, "the socket may have been opened, and that response was lost"};
+  }
+
   // No limit refuses a close, so those that wait count here.
   Next admit(const keys::Seen& seen) {
-    if (socket_)
-      return answer({api::Code::state_unconfirmed, "the socket was opened, and that response was lost"});
+    if (socket_) return answer(open_is_lost());
     if (const auto* callback =
             routes::find_callback(context_.view->callbacks, "POST", request_.http().target))
       return answer({api::Code::reserved_path, callback->refusal()});
@@ -164,8 +182,9 @@ class SocketStage final : public Stage {
     const bool is_success = head.status / 100 == 2;
     std::vector<keys::SocketChange> changes;
     if (event_.kind == Kind::open) {
-      keys::Socket socket{event_.id, request_.metadata.from, std::string(request_.http().target),
-                          state.value_or(""), context_.key_service->now().wall};
+      keys::Socket socket{
+          event_.id,          request_.metadata.from,           std::string(request_.http().target),
+          state.value_or(""), context_.key_service->now().wall, client_};
       changes.emplace_back(keys::OpenSocket{std::make_shared<const keys::Socket>(std::move(socket))});
     } else {
       changes.emplace_back(
@@ -202,6 +221,8 @@ class SocketStage final : public Stage {
   keys::SocketPtr socket_;          // as the turn has seen it
   std::optional<OwnedReply> head_;  // while the body is gathered
   std::string body_;
+  std::string client_;  // of an open: keys::Socket::client
+  bool was_forwarded_ = false;
   std::string id_, code_;  // memory for the values of added fields
 };
 

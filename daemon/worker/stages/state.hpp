@@ -10,8 +10,9 @@
 
 namespace ringside::worker {
 
-[[nodiscard]] inline api::Problem value_changed_twice() {
-  return {.code = api::Code::state_changed,
+// The entry of a socket would repeat its message after state_changed.
+[[nodiscard]] inline api::Problem value_changed_twice(const IncomingRequest& request) {
+  return {.code = request.metadata.socket.empty() ? api::Code::state_changed : api::Code::effect_refused,
           .detail = "the turn sets the value, which a call of the same request has changed as well",
           .remedy =
               "Let the app change the value in one way: by Ringside-State, by PUT with Ringside-Call-Chain, "
@@ -69,7 +70,7 @@ class TurnValue {
                                     "; nothing was stored",
                           .remedy = refused->remedy};
     }
-    if (calls && calls->value && change->value) return value_changed_twice();
+    if (calls && calls->value && change->value) return value_changed_twice(request_);
     if (calls) keys::merge(*change, std::move(*calls));
     if (fields.ttl && !change->value && seen().value == nullptr)
       warn_of_field(exchange_, "Ringside-State-TTL", "the key had no value, and the response sets none");

@@ -503,7 +503,8 @@ class TurnStage final : public Stage, keys::Lease::Listener {
       case End::wait: timing_.enter(obs::Step::commit); break;
       case End::run_again: run_again(); break;
       case End::fail:
-        answer(committed == keys::Committed::caller_is_stale ? stale_caller() : value_changed_twice());
+        answer(committed == keys::Committed::caller_is_stale ? stale_caller()
+                                                             : value_changed_twice(request_));
     }
     return end;
   }

@@ -45,7 +45,7 @@ void SocketCall::cancel() {
 
 void SocketCall::take_push(const api::Query& query) {
   keys::OutputRouter& router = context_.key_service->outputs;
-  if (query.get("process") != std::to_string(router.self)) return refuse(socket_is_gone());
+  if (query.get("process") != std::to_string(router.self)) return reply_text(socket_is_gone);
   auto outputs = keys::parse_push(request_body().kept());
   if (!outputs) return refuse({api::Code::bad_request, "the push is malformed"});
   router.receive(std::move(*outputs));
@@ -130,7 +130,7 @@ void SocketCall::change(keys::SocketChange wanted, bool needs_socket) {
   const auto on_end = [=, this](const RowEdit::End& end) {
     const keys::SocketPtr socket = keys::find_socket(std::exchange(roster_, nullptr), id);
     if (!end) return refuse(end.error());
-    if (needs_socket && (!socket || socket->is_mark()))
+    if (needs_socket && (!socket || !socket->is_open()))
       return refuse({.code = api::Code::not_found,
                      .detail = "the key has no open socket with this id",
                      .remedy = "GET /v1/sockets/{key} lists the open ones."});

@@ -6,10 +6,9 @@
 
 namespace ringside::worker {
 
-// The error by which an owner says that a socket is closed, and an entry that it is another process.
-[[nodiscard]] inline api::Problem socket_is_gone() {
-  return {api::Code::state_differs, "the socket is closed"};
-}
+// The status by which an owner says that a socket is closed, and an entry that it is another process. It is no error,
+// because it has to wait for the store as a response does. Any success of the app has become 204.
+inline constexpr int socket_is_gone = 205;
 
 class SocketCall final : public KeyCall {
  public:

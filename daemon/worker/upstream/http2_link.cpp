@@ -479,7 +479,8 @@ void PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end
     if (link != nullptr) link->retire();
     link = &open(std::string(address));
   }
-  const bool much = link->unanswered() >= context_.config.forward.in_flight_per_owner;
+  const bool much = link->unanswered() >= context_.config.forward.in_flight_per_owner &&
+                    !exchange.request().is_push() && !exchange.request().is_report();
   full = much && !link->doubtful();
   if (!much) link->start(exchange, end);
 }

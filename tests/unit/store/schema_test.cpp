@@ -17,7 +17,8 @@ Names all_but(const std::string& name = {}) {
               "ringside_answers_expires", "ringside_state_sends",      "ringside_messages",
               "ringside_messages_id",     "ringside_messages_failing", "ringside_streams",
               "ringside_streams_expires", "ringside_chunks",           "ringside_store",
-              "ringside_members",         "ringside_members_doubts"};
+              "ringside_members",         "ringside_members_doubts",   "ringside_sockets",
+              "ringside_sockets_id"};
   names.erase(name);
   return names;
 }
@@ -63,6 +64,7 @@ TEST_CASE("a store that has lost tables, or is not this member's, is refused for
            {{shop, all_but("ringside_messages")}, "", "ringside_messages was dropped"},
            {{shop, all_but("ringside_streams")}, "", "ringside_streams was dropped"},
            {{shop, all_but("ringside_chunks")}, "", "ringside_chunks was dropped"},
+           {{shop, all_but("ringside_sockets")}, "", "ringside_sockets was dropped"},
            {{store::Identity{"id", store::plain_format - 1, "shop"}, all_but()}, "", "an earlier build"},
            {{store::Identity{"id", store::distributed_format + 1, "shop"}, all_but()},
             "",

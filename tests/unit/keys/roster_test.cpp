@@ -1,0 +1,177 @@
+// The sockets of a key, and the way of their output to an entry.
+#include "daemon/keys/output_queue.hpp"
+#include "daemon/keys/process_watch.hpp"
+#include "tests/unit/keys/table_node.hpp"
+
+namespace ringside::roster_test {
+
+using namespace table_node;
+
+constexpr ProcessId self = 1, gateway = 2;
+constexpr SocketId here{self, 1}, there{gateway, 1};
+
+SocketPtr socket_with(SocketId id) {
+  return std::make_shared<const keys::Socket>(keys::Socket{id, "entry", "/ws", "ann"});
+}
+
+Payload text(std::string_view data) {
+  return {Payload::Kind::text, Value::make(data)};
+}
+
+struct Room : Node {
+  Room() : Node(Settings{.process = self}) {
+    put_stored(++id, "k", "0");
+    commit({.sockets = {OpenSocket{socket_with(here)}, OpenSocket{socket_with(there)}}});
+    write(take());
+  }
+  Committed commit(const Change& change) {
+    REQUIRE(begin(++id) == Begun::runs);
+    return table.commit("k", {id}, &change, now);
+  }
+  std::string outputs() {
+    std::string all;
+    for (const Output& each : table.take_outputs())
+      all += each.payload.kind == Payload::Kind::loss ? "?" : each.payload.data->bytes();
+    return all;
+  }
+  std::string messages() {
+    std::string all;
+    for (const MessagePtr& each : messages_of(store["k"].outbox))
+      all.append(parse_socket_event(each->options().socket).word()) += ' ';
+    return all;
+  }
+
+  std::uint64_t id = 0;
+};
+
+TEST_CASE("a roster of many pages is a map, and its difference is the change") {
+  Rng rng(1);
+  std::map<SocketId, SocketPtr> model;
+  RosterPtr roster;
+  for (int step = 0; step < 3000; ++step) {
+    const SocketId id{rng.below(2), 1 + rng.below(200)};
+    const SocketPtr added = step < 1000 && rng.below(4) > 0 ? socket_with(id) : nullptr, former = model[id];
+    const RosterPtr before = std::exchange(roster, Roster::with(roster, id, model[id] = added));
+    REQUIRE(find_socket(before, id) == former);
+    REQUIRE(only_in(roster, before) == std::vector(added ? 1 : 0, added));
+    REQUIRE(only_in(before, roster) == std::vector(former ? 1 : 0, former));
+    if (!added) model.erase(id);
+    REQUIRE((roster ? roster->sockets : 0) == model.size());
+  }
+}
+
+TEST_CASE("output follows the writes before it, and a message that only replies writes nothing") {
+  Room room;
+  CHECK(room.commit({.sockets = {HandleMessage{here, 1}, SendToSocket{here, text("a")}}}) ==
+        Committed::stored);
+  CHECK(room.outputs() == "a");
+  room.commit(
+      {.value = Value::make("1"), .sockets = {HandleMessage{here, 2}, SendToSocket{here, text("b")}}});
+  CHECK(room.commit({.sockets = {SendToSocket{here, text("c")}}}) == Committed::waits);
+  const auto first = room.take();
+  room.commit({.value = Value::make("2"), .sockets = {SendToSocket{here, text("d")}}});
+  CHECK(room.outputs().empty());
+  room.write(first);
+  CHECK(room.outputs() == "bc");
+  CHECK(room.commit({.value = Value::make("3"), .sockets = {HandleMessage{here, 2}}}) == Committed::changed);
+
+  const bool is_unsure = GENERATE(false, true);
+  if (is_unsure) {
+    room.reach_store(room.take());
+    room.table.write_failed(room.now);
+  }
+  room.others_write("4");
+  room.write(room.take());
+  CHECK(room.outputs() == (is_unsure ? "?" : ""));
+}
+
+TEST_CASE("output for another member needs a mark, and keeps its key") {
+  Room room;
+  CHECK(room.commit({.sockets = {Broadcast{here, text("a")}}}) == Committed::waits);
+  room.write(room.take());
+  CHECK(room.outputs() == "a");
+  CHECK(room.table.is_in_use("k"));
+  room.table.end_output("k");
+  CHECK(!room.table.is_in_use("k"));
+
+  const bool has_moved = GENERATE(false, true);
+  if (has_moved) room.commit({.sockets = {RemoveMark{self}}});
+  for (int repeat = 0; repeat < 2; ++repeat) room.commit({.sockets = {DismissProcess{self}}});
+  room.write(room.take());
+  CHECK(room.messages() == (has_moved ? "close " : "close resume "));
+}
+
+TEST_CASE("the closes of a large room pass through a short outbox") {
+  Room room;
+  for (std::uint64_t number = 2; number <= 500; ++number)
+    room.commit({.sockets = {OpenSocket{socket_with({gateway, number})}}});
+  room.commit({.sockets = {DismissProcess{gateway}}});
+  CHECK(room.commit({.sockets = {HandleMessage{{gateway, 500}, 1, "bob"}}}) == Committed::changed);
+  std::set<SocketId> closed;
+  for (room.write(room.take()); const OutboxPtr outbox = room.store["k"].outbox; room.write(room.take())) {
+    REQUIRE(outbox->messages.size() < 128);
+    REQUIRE(closed.insert(parse_socket_event(outbox->messages.front()->options().socket).id).second);
+    room.commit({.delivered = outbox->messages.front()->id});
+  }
+  CHECK(closed.size() == 500);
+}
+
+TEST_CASE("a flood of large output leaves room for other keys") {
+  std::uint64_t serial = 0;
+  OutputQueue queue(self, serial);
+  const Payload large = text(std::string(1 << 20, 'x'));
+  for (int i = 0; i < 100; ++i) {
+    queue.add({.payload = large, .sockets = {1}, .key = "flood"}, {});
+    queue.add({.payload = text("a"), .sockets = {2}, .key = "talk"}, {});
+  }
+  CHECK(queue.take_ended().keys == std::vector<std::string>(52, "flood"));
+}
+
+TEST_CASE("a queue repeats a push, and reports what it has given up") {
+  std::uint64_t serial = 0;
+  OutputQueue queue(self, serial);
+  const Instant start(1h);
+  queue.add({.payload = text("a"), .sockets = {3, 500}, .key = "k"}, start);
+  const std::string push = queue.next_push();
+  queue.failed(start + 9s, true);
+  CHECK(queue.next_push() == push);
+  CHECK(queue.take_ended().keys.empty());
+  queue.add({.payload = text("b"), .sockets = {7}, .key = "l"}, start + 9s);
+  queue.failed(start + 9s, false);
+  CHECK(queue.take_ended().keys == std::vector<std::string>{"k", "l"});
+
+  const auto report = parse_push(queue.next_push()).value();
+  REQUIRE(report.size() == 1);
+  CHECK(report[0].output.payload.kind == Payload::Kind::loss);
+  CHECK(report[0].output.sockets == std::vector<std::uint64_t>{3, 7, 500});
+  queue.confirmed(start + 10s);
+  CHECK(queue.next_push().empty());
+}
+
+TEST_CASE("a socket drops a second reply, and the late output of a former owner") {
+  using enum OutputFilter::Verdict;
+  OutputFilter filter;
+  CHECK(filter.judge({text("a"), {}, 1, 10, {0, 5}}) == passes);
+  CHECK(filter.judge({text("a"), {}, 1, 20, {0, 6}}) == repeated);
+  CHECK(filter.judge({text("b"), {}, 0, 10, {0, 5}}) == lost);
+  CHECK(filter.judge({text("c"), {}, 0, 10, {1, 2}}) == passes);  // after a restore
+}
+
+TEST_CASE("a process is dead without its lease or without gossip, while the watcher is sound") {
+  const auto death = [](const std::function<ProcessWatch::Round(int)>& round_at) {
+    ProcessWatch watch;
+    for (int second = 0; second < 60; second += 2)
+      if (!watch.judge(Instant(1h) + 1s * second, round_at(second)).empty()) return second;
+    return -1;
+  };
+  using Round = ProcessWatch::Round;
+  CHECK(death([](int now) { return Round{{{gateway, now, true}}, now}; }) == -1);
+  CHECK(death([](int now) { return Round{{{gateway}}, now}; }) == 2);
+  CHECK(death([](int now) { return Round{{{gateway, 0, true}}, now}; }) == 8);
+  CHECK(death([](int now) { return Round{{{gateway, now, false}}, now}; }) == 12);
+  CHECK(death([](int now) { return Round{{{gateway, now, false}}, now, true}; }) == -1);
+  // The store takes no renewals for 30 s, and the watcher's comes first.
+  CHECK(death([](int now) { return Round{{{gateway, std::max(now, 34), true}}, std::max(now, 30)}; }) == -1);
+}
+
+}  // namespace ringside::roster_test
