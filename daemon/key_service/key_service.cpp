@@ -121,10 +121,13 @@ void KeyService::wake_store(Wakeups& wakeups) {
 void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::size_t)>& use,
                            std::size_t first) {
   ScopedWakeups wakeups{{}, *this};
-  for (std::size_t i = 0; i < shards_.size(); ++i) {
-    const std::size_t shard = (first + i) % shards_.size();
-    if ((set >> shard & 1U) != 0) in_shard(shard, wakeups, [&](Table& table) { use(table, shard); });
-  }
+  const ShardSet from_first = all_shards << first % shards_.size();
+  set &= all_shards >> (8 * sizeof(ShardSet) - shards_.size());
+  for (ShardSet part : {set & from_first, set & ~from_first})
+    for (; part != 0; part &= part - 1) {
+      const auto shard = static_cast<std::size_t>(std::countr_zero(part));
+      in_shard(shard, wakeups, [&](Table& table) { use(table, shard); });
+    }
 }
 
 // Visits a few keys per shard, then unlocks it and moves on, so that no thread waits long for a lock.

@@ -398,7 +398,10 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch
   // Another writer may be waiting, and has to learn when locked rows are due.
   if (is_crowded() && service_.store.servers[id_].retry_at.load() != never) service_.to_write[id_].add(1);
   if (had_more) note_crowd(took);
-  const Instant next = begun + limits::commit_period;
+  // The replies in a crowded room leave in batches anyway.
+  const bool is_one_room =
+      batch.writes.size() == 1 && batch.writes.front().row.sockets && batch.queued >= limits::socket_batch;
+  const Instant next = begun + (is_one_room ? limits::socket_batch_time / 2 : limits::commit_period);
   if (Clock::now() < next && expects_changes(batch, had_more)) std::this_thread::sleep_until(next);
   return {};
 }

@@ -51,7 +51,13 @@ class SqliteConnection {
 
   std::unique_ptr<sqlite3, CloseDb> db_;
   // Declared after db_, so that the statements are finalized before the database is closed.
-  std::map<std::string, Statement, std::less<>> statements_;
+  struct ByLength {  // most comparisons need no text then
+    using is_transparent = void;
+    bool operator()(std::string_view a, std::string_view b) const {
+      return a.size() == b.size() ? a < b : a.size() < b.size();
+    }
+  };
+  std::map<std::string, Statement, ByLength> statements_;
   std::optional<FileState> unlocked_;  // before the first read, if the file is read without locks
 };
 

@@ -122,7 +122,7 @@ void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& 
   take_metadata(head.get(), true, metadata);
   if (is_delivery()) metadata.repeatable = true;
   here_only = !metadata.node.empty() || (metadata.offer && !metadata.stays && !metadata.to_holder);
-  follow_detour(view);
+  if (!metadata.node.empty()) follow_detour(view);
 }
 
 // The header fields come from the ringpop-node's client, so no Ringside-* field is trusted.
@@ -283,7 +283,7 @@ void IncomingRequest::find_node(const api::View& view, const std::string& name) 
 
 // Relays the request to a session's host or a socket's entry, for a peer that cannot reach that member itself.
 void IncomingRequest::follow_detour(const api::View& view) {
-  if (metadata.node.empty() || metadata.hops != 1 || !(metadata.session || is_push())) return;
+  if (metadata.hops != 1 || !(metadata.session || is_push())) return;
   const api::MemberView* const host = api::find_member(view, metadata.node);
   if (host != nullptr && (is_push() || api::still_serves(view, *host))) find_node(view, host->name);
 }

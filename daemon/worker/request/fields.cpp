@@ -32,7 +32,7 @@ bool nominates(std::string_view value) noexcept {
 }
 
 // Parses Ringside-Passport into `metadata`. Returns the HTTP version that the client used at the entry node.
-std::string_view read_metadata(std::string_view text, Metadata& metadata) {
+[[gnu::flatten]] std::string_view read_metadata(std::string_view text, Metadata& metadata) {
   const auto hops = take_until(text, ' ');
   std::from_chars(hops.data(), hops.data() + hops.size(), metadata.hops);
   metadata.hops = std::max(metadata.hops, 1);

@@ -103,7 +103,7 @@ class AffinityStage final : public Stage {
       follow_turn(facts.cluster);
   }
 
-  Next on_action(const forward::Action& action) override {
+  [[gnu::always_inline]] Next on_action(const forward::Action& action) override {
     if (stay_.matters() && follow(action) == Next::stop) return Next::stop;
     if (const auto* const send = std::get_if<forward::SendToPeer>(&action))
       exchange_.attempt().has_alternative = offers_.to == send->to.address && !offers_.is_final;

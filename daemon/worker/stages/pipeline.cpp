@@ -115,7 +115,7 @@ class Stages {
     return stages.adapter;
   }
 
-  SocketStages& socket_stages() {
+  [[gnu::cold]] SocketStages& socket_stages() {
     if (!socket_) socket_ = std::make_unique<SocketStages>(exchange_, stream_, turn_stages().turn);
     return *socket_;
   }

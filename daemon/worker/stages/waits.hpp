@@ -45,7 +45,7 @@ class WaitsStage final : public Stage {
     return Next::stop;
   }
 
-  Next on_action(const forward::Action& action) override {
+  [[gnu::always_inline]] Next on_action(const forward::Action& action) override {
     if (leaves_app(action)) stop_watching();
     if (!std::holds_alternative<forward::CountAsQueued>(action)) return Next::go;
     exchange_.attempt().is_queued();
