@@ -11,7 +11,7 @@ using std::to_string;
 
 constexpr Duration close_time = 30s;       // from the end of a client or its entry to the close event
 constexpr Duration unlisted_time = 15s;    // an entry compares its sockets with the store every 10 s
-constexpr Duration mute_time = 30s;        // a ping after 20 s, and 10 s for the pong
+constexpr Duration mute_time = 50s;        // a ping after 40 s, and 10 s for the pong
 constexpr Duration forward_timeout = 60s;  // the default
 constexpr Duration harmless_silence = 4s;  // an entry that is silent for longer may be declared dead
 constexpr Duration fatal_pause = 25s;      // one that pauses for longer must be

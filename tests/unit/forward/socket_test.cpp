@@ -61,7 +61,7 @@ TEST_CASE("a silent client gets a ping, and vanishes without a pong") {
   socket.heard(socket.now);
   CHECK(socket.next() == ping);
   CHECK(socket.next() == abort_client);
-  CHECK(socket.now - socket.start == 50s);
+  CHECK(socket.now - socket.start == 90s);
   CHECK(socket.next() == report_end);
   CHECK(socket.ending().code == 1006);
 }
