@@ -39,6 +39,21 @@ std::vector<Output> OutputRouter::take(std::size_t worker) {
   return std::exchange(inboxes_[worker].outputs, {});
 }
 
+void OutputRouter::note_loss(ProcessId entry, const std::vector<std::string>& keys) {
+  const std::lock_guard lock(mutex_);
+  losses_[entry].insert(keys.begin(), keys.end());
+}
+
+void OutputRouter::forget_losses(ProcessId entry) {
+  const std::lock_guard lock(mutex_);
+  losses_.erase(entry);
+}
+
+bool OutputRouter::has_loss(const std::string& key) {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(losses_, [&key](const auto& each) { return each.second.contains(key); });
+}
+
 void OutputRouter::to_sockets(Output output) {
   const std::vector<std::uint64_t> all = std::move(output.sockets);
   for (auto begin = all.begin(), end = begin; begin != all.end(); begin = end) {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 
 #include "daemon/keys/output.hpp"
 
@@ -20,6 +21,11 @@ class OutputRouter {
   void send(std::vector<Output>);           // from this member's keys
   void receive(std::vector<SerialOutput>);  // from another owner; repeats are dropped
   [[nodiscard]] std::vector<Output> take(std::size_t worker);
+
+  // A key keeps its mark until each entry knows of its lost output. So a `resume` follows if this process ends first.
+  void note_loss(ProcessId entry, const std::vector<std::string>& keys);
+  void forget_losses(ProcessId entry);
+  [[nodiscard]] bool has_loss(const std::string& key);
 
   // A member that leaves waits until its sockets are closed, and its marks are removed.
   [[nodiscard]] bool delays_exit() const { return workers_with_sockets > 0 || (has_pushed && !is_unmarked); }
@@ -44,6 +50,7 @@ class OutputRouter {
   std::mutex mutex_;  // guards the rest
   std::vector<Inbox> inboxes_;
   std::map<ProcessId, Sender> senders_;
+  std::map<ProcessId, std::set<std::string>> losses_;
 };
 
 }  // namespace ringside::keys

@@ -27,6 +27,7 @@ class OutputQueue {
     std::size_t lost = 0;             // of these
   };
   [[nodiscard]] Ended take_ended() { return std::exchange(ended_, {}); }
+  [[nodiscard]] bool has_losses() const { return !lost_.empty() || !reported_.empty(); }  // still to report
   [[nodiscard]] bool holds_keys() const { return !queue_.empty(); }
   [[nodiscard]] Instant moved_at() const { return moved_at_; }
 

@@ -55,6 +55,7 @@ void Pusher::push(Entry& entry) {
 void Pusher::pushed(Entry& entry, bool is_confirmed) {
   is_confirmed ? entry.queue.confirmed(Clock::now()) : entry.queue.failed(Clock::now(), hears(entry));
   release_keys(entry);
+  if (!entry.queue.has_losses()) context_.key_service->outputs.forget_losses(entry.process);
   entry.pause = is_confirmed
                     ? Duration()
                     : std::clamp<Duration>(2 * entry.pause, limits::socket_pause, limits::socket_pause_max);
@@ -65,6 +66,7 @@ void Pusher::pushed(Entry& entry, bool is_confirmed) {
 void Pusher::release_keys(Entry& entry) {
   const keys::OutputQueue::Ended ended = entry.queue.take_ended();
   context_.metrics.socket_outputs_lost.add(ended.lost);
+  if (ended.lost > 0) context_.key_service->outputs.note_loss(entry.process, ended.keys);
   for (const std::string& key : ended.keys)
     context_.key_service->with_key(key, [&key](keys::Table& table) { table.end_output(key); });
 }
@@ -74,6 +76,7 @@ void Pusher::on_timer(Entry& entry) {
   const bool is_lost = !entry.queue.holds_keys() && !hears(entry) &&
                        Clock::now() - entry.queue.moved_at() >= limits::push_idle_time;
   if (entry.pause != Duration() && !is_lost) return push(entry);
+  context_.key_service->outputs.forget_losses(entry.process);
   entries_.erase(entries_.find(entry.process));
 }
 

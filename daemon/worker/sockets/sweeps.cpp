@@ -107,7 +107,7 @@ void MarkSweep::report(const std::optional<RosterScan::Found>& marks) {
     ++left;
     if (context_.key_service->is_in_use(key))
       awaits_turn = has_owners;
-    else
+    else if (!context_.key_service->outputs.has_loss(key))
       reports_.add(key, "moved=" + to_string(mark));
   }
   const bool is_done = marks && left == 0;
