@@ -12,7 +12,7 @@ NUMBERS = itertools.count()
 COLUMNS = {  # without those that a copy changes
     "ringside_state": "key, slice, version, value, type, expires, changed, alarm, alarm_trace, next_message, streams_until, "
                       "value_version, calls, sockets",
-    "ringside_answers": "*", "ringside_messages": "*", "ringside_chunks": "*", "ringside_sockets": "*",
+    "ringside_answers": "*", "ringside_messages": "*", "ringside_chunks": "*",
     "ringside_streams": "key, slice, name, version, type, length, closed, lifetime, expires, producers, tail",
 }
 
