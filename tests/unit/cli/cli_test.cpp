@@ -19,7 +19,7 @@ const std::vector<std::string> names{
     "call",       "route",  "status",    "wait",    "drain",      "leave",    "evict",  "join",
     "partitions", "reload", "log-level", "top",     "simulate",   "keygen",   "keys",   "token",
     "cert",       "echo",   "validate",  "config",  "completion", "version",  "labels", "weight",
-    "logs",       "debug",  "bench",     "ask",     "send",       "messages", "stream"};
+    "logs",       "debug",  "bench",     "ask",     "send",       "messages", "stream", "sockets"};
 
 }  // namespace
 
