@@ -79,12 +79,19 @@ class Load(ServerTest):
         self.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         app = Recorder(self)
         hosts = [self.add(f"m{number}", app_address=app.address) for number in range(members)]
+        # Each member counts the late alarms every 10 s, for its gauge. On a slow machine that reads many rows, which are no scan's.
+        counted = set()
+
+        def have_come():
+            counted.update((host.name, metric(host, "ringside_messages_due")) for host in hosts)
+            return len(app.alarms) == ALARMS
+
         try:
             self.start()
             # After a vacuum the scans need only the index, and the statistics of the table would miss their rows.
             self.execute("ALTER TABLE ringside_state SET (autovacuum_enabled = false)")
             self.write_alarms(seconds)
-            wait_until(lambda: len(app.alarms) == ALARMS, WAIT_SECONDS + seconds + ALARMS / 100, "all alarms come", [host.daemon for host in hosts])
+            wait_until(have_come, WAIT_SECONDS + seconds + ALARMS / 100, "all alarms come", [host.daemon for host in hosts], pause=0.5)
             self.wait(lambda: sum(metric(host, 'ringside_state_writes_total{result="stored"}') for host in hosts) >= ALARMS, "all are stored")
         finally:
             self.cluster.stop()
@@ -95,7 +102,7 @@ class Load(ServerTest):
                    sum(idx_tup_read) FILTER (WHERE indisprimary), sum(idx_tup_read) FILTER (WHERE NOT indisprimary)
             FROM pg_stat_user_tables AS tables JOIN pg_stat_user_indexes USING (relid) JOIN pg_index USING (indexrelid)
             WHERE tables.relname = 'ringside_state'""").split("|"))
-        each = (scanned + fetched - by_key) / ALARMS
+        each = (scanned + fetched - by_key - sum(rows for _, rows in counted)) / ALARMS
         print(f"\n{ALARMS} alarms over {seconds} s, {members} members: {each:.2f} rows read for each ({scanned} in all by scans of the "
               f"table), {entries / ALARMS:.2f} entries of indexes, and {by_key / ALARMS:.2f} rows by the primary key")
         self.assertEqual(self.select("SELECT count(*) FROM ringside_state WHERE value = '1' AND alarm = 0"), str(ALARMS))
