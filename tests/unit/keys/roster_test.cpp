@@ -98,7 +98,7 @@ TEST_CASE("output for another member needs a mark, and keeps its key") {
   if (has_moved) room.commit({.sockets = {RemoveMark{self}}});
   for (int repeat = 0; repeat < 2; ++repeat) room.commit({.sockets = {DismissProcess{self}}});
   room.write(room.take());
-  CHECK(room.messages() == (has_moved ? "close " : "close resume "));
+  CHECK(room.messages() == (has_moved ? "close " : "resume close "));
 }
 
 TEST_CASE("the closes of a large room pass through a short outbox") {
