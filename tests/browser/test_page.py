@@ -1,6 +1,6 @@
 """The page at /ui as people use it, in Chromium. Needs Debian's packages chromium, chromium-driver and python3-selenium.
 
-With RINGSIDE_SCREENSHOTS=FOLDER one test also writes the pictures of the guide: config/images.
+With RINGSIDE_SCREENSHOTS=FOLDER one test also writes the picture of the ring: config/images. test_key_page.py has the view of one key.
 """
 import base64
 import json
@@ -27,7 +27,7 @@ try:
     from selenium.webdriver.common.keys import Keys
     from selenium.webdriver.chrome.service import Service
 except ImportError:
-    webdriver = None
+    webdriver = Keys = None
 
 MISSING = [name for name, there in (("chromium", shutil.which("chromium")), ("chromium-driver", shutil.which("chromedriver")),
                                     ("python3-selenium", webdriver)) if not there]
@@ -36,25 +36,26 @@ MARKUP = "<img src=x>"
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 GONE = 8  # seconds: the promise of the page
 CENSUS = 40  # seconds: the longest time between two counts of the messages
-PICTURE_BYTES = 160_000
+PICTURE_BYTES = 120_000
 
 
 class Page:
     """A tab that shows the page of a host, and what is read from it."""
 
-    def __init__(self, test, host, width=1280, height=900, dark=False):
+    def __init__(self, test, host, width=1280, height=900, dark=False, fragment=""):
         options = webdriver.ChromeOptions()
-        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars"):
+        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--disable-lcd-text"):
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         self.browser = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
         test.addCleanup(self.browser.quit)
         self.command("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
         self.command("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
+        self.fragment = fragment
         self.visit(host)
 
     def visit(self, host):
-        self.browser.get(f"http://127.0.0.1:{host.api_port}/ui")
+        self.browser.get(f"http://127.0.0.1:{host.api_port}/ui{self.fragment}")
 
     def command(self, name, **parameters):
         return self.browser.execute_cdp_cmd(name, parameters)
@@ -64,14 +65,18 @@ class Page:
 
     def text(self, selector):
         """The text as people see it; read at once, since elements may be replaced at any time."""
-        return self.run("return document.querySelector(arguments[0])?.innerText ?? ''", selector)
+        return next(iter(self.texts(selector)), "")
+
+    def texts(self, selector):
+        return self.run("return [...document.querySelectorAll(arguments[0])].filter(each => each.checkVisibility()).map(each => each.innerText)",
+                        selector)
 
     def shows(self, selector, text, timeout=WAIT_SECONDS):
         wait_until(lambda: text in self.text(selector), timeout, f"the page shows '{text}' in {selector}")
 
     def member(self, name):
         """The row of a member, or nothing."""
-        rows = self.run("return [...document.querySelectorAll('#members tr')].map(row => row.innerText)")
+        rows = self.texts("#members tr")
         return next((row for row in rows if row.split() and row.split()[0] == name), "")
 
     def banner(self):
@@ -83,11 +88,26 @@ class Page:
         self.run("document.querySelector(arguments[0]).focus()", selector)
         self.browser.switch_to.active_element.send_keys(Keys.ENTER)
 
-    def find_owner(self, key):
+    def search(self, key):
         field = self.browser.find_element(By.ID, "key")
         field.clear()
         field.send_keys(key, Keys.ENTER)
-        self.shows("#owner", f"owns {key}")
+        self.shows_key(key)
+
+    def shows_key(self, key):
+        wait_until(lambda: self.text("#key-title") == key, WAIT_SECONDS, f"the page shows the key {key}")
+        self.shows("#owner", "owned by")
+
+    def press(self, *keys):
+        webdriver.ActionChains(self.browser).send_keys(*keys).perform()
+
+    def has_focus(self, selector):
+        return self.run("return document.activeElement.matches(arguments[0])", selector)
+
+    def too_wide(self):
+        """The beginning of each element that scrolls sideways."""
+        return self.run("""return [...document.querySelectorAll("html, section, .scroll, pre, dialog")]
+            .filter(each => each.scrollWidth > each.clientWidth).map(each => each.innerText.slice(0, 40))""")
 
     def picture(self, path):
         path.write_bytes(base64.b64decode(self.command("Page.captureScreenshot", format="png")["data"]))
@@ -111,15 +131,16 @@ class Shared(SharedClusterTest):
         key = "<b>x</b>"
         self.assertEqual(self.a.get(route(key), method="POST", timeout=WAIT_SECONDS).status, 200)
         page = Page(self, self.a)
-        page.shows("#members", MARKUP)
         page.shows("#keys", key)
-        page.find_owner(key)
+        page.search(key)
         page.shows("#value", "1")
+        page.enter("#ring-tab")
+        page.shows("#members", MARKUP)
         # The daemon accepts no such name, but members of another kind could bring one.
         self.assertIn("<i>c</i>", page.run("""
             showCluster({node: "a", asked: 1, answered: 1, members: [{...cluster.members[0], name: "<i>c</i>", status: "faulty"}]});
             return document.querySelector("#members").innerText;"""))
-        self.assertEqual(page.run("return document.querySelectorAll('img, i, #owner b, #keys b').length"), 0)
+        self.assertEqual(page.run("return document.querySelectorAll('img, i, #key-title b, #keys b').length"), 0)
 
     def test_the_next_alarms_are_listed(self):
         put = {"method": "PUT", "body": b"v", "timeout": WAIT_SECONDS}
@@ -137,8 +158,8 @@ class Shared(SharedClusterTest):
         wait_until(lambda: self.a.get("/v1/messages?failing=true").json()["messages"], WAIT_SECONDS, "a message is failing")
         page = Page(self, self.a)
         page.shows("#messages", "order:1")
-        failing, waiting = page.run("return [...document.querySelectorAll('#messages tr')].map(row => row.innerText)")
-        self.assertRegex(failing, r"(?s)^order:2\s+order:2\s+<i>x /5000\s+failing\s+app_error")
+        failing, waiting = page.texts("#messages tbody tr")
+        self.assertRegex(failing, r"(?s)^order:2\s+order:2\s+/5000\s+<i>x\s+failing\s+app_error")
         self.assertRegex(waiting, r"(?s)^order:1.*waiting")
 
     def test_streams_are_listed(self):
@@ -149,13 +170,13 @@ class Shared(SharedClusterTest):
             self.addCleanup(self.a.get, f"/v1/stream/{path}", method="DELETE")
         page = Page(self, self.a)
         page.shows("#streams", "room:1")
-        own, named = page.run("return [...document.querySelectorAll('#streams tr')].map(row => row.innerText)")
+        own, named = page.texts("#streams tbody tr")
         self.assertRegex(own, r"^room:1\s+–\s+text/plain\s+5 \w+\s+open\s+.*\d")
         self.assertRegex(named, r"^room:1\s+<i>x\s+text/plain\s+5 \w+\s+closed\s+never")
 
     def test_the_page_asks_nobody_else_and_breaks_no_rule(self):
         page = Page(self, self.a)
-        page.find_owner("user:42")
+        page.search("user:42")
         page.browser.find_element(By.CSS_SELECTOR, "#route-form button").click()
         page.shows("#status", "200")
         page.shows("#fields", "Ringside-Owner")
@@ -166,29 +187,17 @@ class Shared(SharedClusterTest):
                  if message["method"] == "Network.requestWillBeSent" and not message["params"]["request"]["url"].startswith("data:")}
         self.assertEqual(asked, {self.a.api_address})
 
-    def test_the_keyboard_alone_finds_the_owner_of_a_key(self):
+    def test_the_arrow_keys_choose_a_tab(self):
         page = Page(self, self.a)
+        page.search("user:7")
+        page.press(Keys.TAB, Keys.TAB, Keys.ARROW_RIGHT)
         page.shows("#members", "alive")
-
-        def press(*keys):
-            page.browser.switch_to.active_element.send_keys(*keys)
-
-        for _ in range(50):
-            press(Keys.TAB)
-            if page.run("return document.activeElement.id") == "key":
-                break
-        self.assertNotEqual(page.run("return getComputedStyle(document.activeElement).outlineStyle"), "none")
-        press("user:7", Keys.ENTER)
-        page.shows("#owner", f"{self.a.owner('user:7')} owns user:7")
-        press(Keys.TAB)
-        self.assertEqual(page.run("return document.activeElement.innerText"), "Show key")
-
-    def test_a_narrow_window_scrolls_only_down(self):
-        page = Page(self, self.a, width=400)
-        page.find_owner("user:42")
-        page.shows("#members", "alive")
-        page.shows("#events", "joined")
-        self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), 400)
+        self.assertTrue(page.has_focus("#ring-tab[aria-selected=true]"))
+        self.assertEqual(page.text("#keys-view"), "")
+        page.press(Keys.HOME)
+        page.shows_key("user:7")
+        self.assertEqual(page.texts("[role=tab][aria-selected=true]"), ["Keys"])
+        self.assertEqual(page.text("#ring-view"), "")
 
     def test_a_dark_desktop_gets_a_dark_page(self):
         def brightness(dark):
@@ -199,7 +208,7 @@ class Shared(SharedClusterTest):
         self.assertGreater(brightness(dark=False), 600)
 
     def test_two_hundred_members_are_updated_in_place(self):
-        page = Page(self, self.a)
+        page = Page(self, self.a, fragment="#ring")
         page.shows("#members", "alive")
         page.run("""
             clearTimeout(timer);
@@ -237,7 +246,7 @@ class Shared(SharedClusterTest):
 
     def test_slow_keys_that_are_cut_and_the_focus(self):
         page = Page(self, self.a)
-        page.shows("#members", "alive")
+        page.shows("#connection", "Connected to a")
         page.run("""
             clearTimeout(timer);
             showCluster = (real => { window.inject = real; return () => {}; })(showCluster);  // no more answers of the daemon
@@ -249,9 +258,10 @@ class Shared(SharedClusterTest):
             inject(answer);""")
         self.assertEqual(page.text("#notices"), "a: requests have waited up to 1.0 s for their turn, the app or the store.")
         self.assertNotRegex(page.text("main"), "NaN|undefined")
-        self.assertEqual(page.run("return [...document.querySelectorAll('#slow button')].map(key => key.disabled)"), [True, False, False])
+        self.assertEqual(page.texts("#slow td:first-child"), ["k" * 128 + "…", "one", "two"])
+        self.assertEqual(page.texts("#slow a"), ["one", "two"])
         self.assertEqual(page.run("""
-            document.querySelector("#slow tr:last-child button").focus();
+            document.querySelector("#slow tbody tr:last-child a").focus();
             answer.slow_keys.reverse();
             inject(answer);
             return document.activeElement.innerText;"""), "two")
@@ -284,7 +294,7 @@ class Jobs(TwoHosts):
         warnings = re.findall(r"(?m)^(.*?) `.*\((messages_\w+)\)$", page.text("#notices"))
         self.assertCountEqual(warnings, [("1 message is dead; see", "messages_dead"), ("messages to /paused wait for", "messages_paused")])
         self.assertNotIn("good", page.banner())
-        wait_until(lambda: page.run("return [...document.querySelectorAll('#messages .pill')].map(pill => pill.innerText)") == states,
+        wait_until(lambda: page.texts("#messages .pill") == states,
                    WAIT_SECONDS, "the list shows each state")
 
 
@@ -312,21 +322,21 @@ class SlowKey(TwoHosts):
             for host in hosts:
                 if host is not hosts[0]:
                     page.visit(host)
-                page.shows("#slow tr:first-child", key)
+                page.shows("#slow tbody tr:first-child", key)
                 print(f"\nthe slow key is first on the page of {host.name} after {time.monotonic() - began:.1f} s; it should be within 10 s")
                 page.shows("#slow", "fast:")
                 page.shows("#notices", f"{key} at {owner}")
                 self.assertNotIn("good", page.banner())
 
-            page.enter("#slow button")
-            self.assertEqual(page.run("return document.activeElement.id"), "key-panel")
-            page.shows("#owner", f"{owner} owns {key}")
+            page.enter("#slow a")
+            self.assertEqual(page.run("return document.activeElement.id"), "key-title")
+            page.shows("#owner", f"owned by {owner}")
             page.shows("#activity", "Waiting\n3\nRunning\n1\nAlarm\n1")
             page.shows("#activity", "Jun 2099")
-            page.shows("#open-requests tr:first-child", f"at the app\tPOST {path}")
-            page.shows("#open-requests tr:last-child", "waits for turn")
+            page.shows("#open tbody tr:first-child", f"at the app\nPOST {path}")
+            page.shows("#open tbody tr:last-child", "waits for turn")
             self.assertEqual(page.run("return document.querySelectorAll('img, i').length"), 0)
-            self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), 400)
+            self.assertEqual(page.too_wide(), [])
             recovered.set()
             for load in (fast, slow):
                 load.finish_soon(0)
@@ -351,15 +361,16 @@ class Changes(ClusterTest):
         a, b, _ = self.start("abc")
         key = next(f"k{i}" for i in range(1000) if a.owner(f"k{i}") == "b")
         page = Page(self, a)
-        page.find_owner(key)
-        page.shows("#owner", f"b owns {key}")
-        wait_until(lambda: "alive" in page.member("b"), WAIT_SECONDS, "the page shows b alive")
+        page.search(key)
+        page.shows("#owner", "owned by b")
+        ring = Page(self, a, fragment="#ring")
+        wait_until(lambda: "alive" in ring.member("b"), WAIT_SECONDS, "the page shows b alive")
         earlier = a.get(f"/v1/lookup/{key}?at=0s").json()["at"]
         b.kill()
-        wait_until(lambda: "faulty" in page.member("b"), GONE, "the page shows b as gone")
+        wait_until(lambda: "faulty" in ring.member("b"), GONE, "the page shows b as gone")
         page.shows("#notices", "b: no answer")
-        page.shows("#events", "b left the ring")
-        page.shows("#owner", f"{a.owner(key)} owns {key}")
+        ring.shows("#events", "b left the ring")
+        page.shows("#owner", f"owned by {a.owner(key)}")
         page.shows("#since", "before that by b: b failed")
         page.browser.find_element(By.ID, "at").send_keys(earlier, Keys.ENTER)
         page.shows("#past-owner", "the owner was b")
@@ -367,6 +378,16 @@ class Changes(ClusterTest):
         page.browser.find_element(By.ID, "at").send_keys("?", Keys.ENTER)
         page.shows("#past-owner", "RFC 3339")
         self.assertEqual(page.text("#changes"), "")
+
+    def test_without_a_store_a_key_has_its_owner_and_the_page_says_what_is_missing(self):
+        a, = self.start("a")
+        page = Page(self, a, fragment="#key=k")
+        page.shows_key("k")
+        page.shows("#missing", "set state.store")
+        page.shows("#notices", "No problems found")
+        page.shows("#turns", "No member remembers")
+        self.assertEqual(page.texts(".stored"), [])
+        self.assertEqual(page.browser.get_log("browser"), [])
 
     def test_members_that_disagree_about_an_owner_are_named_until_they_agree(self):
         a, = self.start("a")
@@ -377,7 +398,7 @@ class Changes(ClusterTest):
               if (!String(url).includes("&at=")) return response;
               return Response.json({...await response.json(), disagreeing: [{node: "c", owner: "b"}]});
             };""")
-        page.find_owner("k")
+        page.search("k")
         page.shows("#since", "According to c, it was b.")
         page.browser.find_element(By.ID, "at").send_keys("0s", Keys.ENTER)
         page.shows("#past-owner", "the owner was a. According to c, it was b.")
@@ -387,7 +408,7 @@ class Changes(ClusterTest):
 
     def test_a_drain_is_asked_about_and_can_be_undone(self):
         a, _ = self.start("ab")
-        page = Page(self, a)
+        page = Page(self, a, fragment="#ring")
 
         def press(verb):
             wait_until(lambda: verb in page.member("a"), WAIT_SECONDS, f"the row of a offers {verb}")
@@ -409,7 +430,7 @@ class Changes(ClusterTest):
         public = free_port()  # a listener on the loopback would need no token to look
         a, = self.start("a", flags=["--api-token-file", tokens, "--listen-api", f"0.0.0.0:{public}"])
         a.api_port = public
-        page = Page(self, a)
+        page = Page(self, a, fragment="#ring")
 
         def drain():
             page.browser.find_element(By.CSS_SELECTOR, "[aria-label='Drain a']").click()
@@ -428,7 +449,7 @@ class Changes(ClusterTest):
 
     def test_a_member_that_dies_is_named_and_asked_again_until_it_answers(self):
         a, b = self.start("ab")
-        page = Page(self, a)
+        page = Page(self, a, fragment="#ring")
         page.shows("#connection", "Connected to a")
         a.kill()
         page.shows("#silent", "a has not answered since")
@@ -442,12 +463,12 @@ class Changes(ClusterTest):
 
     @unittest.skipUnless(os.environ.get("RINGSIDE_SCREENSHOTS"), "RINGSIDE_SCREENSHOTS names no folder")
     def test_the_pictures_of_the_guide(self):
-        folder = pathlib.Path(os.environ["RINGSIDE_SCREENSHOTS"])
+        picture = pathlib.Path(os.environ["RINGSIDE_SCREENSHOTS"]) / "page-ring.png"
         for i, zone in enumerate(["eu-central", "eu-central", "eu-west", "eu-west", "eu-north"], 1):
             self.cluster.add(f"web-{i}", app_command=COUNTER, flags=[
                 "--state-store", f"file:{self.folder}/state.db", "--workers", "1", "--node-labels", f"zone={zone}"])
         hosts = self.start([])
-        light, dark = Page(self, hosts[0], height=852), Page(self, hosts[0], height=610, dark=True)
+        page = Page(self, hosts[0], height=632, dark=True, fragment="#ring")
         done = threading.Event()
 
         def traffic(host):
@@ -456,24 +477,14 @@ class Changes(ClusterTest):
                 for i, key in enumerate(keys):
                     host.get(route(key), method="POST" if i % 3 == 0 else "GET", timeout=WAIT_SECONDS)
 
-        def slow(key, seconds):
-            while not done.is_set():
-                hosts[0].get(route(key), method="POST", headers={"X-Pause": seconds}, timeout=WAIT_SECONDS)
-
         clients = [threading.Thread(target=traffic, args=(host,)) for host in hosts]
-        clients += [threading.Thread(target=slow, args=each) for each in [("report:7", "0.04")] * 3 + [("cart:512", "0.012")]]
         for client in clients:
             client.start()
         try:
-            wait_until(lambda: light.run("return past.requests.length") >= 16, 90, "the page has drawn half a minute")
-            light.picture(folder / "page-light.png")
-            dark.find_owner("report:7")
-            wait_until(lambda: dark.text("#value"), WAIT_SECONDS, "the page shows the state of the key")
-            dark.run("document.querySelector('#key-panel').scrollIntoView()")
-            dark.picture(folder / "page-dark.png")
+            wait_until(lambda: page.run("return past.requests.length") >= 16, 90, "the page has drawn half a minute")
+            page.picture(picture)
         finally:
             done.set()
             for client in clients:
                 client.join()
-        for name in ("page-light.png", "page-dark.png"):
-            self.assertLess((folder / name).stat().st_size, PICTURE_BYTES, name)
+        self.assertLess(picture.stat().st_size, PICTURE_BYTES)
