@@ -257,6 +257,7 @@ paths:
         - {name: prefix, in: query, schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the key behind which the page begins}
+        - {name: values, in: query, schema: {type: boolean}, description: "include the values; a page ends early once they exceed 4 MiB. Not with `answered`"}
         - {name: expired, in: query, schema: {type: boolean}, description: also list the expired values that the store still has}
         - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored answers instead, without erased ones; a key with 10,000 or more erased answers and receipts is listed too"}
       responses:
@@ -582,7 +583,7 @@ paths:
       tags: [streams]
       summary: List the streams
       parameters:
-        - {name: key, in: query, schema: {type: string}, description: "only the streams of this key, as one page"}
+        - {name: key, in: query, schema: {type: string}, description: only the streams of this key}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: as in `next` of a page}
         - {name: after_name, in: query, schema: {type: string}, description: as in `next` of a page}
@@ -599,9 +600,10 @@ paths:
       tags: [sockets]
       summary: List the open sockets of all keys
       description: All calls of /v1/sockets need the role app. An unknown parameter gets 400.
-      parameters: &socket_page
-        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
-        - {name: after, in: query, schema: {$ref: "#/components/schemas/SocketId"}, description: as in `next` of a page}
+      parameters:
+        - {name: key, in: query, schema: {type: string}, description: only the sockets of this key}
+        - &socket_limit {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+        - &socket_after {name: after, in: query, schema: {$ref: "#/components/schemas/SocketId"}, description: as in `next` of a page}
       responses: &sockets_listed
         "200":
           description: By id; `next` is the address of the next page, if there may be one
@@ -618,7 +620,9 @@ paths:
       tags: [sockets]
       summary: List the open sockets of a key
       description: A socket is not listed yet in the turn of its open, and no longer in that of its close.
-      parameters: *socket_page
+      parameters:
+        - *socket_limit
+        - *socket_after
       responses: *sockets_listed
     post:
       tags: [sockets]
@@ -756,7 +760,7 @@ paths:
   /v1/keys/{key}:
     get:
       tags: [operation]
-      summary: "The queue of a key, its running requests, its alarm and its holder"
+      summary: "The queue of a key, its running requests, its recent turns, its alarm and its holder"
       description: Asks every member that is alive, suspect or draining. The request does not wait for the key's turn.
       parameters:
         - {$ref: "#/components/parameters/key_path"}
@@ -1770,10 +1774,31 @@ components:
           description: the members whose records name another owner, as after a partition
           items: {type: object, required: [node, owner], properties: {node: {type: string}, owner: {type: string, nullable: true}}}
         more: {type: integer, minimum: 0, description: number of later changes that are left out}
+    RecentTurn:
+      type: object
+      additionalProperties: false
+      required: [at, kind, method, path, status, took_ms, waited_ms, node, version, changed, request_id]
+      properties:
+        at: {type: string, format: date-time, description: when it ended}
+        kind:
+          type: string
+          enum: [request, message, alarm, socket_open, socket_message, socket_close, socket_resume, call]
+          description: "call: a changing call of the API outside a turn, such as a PUT of /v1/state"
+        method: {type: string}
+        path: {type: string, description: "the first 72 bytes, without the query"}
+        status: {type: integer, nullable: true, description: null if no response came}
+        error: {type: string, description: "the code of the error that ringside gave the client; `status` may be that of the app's later response"}
+        replayed: {type: boolean, enum: [true], description: the client got a stored answer}
+        took_ms: {type: number, minimum: 0, description: the whole time at this member}
+        waited_ms: {type: number, minimum: 0, description: the part of it in which the request waited for the key's turn or for the app}
+        node: {type: string, description: the member that served it}
+        version: {type: string, nullable: true, example: 17-a3f9c1, description: "of the value after the turn; null if it is unknown, or without a value"}
+        changed: {type: boolean, description: the turn has changed the value}
+        request_id: {type: string, description: the first 36 bytes}
     KeyActivity:
       type: object
       additionalProperties: false
-      required: [key, hash, owner, holder, alarm, waiting, running, recent, requests, silent]
+      required: [key, hash, owner, holder, alarm, waiting, running, recent, requests, turns, silent]
       properties:
         key: {type: string}
         key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
@@ -1806,6 +1831,10 @@ components:
                   commit: its response waits for the store. response: the body, stream or WebSocket is being passed on
               age_ms: {type: number, minimum: 0}
               step_ms: {type: number, minimum: 0, description: time in this step}
+        turns:
+          type: array
+          description: "the newest 32 reads (GET, HEAD) and the newest 32 others that members have in memory, the newest first"
+          items: {$ref: "#/components/schemas/RecentTurn"}
         silent: {type: array, items: {type: string}, description: names of the members that did not answer}
     Owners:
       type: object
@@ -2040,6 +2069,8 @@ components:
               version: {type: string, example: 17-a3f9c1}
               bytes: {type: integer}
               changed: {type: string, format: date-time, description: when the value or the alarm was last changed}
+              value: {type: string, description: "only with `values`, and if the key has one"}
+              value_encoding: {type: string, enum: [base64], description: only if the value is not UTF-8}
               type: {type: string, description: the media type of the value}
               expires: {type: string, format: date-time, description: when the value is deleted unless it changes}
               alarm: {type: string, format: date-time, description: when the app gets a request for the key}

@@ -110,11 +110,11 @@ tests:
           - exp_labels: {severity: ticket, job: ringside, instance: a}
             exp_annotations:
               summary: Requests at a wait more than a second for the turn of their key
-              runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."
+              runbook: "`ringside top` names the slowest keys. `ringside inspect KEY` shows the queue and the running request."
           - exp_labels: {severity: ticket, job: ringside, instance: c}
             exp_annotations:
               summary: Requests at c wait more than a second for the turn of their key
-              runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."
+              runbook: "`ringside top` names the slowest keys. `ringside inspect KEY` shows the queue and the running request."
   # Two members count the same messages, so each alert comes once. All is repaired after 100 minutes.
   # The messages of another cluster fail only for a while.
   - interval: 1m

@@ -120,7 +120,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Requests at {{ $labels.instance }} wait more than a second for the turn of their key
-          runbook: "`ringside top` names the slowest keys. `ringside lookup KEY --activity` shows the queue and the running request."
+          runbook: "`ringside top` names the slowest keys. `ringside inspect KEY` shows the queue and the running request."
 
       - alert: RingsideBreakerOpen
         expr: ringside_breakers_open > 0

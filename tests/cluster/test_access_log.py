@@ -8,10 +8,25 @@ import socket
 import shutil
 import subprocess
 
+import pytest
+
+from keyed import WAIT_SECONDS
+from senders import OwnMembers, call, send
+from socket_case import SocketSteps, WebSocket, respond
 from support import ECHO, ClusterTest, fetch, free_port, route, run, wait_until
 
 CUT = b"POST /v1/route/user:1/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nonly"
 TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
+ROUTES = """routes:
+  - {match: "/rooms/{room}/ws", key: "{room}", socket: true}
+  - {match: "/session", session: {header: X-Session}}
+  - {match: "/cookie", key: "user-{cookie:sid}"}
+  - {match: "/either", key: ["user-{query:user}", "user-{cookie:sid}"]}
+  - {match: "/bearer", key: "user-{header:authorization ~ Bearer (.+)}"}
+  - {match: "/socket", key: "user-{cookie:sid}", socket: true}
+  - {match: "/api", key: "user-{header:X-Api-Key}"}
+  - {match: "/tenant", key: "{header:X-Tenant}"}
+"""
 
 
 class AccessLog(ClusterTest):
@@ -60,9 +75,9 @@ class AccessLog(ClusterTest):
         self.assertEqual(line, {"listener": "api", "client": "127.0.0.1", "http": "1.1", "method": "POST",
                                 "host": f"127.0.0.1:{self.a.api_port}", "target": far, "status": 200, "bytes_in": 5,
                                 "bytes_out": len(answer.body), "owner": "b", "served_by": "b", "hops": 1, "attempts": 1,
-                                "request_id": "id-1"})
+                                "request_id": "id-1", "kind": "request", "key": self.key_of["b"]})
         self.assertEqual(self.b.get(route(self.key_of["b"], "/echo/near")).status, 200)
-        pattern = r'127\.0\.0\.1 - - \[\d\d/\w{3}/\d{4}:\d\d:\d\d:\d\d \+0000\] "GET /v1/route/\S+/echo/near HTTP/1\.1" 200 \d+'
+        pattern = r'127\.0\.0\.1 - user(:|%3A)\d+ \[\d\d/\w{3}/\d{4}:\d\d:\d\d:\d\d \+0000\] "GET /v1/route/\S+/echo/near HTTP/1\.1" 200 \d+'
         wait_until(lambda: any(re.fullmatch(pattern, each) for each in self.lines(self.common)), 10, "b's line", [self.b.daemon])
         self.assertFalse([each for each in self.lines(self.common) if "/echo/far" in each], "a peer is no client")
 
@@ -133,3 +148,98 @@ class AccessLog(ClusterTest):
         self.assertEqual(len(made), 3)
         for each in made:
             self.assertRegex(each, r"^00-[0-9a-f]{32}-[0-9a-f]{16}-00$")
+
+
+@pytest.mark.keyed
+@pytest.mark.sanitized
+class KeysInTheLog(SocketSteps, OwnMembers):
+    """Each member has ROUTES and a log of its own."""
+
+    def add(self, name, *flags):
+        settings, ingress = self.folder / "routes.yaml", free_port()
+        settings.write_text(ROUTES)
+        host = super().add(name, "-c", settings, "--listen-ingress", f"127.0.0.1:{ingress}", "--drain-notice", "0s",
+                           "--observability-access-log-file", self.folder / f"{name}.access", *flags)
+        host.ingress = ingress
+        return host
+
+    def final_log(self, host):
+        """Stops the member, so that no line is still to come."""
+        host.daemon.kill(signal.SIGTERM)
+        self.assertEqual(host.daemon.wait(WAIT_SECONDS), 0)
+        return (self.folder / f"{host.name}.access").read_text()
+
+    def final_lines(self, host):
+        return [json.loads(line) for line in self.final_log(host).splitlines()]
+
+    def assert_lines(self, lines, key, fields, *rows):
+        self.assertCountEqual([tuple(line.get(name) for name in fields.split()) for line in lines if line.get("key") == key], rows)
+
+    def test_a_search_for_a_key_finds_its_request_each_attempt_of_its_message_and_its_alarm(self):
+        a, b = self.start("ab")
+        results = iter([200, 503, (200, {"Ringside-Alarm": "0s"}), 204])
+        shop, order = self.key(a), self.key(b, lambda _: next(results))
+        call(a, "POST", "/place", Ringside_Key=order)
+        message, = self.send_from(shop, order, b"m", path="/pay")
+        self.wait_states(shop)
+        self.wait_states(order)
+        fields = "kind target status message_id sender listener client"
+        self.assert_lines(self.final_lines(b), order, fields, ("alarm", "/alarm", 204, None, None, None, None))
+        self.assert_lines([line for line in self.final_lines(a) if not line["target"].startswith("/v1/")], order, fields,
+                          ("request", "/place", 200, None, None, "api", "127.0.0.1"),
+                          *(("message", "/pay", status, message, shop, None, None) for status in (503, 200)))
+
+    def test_each_event_of_a_socket_has_one_line(self):
+        a, b = self.start("ab")
+        client = self.connect(key := self.room(), b)
+        client.echo()
+        client.vanish()
+        self.close_of(client)
+        self.assert_lines(self.final_lines(b), key, "kind socket listener",
+                          ("socket_open", client.id, "ingress"), ("socket_message", client.id, None))
+        self.assert_lines([line for line in self.final_lines(a) if line["kind"] != "request"], key, "kind socket", ("socket_close", client.id))
+
+    def test_a_key_that_may_be_a_secret_is_logged_as_its_hash(self):
+        a, = self.start()
+        headers = {"Cookie": "sid=secret", "Authorization": "Bearer secret", "X-Session": "secret", "X-Api-Key": "secret", "X-Tenant": "acme"}
+        paths = ["/session", "/cookie", "/either", "/bearer", "/api", "/tenant"]
+        for path in paths:
+            self.assertEqual(fetch(a.ingress, path, headers=headers, timeout=WAIT_SECONDS).status, 200, path)
+        self.on(key := "user-secret", open=respond({"send": "mailer", "path": "/in"}))
+        client = WebSocket(self, a.ingress, "/socket", headers)
+        self.assertEqual(client.response(), (101, None))
+        client.echo()
+        client.vanish()
+        self.wait(lambda: self.events(key, "close") and self.bodies("mailer"), "the app has the close and the message")
+        hashed = a.get(lookup := f"/v1/lookup/{key}").json()["hash"]
+        lines = [line for line in self.final_lines(a) if line["target"] != lookup]
+        self.assertLessEqual({*paths, "/socket"}, {line["target"] for line in lines})
+        self.assertEqual([line for line in lines if "secret" in str(line)], [])
+        self.assert_lines(lines, "acme", "target", ("/tenant",))
+        self.assert_lines(lines, "mailer", "sender_hash", (hashed,))
+        self.assertEqual({line["key_hash"] for line in lines if line["target"] in ("/cookie", "/socket")}, {hashed})
+
+    def test_any_bytes_of_a_key_stay_in_their_field(self):
+        a, = self.start()
+        for key in (b'a"\n\\', b"a\xff"):
+            call(a, "GET", route(key))
+        self.assertCountEqual([(line["key"], line.get("key_encoding")) for line in self.final_lines(a) if "key" in line],
+                              [('a"\n\\', None), ("a%FF", "percent")])
+
+    def test_the_common_format_has_the_key_as_the_user(self):
+        a, = self.start("a", "--observability-access-log-format", "common")
+        self.sent(send(a, key := 'a "b\n'))
+        self.wait_states(key)
+        fetch(a.ingress, "/cookie", headers={"Cookie": "sid=secret"}, timeout=WAIT_SECONDS)
+        log = self.final_log(a)
+        self.assertRegex(log, r'(?m)^- - a%20%22b%0A \[[^]]+\] "POST /in HTTP/[\d.]+" 200 \S+$')
+        self.assertRegex(log, r'(?m)^127\.0\.0\.1 - - \[[^]]+\] "GET /cookie ')
+
+    def test_a_sample_leaves_deliveries_out_too(self):
+        a, = self.start("a", "--observability-access-log-sample", "0%")
+        client = self.connect(key := self.room(open=respond(Ringside_Alarm="0s")), a)
+        client.echo()
+        self.sent(send(a, key))
+        client.vanish()
+        self.close_of(client)
+        self.assertEqual(self.final_log(a), "")

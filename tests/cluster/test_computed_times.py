@@ -1,5 +1,6 @@
 """Durations and times in ringside's headers, as the languages of apps print them."""
 import datetime
+import json
 import sys
 
 from stores import store_of
@@ -11,9 +12,9 @@ from recorder import Recorder  # noqa: E402
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 HOUR = datetime.timedelta(hours=1, microseconds=7)
 FUTURE = ["1h30m0s", "720h0m0s", "3599.999871s", "30d", "1w2d", "1y", "2562047h47m16.854775807s", f"{HOUR.total_seconds()}s",
-          str(HOUR), str(30 * HOUR), str(datetime.timedelta.max)]
-PAST = ["-0.25s", "-1e-05s", str(-HOUR), str(datetime.timedelta.min)]
-TINY = ["1.5\u00b5s", "1e-05s"]
+          str(HOUR), str(30 * HOUR), str(datetime.timedelta.max), "PT15M", "P1DT2H", "P2W"]
+PAST = ["-0.25s", "-1e-05s", str(-HOUR), str(datetime.timedelta.min), "-PT5S", "PT-5S"]
+TINY = ["1.5\u00b5s", "1e-05s", "PT0.00001S"]
 
 
 class ComputedTimes(ClusterTest):
@@ -64,8 +65,26 @@ class ComputedTimes(ClusterTest):
             late = self.host.get("/v1/local/", headers={"Ringside-Timeout": value})
             self.assertIn("the request's time", late.json()["detail"], value)
 
+    def test_a_delay_of_iso_8601_has_its_length_in_a_header_and_in_an_effect(self):
+        for delay, minutes in {"PT15M": 15, "P1DT2H": 26 * 60, "P2W": 14 * 24 * 60}.items():
+            expected = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=minutes)
+            self.host.get(f"/v1/send/{delay}/in", method="POST", headers={"Ringside-Delay": delay})
+            effects = json.dumps([{"send": delay, "path": "/in", "delay": delay}])
+            self.host.get(route(delay), method="POST", body=f"Ringside-Effects: {effects}\r\n".encode())
+            messages = self.host.get(f"/v1/messages?key={delay}").json()["messages"]
+            self.assertEqual(len(messages), 2, delay)
+            for message in messages:
+                self.assertAlmostEqual(datetime.datetime.fromisoformat(message["due"]), expected, delta=datetime.timedelta(minutes=5))
+
+    def test_months_and_years_of_iso_8601_are_refused_with_a_remedy(self):
+        for delay in ("P1M", "P1Y", "P1M2DT3H"):
+            answer = self.host.get("/v1/send/k/in", method="POST", headers={"Ringside-Delay": delay})
+            self.assertEqual(answer.status, 400, delay)
+            self.assertRegex(answer.body, rb"month.*days")
+
     def test_the_configuration_takes_the_same_forms_but_no_negative_one(self):
         self.assertEqual(run("validate", "--state-ttl=30d", "--forward-timeout=1m30s", "--drain-timeout=0:01:30")[0], 0)
+        self.assertEqual(run("validate", "--state-ttl=P30D")[0], 0)
         code, out, err = run("validate", "--state-ttl=-1s")
         self.assertEqual(code, 2)
         self.assertIn("'-1s' is negative", out + err)

@@ -110,7 +110,7 @@ class Waits(TwoHosts):
                 self.assertEqual(seen["recent"]["requests"], 4)
         with self.subTest("the command line"):
             self.assertRegex(cli(c, "top", "--times", "1", "--every", "100ms")[1], rf"(?s)APP P99 MS.*LONGEST MS\n{key} +b +4 +3 +1 ")
-            self.assertRegex(cli(c, "lookup", key, "--activity")[1], r"(?s)r0.*r1.*r2.*r3")
+            self.assertRegex(cli(c, "inspect", key)[1], r"(?s)r0.*r1.*r2.*r3")
             self.assertIn("waited", cli(b, "status")[1])
         with self.subTest("gauges"):
             self.assertEqual([metric(host, "ringside_turn_waiting") for host in hosts], [0, 3, 0])
@@ -171,7 +171,7 @@ class Waits(TwoHosts):
                     seen = activity(host, key)
                     self.assertEqual([request["path"] for request in seen["requests"]], ["/cart"])
                     self.assertEqual((seen["recent"]["key"][:len(shown)], seen["recent"]["bytes"]), (shown, len(key)))
-        for command in (["top", "--times", "1", "--every", "100ms"], ["lookup", "\x1b[2J\n", "--activity"]):
+        for command in (["top", "--times", "1", "--every", "100ms"], ["inspect", "\x1b[2J\n"]):
             code, out, err = cli(a, *command)
             self.assertEqual(code, 0, err)
             self.assertIn("2J", out)
