@@ -1,6 +1,6 @@
 # ringside: one binary, built from one static library per folder (see daemon/README.md for the layers).
 cmake_minimum_required(VERSION 3.25)
-project(ringside VERSION 0.2.0 LANGUAGES C CXX)
+project(ringside VERSION 1.0.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -11,6 +11,7 @@
 #include "daemon/api/key_text.hpp"
 #include "daemon/api/reads.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/text.hpp"
 
 namespace ringside::api {
 
@@ -40,6 +41,13 @@ inline void put_key(Json& json, std::string_view key) {
   KeyText shown = key_text(key);
   json["key"] = std::move(shown.text);
   if (shown.percent) json["key_encoding"] = "percent";
+}
+
+// Sets `name` to the bytes if they are UTF-8. Otherwise it has them in base64, and NAME_encoding says so.
+inline void put_bytes(Json& json, const std::string& name, std::string_view bytes) {
+  const bool is_text = is_utf8(bytes);
+  json[name] = is_text ? std::string(bytes) : encode_padded_base64(bytes);
+  if (!is_text) json[name + "_encoding"] = "base64";
 }
 
 // JSON fragments that several endpoints share; defined in state.cpp.

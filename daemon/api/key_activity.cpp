@@ -7,6 +7,7 @@
 #include "daemon/base/stable_sort.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/ring/hash.hpp"
+#include "daemon/store/store.hpp"
 
 namespace ringside::api {
 namespace {
@@ -57,6 +58,46 @@ void append_objects(std::vector<Json>& all, const Json& list) {
   if (!list.is_array()) return;
   for (const Json& each : list)
     if (each.is_object()) all.push_back(each);
+}
+
+Json turn_json(const View& view, const KeyInquiry& inquiry, const obs::RecentTurn& turn) {
+  const auto& [steady, wall] = inquiry.clocks;
+  const obs::TurnResult& result = turn.result;
+  Json json{{"at", rfc3339(wall - std::chrono::floor<Millis>(steady - turn.ended))},
+            {"kind", name_of(turn.kind)},
+            {"method", turn.method.view()},
+            {"path", turn.path.view()},
+            {"status", result.status != 0 ? Json(result.status) : Json()},
+            {"took_ms", tenths_of_ms(turn.took)},
+            {"waited_ms", tenths_of_ms(turn.waited)},
+            {"node", view.name},
+            {"version", result.version != 0 ? Json(to_string(keys::Version{result.version})) : Json()},
+            {"changed", result.has_changed},
+            {"request_id", turn.request_id.view()}};
+  if (!result.error.empty()) json["error"] = result.error;
+  if (result.is_replay) json["replayed"] = true;
+  return json;
+}
+
+// Returns the newest turns first. Reads have a limit of their own, or a client that polls would hide each change.
+Json newest_turns(std::vector<Json> turns) {
+  stable_sort(turns, [](const Json& a, const Json& b) { return text_at(a, "at") > text_at(b, "at"); });
+  Json newest = Json::array();
+  std::size_t reads = 0, others = 0;
+  for (Json& turn : turns) {
+    const bool is_read = text_at(turn, "method") == "GET" || text_at(turn, "method") == "HEAD";
+    if (++(is_read ? reads : others) <= limits::key_turns) newest.push_back(std::move(turn));
+  }
+  return newest;
+}
+
+// `at` has only milliseconds, so the exact times decide first.
+Json turns_json(const View& view, const KeyInquiry& inquiry) {
+  std::vector<obs::RecentTurn> found = inquiry.turns;
+  stable_sort(found, [](const auto& a, const auto& b) { return a.ended > b.ended; });
+  std::vector<Json> turns;
+  for (const obs::RecentTurn& turn : found) turns.push_back(turn_json(view, inquiry, turn));
+  return newest_turns(std::move(turns));
 }
 
 }  // namespace
@@ -119,13 +160,14 @@ std::string key_report(const View& view, const Stats& stats) {
                         {"step_ms", tenths_of_ms(request.in_step)}});
   return dump({{"holds", stats.inquiry->is_held},
                {"slow_keys", slow_keys_json(view, stats.key_loads)},
-               {"requests", std::move(requests)}});
+               {"requests", std::move(requests)},
+               {"turns", turns_json(view, *stats.inquiry)}});
 }
 
 Response key_answer(const View& view, std::string_view key, const Result<WallTime, std::string>& alarm,
                     std::span<const Reported> all) {
   Json holder, silent = Json::array();
-  std::vector<Json> reports, requests;
+  std::vector<Json> reports, requests, turns;
   for (const Reported& each : all) {
     const MemberView* const member = member_at(view, each.address);
     const std::string& name = member == nullptr ? each.address : member->name;
@@ -133,6 +175,7 @@ Response key_answer(const View& view, std::string_view key, const Result<WallTim
     if (!report.is_object()) silent.push_back(name);
     if (field_of(report, "holds") == true) holder = name;
     append_objects(requests, field_of(report, "requests"));
+    append_objects(turns, field_of(report, "turns"));
   }
   stable_sort(requests,
               [](const Json& a, const Json& b) { return number_at(a, "age_ms") > number_at(b, "age_ms"); });
@@ -155,6 +198,7 @@ Response key_answer(const View& view, std::string_view key, const Result<WallTim
                {"running", sum_of("running")},
                {"recent", loads.empty() ? Json() : loads.front()},
                {"requests", requests},
+               {"turns", newest_turns(std::move(turns))},
                {"silent", std::move(silent)}});
   if (!alarm) body["alarm_error"] = alarm.error();
   return json_response(body);

@@ -1,4 +1,5 @@
-// What keys do at the members that serve them: the slowest keys, and the open requests of one key (GET /v1/keys/{key}).
+// What keys do at the members that serve them: the slowest keys, and the open requests and recent turns of
+// one key (GET /v1/keys/{key}).
 #pragma once
 
 #include <map>
@@ -6,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/obs/recent_turns.hpp"
 #include "daemon/obs/slow_keys.hpp"
 
 namespace ringside::api {
@@ -31,6 +33,8 @@ struct KeyInquiry {
   std::string key;
   bool is_held = false;                 // the key is placed at this member by `stay` or as an actor
   std::vector<OpenRequest> requests{};  // each worker's oldest, limits::key_requests_shown at most
+  std::vector<obs::RecentTurn> turns{};
+  std::pair<Instant, WallTime> clocks{};  // one moment on both clocks, to date the turns
 };
 
 }  // namespace ringside::api

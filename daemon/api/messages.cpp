@@ -147,10 +147,8 @@ std::string message_page(const store::Page<store::KeyedMessage>& page, const Mes
 std::string whole_message(const store::KeyedMessage& keyed, const MessageStates& states) {
   Json json = message_json(keyed, states);
   if (const keys::ValuePtr& body = keyed.message->body) {
-    const bool is_text = is_utf8(body->bytes());
     if (!body->type().empty()) json["type"] = body->type();
-    json["body"] = is_text ? std::string(body->bytes()) : encode_padded_base64(body->bytes());
-    if (!is_text) json["body_encoding"] = "base64";
+    put_bytes(json, "body", body->bytes());
   }
   return dump(json) + "\n";
 }

@@ -56,7 +56,7 @@ Result<keys::SocketChange, Problem> socket_change(const SocketOrder& order) {
 }
 
 // The query of a target is left out, because a browser has no other place for a token.
-std::string socket_page(const store::Page<store::KeyedSocket>& page, std::string_view path, int limit) {
+std::string socket_page(const store::Page<store::KeyedSocket>& page, std::string_view link, int limit) {
   Json sockets = Json::array();
   for (const auto& [key, socket] : page.items) {
     if (socket->is_mark()) continue;
@@ -71,7 +71,7 @@ std::string socket_page(const store::Page<store::KeyedSocket>& page, std::string
   Json body{{"sockets", std::move(sockets)}};
   if (page.last)
     body["next"] =
-        std::string(path) + "?limit=" + std::to_string(limit) + "&after=" + to_string(page.last->socket->id);
+        std::string(link) + "limit=" + std::to_string(limit) + "&after=" + to_string(page.last->socket->id);
   return dump(body) + "\n";
 }
 

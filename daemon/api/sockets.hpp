@@ -18,8 +18,8 @@ struct SocketOrder {
 // A body is text if it is UTF-8, unless its type says otherwise.
 [[nodiscard]] keys::Payload payload_of(std::string_view body, std::string_view type);
 
-// `path` is that of the list, and `limit` its parameter.
-[[nodiscard]] std::string socket_page(const store::Page<store::KeyedSocket>&, std::string_view path,
+// `link` is the target of the list up to its parameter `limit`, so it ends with ? or &.
+[[nodiscard]] std::string socket_page(const store::Page<store::KeyedSocket>&, std::string_view link,
                                       int limit);
 
 // Returns a frame, or an event for an EventSource.

@@ -16,7 +16,7 @@ std::string page_after(std::string_view key, std::string_view prefix, int limit)
 }  // namespace
 
 std::string state_keys(const store::Page<store::Listed>& page, std::string_view prefix, int limit,
-                       bool with_expired) {
+                       std::string_view flags) {
   Json keys = Json::array();
   for (const store::Listed& row : page.items) {
     Json& each = keys.emplace_back();
@@ -27,10 +27,10 @@ std::string state_keys(const store::Page<store::Listed>& page, std::string_view 
     if (!row.type.empty()) each["type"] = row.type;
     if (row.expires != WallTime{}) each["expires"] = rfc3339(row.expires);
     if (row.alarm != WallTime{}) each["alarm"] = rfc3339(row.alarm);
+    if (row.value) put_bytes(each, "value", row.value->bytes());
   }
   Json body{{"keys", std::move(keys)}};
-  if (page.last)
-    body["next"] = page_after(page.last->key, prefix, limit) + (with_expired ? "&expired=true" : "");
+  if (page.last) body["next"] = page_after(page.last->key, prefix, limit).append(flags);
   return dump(body) + "\n";
 }
 

@@ -11,8 +11,9 @@
 namespace ringside::api {
 
 // These functions render one page as JSON. It links to the next one if it has a `last`, or else `limit` items.
+// `flags` is appended to that link, as in "&values=true".
 [[nodiscard]] std::string state_keys(const store::Page<store::Listed>&, std::string_view prefix, int limit,
-                                     bool with_expired = false);
+                                     std::string_view flags = {});
 [[nodiscard]] std::string answered_keys(const store::Page<std::string>&, std::string_view prefix, int limit);
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
 [[nodiscard]] std::string state_streams(const store::Page<store::KeyedStream>&, int limit);

@@ -293,6 +293,8 @@ inline constexpr auto slow_keys_period = 5s;        // the figures cover the pre
 inline constexpr std::size_t slow_keys_kept = 128;  // in each period, per worker
 inline constexpr std::size_t slow_keys_shown = 20;
 inline constexpr auto long_wait = 1s;                    // a request that waits this long is worth a warning
+inline constexpr std::size_t key_turns = 32;             // recent reads of one key, and recent other turns
+inline constexpr std::size_t turn_groups = 512;          // a worker keeps key_turns for each: 3 MiB at most
 inline constexpr std::size_t key_requests_shown = 20;    // open requests of one key, per member
 inline constexpr std::size_t ring_history_moves = 2048;  // arrivals and departures that a member remembers
 inline constexpr std::size_t owner_changes_shown = 32;   // after the time that is asked for
@@ -441,6 +443,8 @@ inline constexpr std::int64_t refusals_divisor = 16;
 inline constexpr std::int64_t state_answers_per_key = 1 << 30;  // upper bound of that option, in bytes
 inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
 inline constexpr int state_list = 1000;         // most keys on one page of GET /v1/state
+inline constexpr std::int64_t state_list_bytes =
+    4 * 1024 * 1024;                            // a page ends with the value that exceeds this
 inline constexpr int state_list_rows = 10'000;  // most rows that are examined for a page of any list
 // Upper bounds of the options state.answer_max, state.value_max and state.stream_max, in bytes.
 inline constexpr std::int64_t state_answer_max = 1 << 20;

@@ -19,6 +19,7 @@ namespace ringside {
 //   Go          "200ms", "1m30s", "1.5us" (also with a micro sign), "720h0m0s"; a plain "0"
 //   Prometheus  "30d", "1w2d", "1y"; a day has 24 hours, a year 365 days
 //   Python      "1e-05s"; "0:01:30" and "1 day, 2:03:04.500000" of a timedelta
+//   ISO 8601    PT15M, P1DT2H, without months and years
 // A fraction of a millisecond is rounded up, so only zero gives zero. The error is one sentence. A negative
 // duration is an error, and so is one beyond duration_max.
 [[nodiscard]] Result<Millis, std::string> parse_duration(std::string_view);

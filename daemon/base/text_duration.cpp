@@ -123,22 +123,49 @@ std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
   return nanos_of(*days, nanos_d) + (negative ? -*clock : *clock);
 }
 
+// Parses what follows the P of ISO 8601: "1DT2H", "T0.5S". Java writes a negative time with a sign in each part.
+// Months and years have no fixed length, so they are refused.
+std::optional<Nanos> read_iso_period(std::string_view text) {
+  if (text.empty() || text.ends_with('T')) return std::nullopt;
+  Nanos sum = 0;
+  const auto take_part = [&](std::string_view letter, Nanos unit) {
+    std::string_view rest = text;
+    const int sign = take_prefix(rest, "-") ? -1 : 1;
+    const auto number = take_decimal(rest);
+    if (!number || !take_prefix(rest, letter)) return;
+    sum += sign * nanos_of(*number, unit);
+    text = rest;
+  };
+  take_part("W", 7 * nanos_d);
+  take_part("D", nanos_d);
+  if (take_prefix(text, "T")) {
+    take_part("H", nanos_h);
+    take_part("M", nanos_m);
+    take_part("S", nanos_s);
+  }
+  return text.empty() ? std::optional(sum) : std::nullopt;
+}
+
 // Parses a duration with an optional sign. A huge value is clamped, but still exceeds duration_max.
 Result<Millis, std::string> read_duration(std::string_view text) {
   std::string_view rest = text;
   const bool negative = !take_prefix(rest, "+") && take_prefix(rest, "-");
-  const auto nanos = rest.find(',') != rest.npos   ? read_days_and_clock(rest, negative)
+  const bool is_iso = take_prefix(rest, "P");
+  const auto nanos = is_iso                        ? read_iso_period(rest)
+                     : rest.find(',') != rest.npos ? read_days_and_clock(rest, negative)
                      : rest.find(':') != rest.npos ? read_clock(rest)
                                                    : read_terms(rest);
   if (!nanos) {
+    if (is_iso) return quote(text) + " is not a duration, e.g. PT15M or P30D; write months and years as days";
     if (take_decimal(rest) && rest.empty())
       return quote(text) + " needs a unit, e.g. " + std::string(text) + "ms or " + std::string(text) + "s";
     return quote(text) + " is not a duration, e.g. 200ms, 1.5s, 5m or 1h";
   }
-  const Millis length(
-      static_cast<std::int64_t>((std::min(*nanos, too_many_nanos) + nanos_ms - 1) / nanos_ms));
+  const bool has_negative_parts = is_iso && *nanos < 0;
+  const Millis length(static_cast<std::int64_t>(
+      (std::min(has_negative_parts ? -*nanos : *nanos, too_many_nanos) + nanos_ms - 1) / nanos_ms));
   // "-0.0s" is a time in the past that was rounded. It must not become zero, which often means "no limit".
-  return negative ? -std::max(length, Millis(1)) : length;
+  return negative != has_negative_parts ? -std::max(length, Millis(1)) : length;
 }
 
 }  // namespace

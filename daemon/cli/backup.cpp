@@ -235,9 +235,10 @@ std::string Backup::value(const std::string& key) {
   return std::string(found->bytes());
 }
 
-Json Backup::list_keys(const std::string& prefix) {
+Json Backup::list_keys(const std::string& prefix, bool with_values) {
   Json all = Json::array();
-  for_each_key(prefix, [&](const store::Listed& each) {
+  for_each_key(prefix, [&](store::Listed each) {
+    if (with_values) each.value = row(each.key).value;
     all.push_back(Json::parse(api::state_keys({.items = {each}}, prefix, backup_page)).at("keys").front());
   });
   return all;

@@ -23,7 +23,7 @@ class Backup {
 
   // --- as the API of a node would answer
   [[nodiscard]] std::string value(const std::string& key);
-  [[nodiscard]] Json list_keys(const std::string& prefix);
+  [[nodiscard]] Json list_keys(const std::string& prefix, bool with_values);
   [[nodiscard]] Json list_streams(const std::string& key);  // an empty key: of all keys
   void print_stream(std::ostream&, const std::string& key, const std::string& name,
                     const std::string& offset);

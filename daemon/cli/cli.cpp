@@ -16,9 +16,9 @@
 
 namespace ringside::cli {
 
-Run run_with_app, members, lookup, ring, plan, partitions, call, send_message, ask_apps, route, state, alarms,
-    messages, stream, sockets, status, wait, drain, leave, events, logs, labels, weight, reload, log_level,
-    join, evict, keygen, keys, token, cert, validate, config, version;
+Run run_with_app, members, lookup, inspect, ring, plan, partitions, call, send_message, ask_apps, route,
+    state, alarms, messages, stream, sockets, status, wait, drain, leave, events, logs, labels, weight,
+    reload, log_level, join, evict, keygen, keys, token, cert, validate, config, version;
 
 namespace {
 
@@ -67,16 +67,21 @@ list the members of the cluster, or show one
 )",
             .topic = "Members and keys"},
     Command{.run = lookup, .text = R"(lookup KEY
-show the owner of a key, what the key does now, or who owned it earlier
+show the owner of a key, or who owned it earlier
 
-  ringside lookup cart:7 --activity
   ringside lookup cart:7 --at 10m
 
   -n, --owners N              show N owners, in the order in which they take over
       --explain               show the points of the ring around the key, and members that are not in the ring
       --all-nodes             ask every member for the owner; exit code 1 if they disagree
-      --activity              show the key's queue, running requests, recent times, alarm and holder
       --at TIME               show the owner of a time, and what changed it: 10m ago, or as 2026-01-02T03:04:05Z
+)"},
+    Command{.run = inspect, .text = R"(inspect KEY
+show a key: its value, requests, recent turns, messages, streams and sockets
+
+The command does not wait for the key's turn. Recent turns are in the memory of the members that have served them.
+
+  ringside inspect order:4711
 )"},
     Command{.run = ring, .text = R"(ring
 show the ring: members, shares of keys, checksum
@@ -213,6 +218,7 @@ changed. If something cannot be taken over, `import` lists all of it, writes not
       --all                   with rm: also erase its messages, streams, and the answers that are stored for repeated requests
       --cancel-incoming       with rm: first cancel the messages that any key has for it
       --prefix PREFIX         with rm and restore: every key that has this prefix, one after the other
+      --values                with ls: also show the values; a table has only their beginnings
       --from STORE            with get and ls: read this backup, and not the cluster
       --replace               with copy: overwrite a target that has keys; with restore: also empty keys that the backup lacks; with import:
                               replace actors that it has already

@@ -171,13 +171,10 @@ void evict(const Context& cli) {
 }
 
 void lookup(const Context& cli) {
-  for (const char* other : {"--owners", "--explain"})
-    cli.allow_one_of({"--all-nodes", "--activity", "--at", other});
+  for (const char* other : {"--owners", "--explain"}) cli.allow_one_of({"--all-nodes", "--at", other});
   const std::string key = http::percent_encode(cli.words[0]);
   const auto wanted = static_cast<std::size_t>(cli.number("--owners", 1, 1));
-  if (cli.has("--activity")) {
-    show(cli, {"/v1/keys?key=" + key}, "", render_activity);
-  } else if (const auto at = cli.get("--at")) {
+  if (const auto at = cli.get("--at")) {
     if (!parse_duration(*at) && !parse_rfc3339(*at))
       throw Stop(
           usage,

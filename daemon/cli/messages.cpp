@@ -12,6 +12,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/cli/http_client.hpp"
+#include "daemon/cli/render.hpp"
 #include "daemon/cli/state.hpp"
 #include "daemon/keys/message.hpp"
 
@@ -99,17 +100,6 @@ class BulkChange {
   std::atomic<std::size_t> next_ = 0, done_ = 0, gone_ = 0;
 };
 
-std::string message_table(const Json& listed) {
-  return table_of(listed, {{"KEY", "key"},
-                           {"ID", "id"},
-                           {"NAME", "name"},
-                           {"RECEIVER", "receiver"},
-                           {"PATH", "path"},
-                           {"STATE", "state"},
-                           {"DUE", "due"},
-                           {"CAUSE", "cause"}});
-}
-
 Json list_filtered(const Context& cli) {
   std::string path = "/v1/messages?failing=";
   path += cli.has("--failing") || cli.has("--retry-all") ? "true" : "false";
@@ -190,7 +180,7 @@ void messages(const Context& cli) {
   const Json listed = list_filtered(cli);
   if (changes_all && listed.empty()) throw Stop(not_found, "no message matches");
   if (!changes_all || cli.has("--dry-run"))
-    print(cli, Json{{"messages", listed}}.dump(), "messages", [&] { return message_table(listed); });
+    print(cli, Json{{"messages", listed}}.dump(), "messages", [&] { return render_messages(listed); });
   if (!changes_all) return;
   const Verb verb = cli.has("--cancel-all") ? Verb::cancel : Verb::retry;
   if (cli.has("--dry-run")) {
@@ -218,7 +208,7 @@ void warn_of_incoming(const Context& cli, const std::string& filter) {
   cli.err << plural(listed->size(), "message")
           << " of other keys can bring the state back; repeat the command with "
           << "--cancel-incoming to prevent that\n"
-          << message_table(
+          << render_messages(
                  std::vector(listed->begin(), listed->begin() + std::min(shown, std::ssize(*listed))));
 }
 

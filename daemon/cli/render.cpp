@@ -96,6 +96,57 @@ std::string recent_line(const Json& recent) {
          ", commit " + duration_at(recent, "commit_ms") + "; longest " + duration_at(recent, "longest_ms");
 }
 
+Column::Cell time_at(const char* field) {
+  return [field](const Json& row) { return duration_at(row, field); };
+}
+
+std::string render_requests(const Json& requests) {
+  return table_of(requests, {{"NODE", "node"},
+                             {"STEP", "step"},
+                             {"IN STEP", time_at("step_ms")},
+                             {"AGE", time_at("age_ms")},
+                             {"METHOD", "method"},
+                             {"PATH", "path"},
+                             {"REQUEST ID", "request_id"}});
+}
+
+std::string render_turns(const Json& turns) {
+  const auto status = [](const Json& turn) {
+    return text_or(turn, "status", "-") + (turn.contains("error") ? " " + text_at(turn, "error") : "") +
+           (turn.contains("replayed") ? " replayed" : "");
+  };
+  const auto version = [](const Json& turn) {
+    return text_or(turn, "version", "-") + (turn.at("changed") == true ? " changed" : "");
+  };
+  return table_of(turns, {{"TIME", "at"},
+                          {"KIND", "kind"},
+                          {"METHOD", "method"},
+                          {"PATH", "path"},
+                          {"STATUS", status},
+                          {"TOOK", time_at("took_ms")},
+                          {"WAITED", time_at("waited_ms")},
+                          {"NODE", "node"},
+                          {"VERSION", version},
+                          {"REQUEST ID", "request_id"}});
+}
+
+std::string render_key_summary(const Json& json) {
+  const Json &state = json.at("state"), &errors = json.at("errors");
+  std::vector<std::vector<std::string>> rows{
+      {"key", text_at(json, "key")},
+      {"value", errors.contains("state") ? "unknown: " + text_at(errors, "state") : render_value(state)}};
+  for (const char* field : {"version", "type", "changed", "expires"})
+    if (state.contains("value") && state.contains(field)) rows.push_back({field, text_at(state, field)});
+  rows.push_back({"owner", text_or(json, "owner", "none")});
+  rows.push_back({"holder", text_or(json, "holder", "none")});
+  rows.push_back({"alarm", json.contains("alarm_error") ? "unknown: " + text_at(json, "alarm_error")
+                                                        : text_or(json, "alarm", "none")});
+  rows.push_back({"now", text_at(json, "running") + " running, " + text_at(json, "waiting") + " waiting"});
+  rows.push_back({"recent", recent_line(json.at("recent"))});
+  if (!json.at("silent").empty()) rows.push_back({"no answer", list_or(json.at("silent"), "")});
+  return table(rows);
+}
+
 }  // namespace
 
 std::string render_members(const Json& members, bool wide) {
@@ -161,28 +212,55 @@ std::string render_past_owner(const Json& json) {
   return more == 0 ? out : out + "and " + plural(more, "later change") + "\n";
 }
 
-std::string render_activity(const Json& json) {
-  std::vector<std::vector<std::string>> rows{
-      {"key", text_at(json, "key")},
-      {"owner", text_or(json, "owner", "none")},
-      {"holder", text_or(json, "holder", "none")},
-      {"alarm", json.contains("alarm_error") ? "unknown: " + text_at(json, "alarm_error")
-                                             : text_or(json, "alarm", "none")},
-      {"now", text_at(json, "running") + " running, " + text_at(json, "waiting") + " waiting"},
-      {"recent", recent_line(json.at("recent"))}};
-  if (!json.at("silent").empty()) rows.push_back({"no answer", list_or(json.at("silent"), "")});
-  if (json.at("requests").empty()) return table(rows);
-  const auto time = [](const char* field) {
-    return [field](const Json& request) { return duration_at(request, field); };
+std::string render_value(const Json& item) {
+  if (!item.contains("value")) return "none";
+  const std::string value = item.at("value"), size = plural(item.at("bytes"), "byte");
+  if (item.contains("value_encoding")) return "(" + size + ", not text)";
+  if (value.empty()) return "(empty)";
+  std::size_t shown = 400;
+  if (value.size() <= shown) return value;
+  while ((value[shown] & 0xC0) == 0x80) --shown;  // not within a character
+  return value.substr(0, shown) + "... (" + size + ")";
+}
+
+std::string render_messages(const Json& messages) {
+  return table_of(messages, {{"KEY", "key"},
+                             {"ID", "id"},
+                             {"NAME", "name"},
+                             {"RECEIVER", "receiver"},
+                             {"PATH", "path"},
+                             {"STATE", "state"},
+                             {"DUE", "due"},
+                             {"CAUSE", "cause"}});
+}
+
+std::string render_streams(const Json& streams) {
+  return table_of(streams, {{"KEY", "key"},
+                            {"NAME", "name"},
+                            {"TYPE", "type"},
+                            {"BYTES", "bytes"},
+                            {"STATE", "state"},
+                            {"EXPIRES", "expires"}});
+}
+
+std::string render_sockets(const Json& sockets) {
+  return table_of(
+      sockets, {{"KEY", "key"}, {"ID", "id"}, {"ENTRY", "entry"}, {"OPENED", "opened"}, {"STATE", "state"}});
+}
+
+std::string render_inspection(const Json& json) {
+  const Json &errors = json.at("errors"), &incomplete = json.at("incomplete");
+  const auto section = [&](const std::string& title, const char* part, std::string (*render)(const Json&)) {
+    const Json& items = json.at(part);
+    std::string note = items.empty() ? " none" : "";
+    if (std::count(incomplete.begin(), incomplete.end(), part) > 0)
+      note = " there may be more; `ringside " + title + "` lists all";
+    if (errors.contains(part)) note = " unknown: " + printable(text_at(errors, part));
+    return "\n" + title + ":" + note + "\n" + (items.empty() ? "" : render(items));
   };
-  return table(rows) + "\n" +
-         table_of(json.at("requests"), {{"NODE", "node"},
-                                        {"STEP", "step"},
-                                        {"IN STEP", time("step_ms")},
-                                        {"AGE", time("age_ms")},
-                                        {"METHOD", "method"},
-                                        {"PATH", "path"},
-                                        {"REQUEST ID", "request_id"}});
+  return render_key_summary(json) + section("requests", "requests", render_requests) +
+         section("recent turns", "turns", render_turns) + section("messages", "messages", render_messages) +
+         section("streams", "streams", render_streams) + section("sockets", "sockets", render_sockets);
 }
 
 std::string render_slow_keys(const Json& keys) {

@@ -1,5 +1,6 @@
 // `ringside sockets`: lists held sockets, sends to them, and closes one.
 #include "daemon/cli/http_client.hpp"
+#include "daemon/cli/render.hpp"
 #include "daemon/cli/state.hpp"
 
 namespace ringside::cli {
@@ -13,11 +14,7 @@ void sockets(const Context& cli) {
   const auto to = cli.get("--to"), code = cli.get("--code");
   if (words.size() <= 1 && !to && !code) {
     const Json listed = fetch_all(cli, words.empty() ? "/v1/sockets" : path_of(words[0]), "sockets");
-    return print(cli, Json{{"sockets", listed}}.dump(), "sockets", [&] {
-      return table_of(
-          listed,
-          {{"KEY", "key"}, {"ID", "id"}, {"ENTRY", "entry"}, {"OPENED", "opened"}, {"STATE", "state"}});
-    });
+    return print(cli, Json{{"sockets", listed}}.dump(), "sockets", [&] { return render_sockets(listed); });
   }
   const bool sends = words.size() == 3 && words[0] == "send" && !code;
   if (!sends && !(words.size() == 3 && words[0] == "close" && !to))

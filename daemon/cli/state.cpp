@@ -10,6 +10,7 @@
 #include "daemon/cli/backup.hpp"
 #include "daemon/cli/http_client.hpp"
 #include "daemon/cli/messages.hpp"
+#include "daemon/cli/render.hpp"
 #include "daemon/config/syntax.hpp"
 #include "daemon/security/secret.hpp"
 #include "proto/http/message.hpp"
@@ -144,11 +145,14 @@ void remove_by_prefix(const Context& cli, const std::string& prefix) {
 
 void list_keys(const Context& cli, const std::string& prefix) {
   auto backup = Backup::of_flag(cli);
+  const bool with_values = cli.has("--values");
+  const KeyList list = with_values ? KeyList{"keys", "&values=true"} : keys_with_state;
+  std::vector<Column> columns{
+      {"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}, {"CHANGED", "changed"}};
+  if (with_values) columns.emplace_back("VALUE", render_value);
   print_list(cli,
-             backup ? backup->list_keys(prefix)
-                    : fetch_all(cli, keys_with_state.path(prefix), keys_with_state.field),
-             keys_with_state.field,
-             {{"KEY", "key"}, {"VERSION", "version"}, {"BYTES", "bytes"}, {"CHANGED", "changed"}});
+             backup ? backup->list_keys(prefix, with_values) : fetch_all(cli, list.path(prefix), list.field),
+             list.field, columns);
 }
 
 // --- stores
@@ -269,18 +273,12 @@ void stream(const Context& cli) {
   if (words.size() > 1 && words[1].empty()) throw Stop(usage, "the key is empty");
   const std::string key = words.size() > 1 ? http::percent_encode(words[1]) : "";
   auto backup = Backup::of_flag(cli);
-  if (what == "ls" && words.size() <= 2 && !cli.has("--offset"))
-    return print_list(cli,
-                      backup
-                          ? backup->list_streams(key.empty() ? "" : words[1])
-                          : fetch_all(cli, key.empty() ? "/v1/streams" : "/v1/streams?key=" + key, "streams"),
-                      "streams",
-                      {{"KEY", "key"},
-                       {"NAME", "name"},
-                       {"TYPE", "type"},
-                       {"BYTES", "bytes"},
-                       {"STATE", "state"},
-                       {"EXPIRES", "expires"}});
+  if (what == "ls" && words.size() <= 2 && !cli.has("--offset")) {
+    const Json all = backup
+                         ? backup->list_streams(key.empty() ? "" : words[1])
+                         : fetch_all(cli, key.empty() ? "/v1/streams" : "/v1/streams?key=" + key, "streams");
+    return print(cli, Json{{"streams", all}}.dump(), "streams", [&] { return render_streams(all); });
+  }
   if ((what != "cat" && what != "tail") || key.empty() || words.size() > 3)
     throw Stop(usage,
                "usage: ringside stream ls [KEY], or ringside stream cat|tail KEY [NAME] [--offset OFFSET]");

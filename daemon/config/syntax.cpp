@@ -177,7 +177,12 @@ std::string check_statsd_prefix(const std::string& text) {
 
 // Checks state.store. A password in the URL is refused: the configuration and process lists would show it.
 std::string check_store(const std::string& text) {
-  if (text.empty() || text == "file" || (text.starts_with("file:/") && !text.ends_with('/'))) return "";
+  if (text.starts_with("file:~"))
+    return quote(text) + " has a ~ that the shell has not expanded; write file:$HOME/...";
+  if (text.starts_with("file::")) return quote(text) + " names no file, and a store cannot be in memory";
+  if (text.empty() || text == "file" ||
+      (text.starts_with("file:") && text != "file:" && !text.ends_with('/')))
+    return "";
   std::string_view rest = text;
   if (!take_prefix(rest, "postgres://") && !take_prefix(rest, "postgresql://"))
     return quote(text) + " is not a store: file, file:/path/state.db or postgres://USER@HOST/DATABASE";

@@ -465,6 +465,17 @@ bool Key::reads_similar_header(std::string_view name) const {
   });
 }
 
+bool Key::reads_credential() const {
+  return reads(Source::cookie) || std::ranges::any_of(parts_, [](const Part& part) {
+           if (part.source != Source::header) return false;
+           constexpr std::array words{"auth",    "cookie",  "token",   "secret", "password",
+                                      "session", "api-key", "api_key", "apikey"};
+           return std::ranges::any_of(words, [&part](std::string_view word) {
+             return !std::ranges::search(part.text, word, {}, http::lower).empty();
+           });
+         });
+}
+
 std::string Key::prefix() const {
   return !parts_.empty() && parts_.front().source == Source::text ? parts_.front().text : "";
 }

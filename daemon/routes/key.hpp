@@ -85,6 +85,8 @@ class Key {
   [[nodiscard]] bool reads(Source source) const {
     return (sources_ >> static_cast<unsigned>(source) & 1U) != 0;
   }
+  // Whether a part is a cookie, or a header with a name like Authorization or X-Api-Key.
+  [[nodiscard]] bool reads_credential() const;
   [[nodiscard]] std::string prefix() const;  // the text with which all its keys begin
   [[nodiscard]] bool reads_body() const { return reads(Source::json) || reads(Source::body); }
   // Whether the rest of a body may change the result of make().

@@ -25,6 +25,12 @@ struct CompiledRule {
   enum class Miss : std::uint8_t { none, method, path };
   // Whether the route matches the request, and if not, why.
   [[nodiscard]] Miss match(std::string_view method, std::string_view path, Values&) const noexcept;
+  // Whether the route can make this key of a credential or a session's id, judging by the text with which it begins.
+  [[nodiscard]] bool may_be_secret(std::string_view key) const {
+    return std::ranges::any_of(keys, [&](const Key& each) {
+      return (rule.session || each.reads_credential()) && key.starts_with(each.prefix());
+    });
+  }
 };
 
 // Names a route for messages: "route 2 (/users/{id}/**)"
@@ -53,6 +59,9 @@ class Table {
   [[nodiscard]] bool may_stay(std::string_view key) const {
     return std::ranges::any_of(stay_prefixes_,
                                [key](const std::string& prefix) { return key.starts_with(prefix); });
+  }
+  [[nodiscard]] bool may_be_secret(std::string_view key) const {  // by any route
+    return std::ranges::any_of(rules_, [key](const CompiledRule& each) { return each.may_be_secret(key); });
   }
   // The distinct `session` settings of all routes. Browsers send a session's cookie on other routes too.
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }

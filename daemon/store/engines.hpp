@@ -123,6 +123,8 @@ class SqlStore : public Store {
   Answer<void> set_paused(std::string_view pattern, bool is_paused) final;
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
                                                        WallTime now) final;
+  Answer<Page<Listed>> list_values(std::string_view prefix, std::string_view after, int most,
+                                   WallTime now) final;
   Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
                                          WallTime now) final;
   Answer<Page<KeyedSocket>> list_sockets(const SocketScan&, int most) final;

@@ -73,6 +73,35 @@ Answer<Page<Listed>> SqlStore::list(std::string_view prefix, std::string_view af
   });
 }
 
+// The sizes come first, because a page of 1,000 values could have a gigabyte.
+Answer<Page<Listed>> SqlStore::list_values(std::string_view prefix, std::string_view after, int most,
+                                           WallTime now) {
+  auto page = list(prefix, after, most, now);
+  if (!page || page->items.empty()) return page;
+  std::vector<Listed>& items = page->items;
+  std::size_t count = 0;
+  for (std::int64_t bytes = 0; count < items.size() && bytes <= limits::state_list_bytes; ++count)
+    bytes += items[count].bytes;
+  if (count < items.size()) page->last = items[count - 1];
+  items.resize(count);
+
+  // The other columns are read again, so that a value and its version belong together.
+  const std::string sql =
+      "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
+      ", value_version, version, type, expires, alarm, changed, " + of_value("value") +
+      " FROM ringside_state WHERE key >= $1 AND key <= $2 AND (expires = 0 OR expires > $3) ORDER BY key";
+  auto next = items.begin();
+  auto done = select(sql, {key_text(items.front().key), key_text(items.back().key), millis(now)},
+                     [&](const ResultRow& row) {
+                       while (next != items.end() && key_text(next->key) < row.text(0)) ++next;
+                       if (next == items.end() || key_text(next->key) != row.text(0)) return;
+                       *next = listed_of(row);
+                       if (!row.is_null(1)) next->value = keys::Value::make(row.text(8));
+                     });
+  if (!done) return std::move(done).error();
+  return page;
+}
+
 Answer<Page<std::string>> SqlStore::list_answered(std::string_view prefix, std::string_view after, int most) {
   const std::string sql = "SELECT entry.key, CAST(length(answer) AS bigint) FROM " + answers_in_order() +
                           KeyRange::sql("entry.key");

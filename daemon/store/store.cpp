@@ -1,6 +1,7 @@
 #include "daemon/store/store.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <iterator>
 #include <map>
 #include <random>
@@ -207,7 +208,10 @@ std::string new_id() {
 
 std::optional<std::string> path_of(const Options& options) {
   std::string_view where = options.where;
-  return take_prefix(where, "file:") ? std::optional(std::string(where)) : std::nullopt;
+  if (!take_prefix(where, "file:")) return std::nullopt;
+  std::error_code error;  // if the working directory is gone, opening the file reports that
+  const std::string whole = std::filesystem::absolute(where, error);
+  return error ? "./" + std::string(where) : whole;
 }
 
 Connector connector(const Options& options) {

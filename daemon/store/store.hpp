@@ -52,6 +52,7 @@ struct Listed {
   WallTime expires{};
   // --- of the row
   WallTime alarm{}, changed{};
+  keys::ValuePtr value{};  // only from list_values(); null: none, or expired
 };
 
 struct KeyedMessage {
@@ -153,6 +154,9 @@ class Store {
   // Expired streams count until they are deleted, so that an erasure by prefix finds them.
   virtual Answer<Page<Listed>> list(std::string_view prefix, std::string_view after, int most,
                                     WallTime now) = 0;
+  // Likewise, with the values. The page ends early if they exceed limits::state_list_bytes.
+  virtual Answer<Page<Listed>> list_values(std::string_view prefix, std::string_view after, int most,
+                                           WallTime now) = 0;
   // Likewise for the keys that have responses which are not erased. A key with more rows than a page reads counts too.
   virtual Answer<Page<std::string>> list_answered(std::string_view prefix, std::string_view after,
                                                   int most) = 0;

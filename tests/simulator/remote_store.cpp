@@ -118,6 +118,10 @@ class RemoteStore final : public store::Store {
   Answer<void> set_paused(std::string_view pattern, bool is_paused) override {
     return ask(&Store::set_paused, pattern, is_paused);
   }
+  Answer<store::Page<store::Listed>> list_values(std::string_view prefix, std::string_view after, int most,
+                                                 WallTime time) override {
+    return ask(&Store::list_values, prefix, after, most, time);
+  }
   Answer<store::Page<store::KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
                                                        WallTime time) override {
     return ask(&Store::list_streams, key, name, most, time);

@@ -38,7 +38,7 @@ ClientRequest::ClientRequest(Context& context, Downstream& connection)
 
 void ClientRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
   kind_ = Kind::exchange;
-  record_ = context_.access_log.begin(head, client, context_.rng);
+  record_ = context_.access_log.begin(head, &client, context_.rng);
   watch_.reset();
   scatter_.reset();
   reader_.reset();
@@ -59,15 +59,24 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
   if (wanted.kind == Route::Kind::preflight) return answer(api::stream_preflight());
   if (wanted.kind == Route::Kind::api) return begin_api(head, client, end);
+  if (record_) log_key(wanted);
   if (wanted.matched != nullptr && wanted.matched->rule.socket && is_handshake(head))
     return begin_socket(head, client, end);
   if (!end) await_body();
   exchange_->start_from_client(head, wanted, client, end);
 }
 
+void ClientRequest::log_key(const Route& route) {
+  if (route.kind != Route::Kind::key) return;
+  record_->subject.key = {route.key, route.matched != nullptr
+                                         ? route.matched->may_be_secret(route.key)
+                                         : context_.routes.back().may_be_secret(route.key)};
+}
+
 // The socket exists before its open, because output may arrive before the response.
 void ClientRequest::begin_socket(const http::RequestHead& head, const Client& client, bool end) {
   Route wanted = context_.route;
+  if (record_) record_->subject.kind = obs::RequestKind::socket_open;
   auto objection = objection_to_handshake(head, wanted.matched->rule, client, !end);
   if (context_.sockets == nullptr) objection = no_store();  // a reload cannot add one
   const auto added = objection ? *objection : context_.sockets->add(head, wanted, connection_);
@@ -76,6 +85,7 @@ void ClientRequest::begin_socket(const http::RequestHead& head, const Client& cl
     return refuse(added.error());
   }
   socket_ = *added;
+  if (record_) record_->subject.socket = to_string(socket_->handshake.id);
   const std::string event =
       to_string(keys::SocketEvent{keys::SocketEvent::Kind::open, socket_->handshake.id});
   wanted.socket = event;
@@ -97,7 +107,7 @@ void ClientRequest::begin_for_peer(const http::RequestHead& head, bool end) {
 }
 
 void ClientRequest::refuse_unread(const Client& client, const api::Problem& problem, bool to_head) {
-  record_ = context_.access_log.begin({}, client, context_.rng);
+  record_ = context_.access_log.begin({}, &client, context_.rng);
   to_head_ = to_head;
   grpc_ = response_began_ = false;
   refuse(problem);
@@ -145,6 +155,7 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
   Route& wanted = context_.route;
   route_of(search->head.get(), search->client, context_.config, search->table, wanted, {text, body_ended_});
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
+  if (record_) log_key(wanted);
   if (!body_ended_ && !may_be_grpc_stream()) timer_.after(body_check_time);
   exchange_->start_from_client(search->head.get(), wanted, search->client, false);
   exchange_->body(text);

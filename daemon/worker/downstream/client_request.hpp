@@ -164,6 +164,7 @@ class ClientRequest {
   void end_search(const http::Trailers&);
   [[nodiscard]] bool reserve_for_search(std::size_t bytes);
   void refuse_search();
+  void log_key(const Route&);
   void begin_socket(const http::RequestHead&, const Client&, bool end);
   void begin_api(const http::RequestHead&, const Client&, bool end);
   void begin_adapter(const http::RequestHead&, const Client&, bool end);

@@ -174,6 +174,17 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   if (!request.node.empty()) find_node(*context.view, std::string(request.node));
 }
 
+obs::RequestKind IncomingRequest::kind() const {
+  using enum obs::RequestKind;
+  if (metadata.of_state) return call;
+  if (!metadata.socket.empty()) {
+    constexpr std::array events{socket_open, socket_message, socket_close, socket_resume};
+    return events[static_cast<std::size_t>(keys::parse_socket_event(metadata.socket).kind)];
+  }
+  if (!is_delivery()) return request;
+  return http::find(http().fields, http::Name::ringside_alarm) ? alarm : message;
+}
+
 // --- how the request is to be served
 
 Millis IncomingRequest::response_time(const Context& context) const {

@@ -76,6 +76,7 @@ struct IncomingRequest {
 
   [[nodiscard]] const http::RequestHead& http() const { return head.get(); }
   [[nodiscard]] bool is_own() const { return is_own_; }
+  [[nodiscard]] obs::RequestKind kind() const;
   // Whether a handler may have sent the request. The chain of an actor's call is known only at the actor's host.
   [[nodiscard]] bool is_call() const {
     return !metadata.callers.empty() || http::find(http().fields, http::Name::actor_chain);

@@ -1,6 +1,7 @@
 #include "daemon/worker/exchange/load.hpp"
 
 #include "daemon/base/limits.hpp"
+#include "daemon/net/clock.hpp"
 #include "daemon/ring/hash.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 
@@ -75,6 +76,10 @@ void Load::add_to(api::Stats& sum, Instant now) const {
     if (!sum.inquiry || (slot.hash == hash && slot.bytes == asked.size() && asked.starts_with(slot.shown())))
       load_of(sum, slot.hash, slot.shown(), slot.bytes).times.add(slot.times);
   });
+  if (sum.inquiry) {
+    recent_turns.collect(asked, sum.inquiry->turns);
+    sum.inquiry->clocks = {Clock::now(), net::wall_now()};
+  }
   std::size_t shown = 0;
   for (const TimedRequest& open : at_app) {
     if (sum.inquiry && open.key() != asked) continue;

@@ -63,6 +63,7 @@ struct Load {
   boost::unordered_flat_map<std::string, std::uint64_t, TextHash, std::equal_to<>> owners;
   forward::HotKeys keys;
   obs::SlowKeys slow_keys;
+  obs::RecentTurns recent_turns;
   // The requests that this node's app serves or is to serve, oldest first.
   boost::intrusive::list<TimedRequest, boost::intrusive::constant_time_size<false>> at_app;
   Rng rng;

@@ -149,7 +149,7 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
       return problem(
           Code::overloaded,
           "the request's time ended while it waited for earlier requests of its key, or for the key's value",
-          "Send it again with a longer timeout; if it lasts, `ringside lookup KEY --activity` shows the slow "
+          "Send it again with a longer timeout; if it lasts, `ringside inspect KEY` shows the slow "
           "request.");
     case Failure::not_stored:
       return problem(Code::timeout, "the app has answered, and the store did not confirm the state in time");

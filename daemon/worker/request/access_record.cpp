@@ -5,10 +5,12 @@
 #include <cstdio>
 #include <ctime>
 
+#include "daemon/api/key_text.hpp"
 #include "daemon/base/hex.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/obs/access_log.hpp"
 #include "daemon/obs/log_line.hpp"
+#include "daemon/ring/hash.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "proto/http/names.hpp"
 
@@ -23,6 +25,14 @@ void add_text(std::string& line, std::string_view name, std::string_view value) 
 
 void add_number(std::string& line, std::string_view name, std::string_view digits) {
   if (!digits.empty()) line.append(",\"").append(name).append("\":").append(digits);
+}
+
+void add_key(std::string& line, const std::string& name, const AccessRecord::Key& key) {
+  if (key.bytes.empty()) return;
+  if (key.is_secret) return add_text(line, name + "_hash", "0x" + hex(ring::fingerprint32(key.bytes), 8));
+  const api::KeyText shown = api::key_text(key.bytes);
+  add_text(line, name, shown.text);
+  if (shown.percent) add_text(line, name + "_encoding", "percent");
 }
 
 // Appends printable ASCII. Other bytes, quotes and backslashes are escaped.
@@ -52,14 +62,22 @@ void add_common_time(std::string& line, WallTime time) {
 
 }  // namespace
 
-AccessRecord::AccessRecord(const http::RequestHead& head, const Client& client, Instant now)
+AccessRecord::AccessRecord(const http::RequestHead& head, const Client* client, Instant now)
     : begun_(now),
-      client_(client.address),
       method_(head.method),
       target_(head.target),
       host_(head.authority),
-      version_(head.method.empty() ? std::string_view() : version_of(head)),
-      listener_(client.listener) {}
+      version_(head.method.empty() ? std::string_view() : version_of(head)) {
+  if (client == nullptr) return;
+  constexpr std::array<std::string_view, 4> listeners{"api", "ingress", "telemetry", config::adapter_name};
+  listener_ = listeners[static_cast<std::size_t>(client->listener)];
+  client_ = client->address;
+}
+
+void AccessRecord::fail(int status, std::string_view error) {
+  status_ = status;
+  error_ = error;
+}
 
 void AccessRecord::reply(const http::ResponseHead& head) {
   status_ = head.status;
@@ -68,7 +86,7 @@ void AccessRecord::reply(const http::ResponseHead& head) {
       case http::Name::ringside_served_by: served_by_ = value; break;
       case http::Name::ringside_hops: hops_ = value; break;
       case http::Name::ringside_error: error_ = value; break;
-      case http::Name::x_request_id: request_id_ = value; break;
+      case http::Name::x_request_id: subject.request_id = value; break;
       case http::Name::ringside:
         if (http::equals_ignore_case(name, "ringside-owner")) owner_ = value;
         if (http::equals_ignore_case(name, "ringside-attempts")) attempts_ = value;
@@ -90,13 +108,17 @@ void AccessRecord::write_json(End end, WallTime time, Instant now, std::string& 
   line += R"({"ts":")";
   obs::append_time(line, std::chrono::floor<Millis>(time));
   line += '"';
-  constexpr std::array<std::string_view, 4> listeners{"api", "ingress", "telemetry", config::adapter_name};
-  add_text(line, "listener", listeners[static_cast<std::size_t>(listener_)]);
+  add_text(line, "kind", name_of(subject.kind));
+  add_text(line, "listener", listener_);
   add_text(line, "client", client_);
   add_text(line, "http", version_);
   add_text(line, "method", method_);
   add_text(line, "host", host_);
   add_text(line, "target", target_);
+  add_key(line, "key", subject.key);
+  add_key(line, "sender", subject.sender);
+  add_text(line, "message_id", subject.message_id);
+  add_text(line, "socket", subject.socket);
   add_number(line, "status", std::to_string(status_));
   add_number(line, "bytes_in", std::to_string(bytes_in_));
   add_number(line, "bytes_out", std::to_string(bytes_out_));
@@ -110,15 +132,16 @@ void AccessRecord::write_json(End end, WallTime time, Instant now, std::string& 
   add_number(line, "hops", hops_);
   add_number(line, "attempts", attempts_);
   add_text(line, "error", error_);
-  add_text(line, "request_id", request_id_);
+  add_text(line, "request_id", subject.request_id);
   if (end == End::cut) line += R"(,"cut":true)";
   line += '}';
 }
 
-// Common Log Format: host ident authuser date request status bytes
+// Common Log Format: host ident authuser date request status bytes. The key takes the place of authuser.
 void AccessRecord::write_common(WallTime time, std::string& line) const {
   add_plain(line, client_.empty() ? "-" : client_);
-  line += " - - [";
+  const Key& key = subject.key;
+  line += " - " + (key.bytes.empty() || key.is_secret ? "-" : http::percent_encode(key.bytes)) + " [";
   add_common_time(line, time);
   line += "] \"";
   if (!method_.empty()) {
@@ -134,11 +157,11 @@ void AccessRecord::write_common(WallTime time, std::string& line) const {
 
 AccessLog::AccessLog(const config::Config& config, net::WriteBatch& turn) : config_(config), batch_(turn) {}
 
-std::unique_ptr<AccessRecord> AccessLog::begin(const http::RequestHead& head, const Client& client,
+std::unique_ptr<AccessRecord> AccessLog::begin(const http::RequestHead& head, const Client* client,
                                                Rng& rng) const {
   const auto& log = config_.observability.access_log;
   // Probes and scrapes would fill the log.
-  if (log.file.empty() || client.listener == Listener::telemetry) return nullptr;
+  if (!is_on() || (client != nullptr && client->listener == Listener::telemetry)) return nullptr;
   if (!rng.chance(static_cast<std::uint64_t>(log.sample.value), 100)) return nullptr;
   return std::make_unique<AccessRecord>(head, client, Clock::now());
 }

@@ -1,4 +1,4 @@
-// The access log record of one client request. It is collected while the request is in flight and written as
+// The access log record of one request. It is collected while the request is in flight and written as
 // one line at its end. The owner and the serving member are read from the response fields, so the log and the
 // client see the same values.
 #pragma once
@@ -11,6 +11,7 @@
 #include "daemon/base/time.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/net/write_batch.hpp"
+#include "daemon/obs/recent_turns.hpp"
 #include "daemon/worker/request/client.hpp"
 #include "proto/http/message.hpp"
 
@@ -18,11 +19,25 @@ namespace ringside::worker {
 
 class AccessRecord {
  public:
-  // For a request that could not be parsed, pass a head with an empty method.
-  AccessRecord(const http::RequestHead&, const Client&, Instant now);
+  struct Key {
+    std::string bytes{};     // empty: there is none
+    bool is_secret = false;  // the log gets only its hash, which `ringside lookup` shows too
+  };
+  // What the head of the request does not tell. Empty texts are left out of the line.
+  struct Subject {
+    obs::RequestKind kind = obs::RequestKind::request;
+    Key key{}, sender{};
+    std::string message_id{}, socket{}, request_id{};
+  };
+
+  // For a request that could not be parsed, pass a head with an empty method. A null client is this member itself.
+  AccessRecord(const http::RequestHead&, const Client*, Instant now);
+
+  Subject subject;
 
   void request_body(std::size_t bytes) { bytes_in_ += bytes; }
   void reply(const http::ResponseHead&);
+  void fail(int status, std::string_view error);  // in place of reply()
   void reply_body(std::size_t bytes) { bytes_out_ += bytes; }
 
   enum class End : std::uint8_t { whole, cut };  // cut: one side disconnected before the end
@@ -34,10 +49,10 @@ class AccessRecord {
 
   Instant begun_;
   std::string client_, method_, target_, host_, version_;
-  Listener listener_;
+  std::string_view listener_;
   int status_ = 0;  // 0: there was no reply
   std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
-  std::string owner_, served_by_, hops_, attempts_, error_, request_id_;
+  std::string owner_, served_by_, hops_, attempts_, error_;
 };
 
 // Collects a worker's log lines, and passes them to obs::write_access_log() once per event loop iteration.
@@ -45,8 +60,9 @@ class AccessLog final : public net::Flushable {
  public:
   AccessLog(const config::Config&, net::WriteBatch&);
 
+  [[nodiscard]] bool is_on() const { return !config_.observability.access_log.file.empty(); }
   // Returns null if there is no access log, or if sampling skips this request.
-  std::unique_ptr<AccessRecord> begin(const http::RequestHead&, const Client&, Rng&) const;
+  std::unique_ptr<AccessRecord> begin(const http::RequestHead&, const Client*, Rng&) const;
   // Queues the record's log line and resets the pointer. Does nothing if the pointer is null.
   void end(std::unique_ptr<AccessRecord>&, AccessRecord::End);
   void flush() override;

@@ -70,9 +70,9 @@ void by_path(std::string_view target, std::string_view prefix, Route& out) {
   check_key(out);
 }
 
-// /v1/state/{key} or /v1/state?key=; without a key the call lists keys.
-void by_state(std::string_view target, Route& out) {
-  const auto rest = target.substr(state_prefix.size());
+// PREFIX/{key} or PREFIX?key=; without a key the call is for a list of all keys.
+void by_state(std::string_view target, std::string_view prefix, Route& out) {
+  const auto rest = target.substr(prefix.size());
   if (!rest.empty() && rest.front() != '/' && rest.front() != '?') return;
   const auto mark = std::min(rest.find('?'), rest.size());
   auto text = rest.substr(0, mark);
@@ -274,11 +274,11 @@ void api_route(const http::RequestHead& head, Route& out) {
   }
   if (head.target.starts_with(route_prefix)) return by_path(head.target, route_prefix, out);
   if (head.target.starts_with(nodes_prefix)) return by_node(head.target, out);
-  if (head.target.starts_with(state_prefix)) return by_state(head.target, out);
+  if (head.target.starts_with(state_prefix)) return by_state(head.target, state_prefix, out);
+  if (page_of(head) == sockets_prefix) return by_state(head.target, sockets_prefix, out);
   std::string_view paused = page_of(head);
   if ((take_prefix(paused, pauses_prefix) && (paused.empty() || paused.starts_with('/'))) ||
-      page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page ||
-      page_of(head) == sockets_prefix) {
+      page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page) {
     out.of_state = true;
     out.target = head.target;
     out.kind = Route::Kind::local;

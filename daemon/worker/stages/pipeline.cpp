@@ -20,8 +20,9 @@ namespace {
 
 // The stages for keys with turns. Allocated on first use, because most stateless services never need them.
 struct TurnStages {
-  TurnStages(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing)
-      : turn(exchange, affinity, waits, timing),
+  TurnStages(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing,
+             HistoryStage& history)
+      : turn(exchange, affinity, waits, timing, history),
         small_body(exchange, turn.turn(), timing),
         delivery(exchange, turn.turn()),
         trial(exchange) {}
@@ -65,6 +66,7 @@ class Stages {
                                   framing.length <= context.replay_bytes();
     return std::tuple{
         // These stages act at every member that the request passes.
+        request.is_own() && is_for_app && context.access_log.is_on() ? &own_log_ : nullptr,
         &stream_,
         is_event && request.route != nullptr ? &socket_stages().handshake : nullptr,  // only at the entry
         context.spans != nullptr && !(request.is_stream_call() && request.is_read()) && !request.is_push()
@@ -84,6 +86,7 @@ class Stages {
         // The exception is before_turn: at any member, it refuses a call if no member hosts the actor.
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
         !metadata.live.empty() ? &live() : nullptr,  // also at the entry
+        (has_turn && !metadata.session) || HistoryStage::records_call(request) ? &history_ : nullptr,
         request.metadata.of_state ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
@@ -99,7 +102,7 @@ class Stages {
 
  private:
   TurnStages& turn_stages() {
-    if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, affinity_, waits_, timing_);
+    if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, affinity_, waits_, timing_, history_);
     return *turn_;
   }
 
@@ -121,7 +124,8 @@ class Stages {
   }
 
   StateApiStage& state_api() {
-    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, stream_);
+    if (!state_api_)
+      state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, stream_, history_.result());
     return *state_api_;
   }
 
@@ -158,6 +162,8 @@ class Stages {
   ReportStage report_{exchange_};
   WaitsStage waits_{exchange_};
   AppStage app_{exchange_};
+  HistoryStage history_{exchange_, timing_};
+  OwnLogStage own_log_{exchange_};
   std::unique_ptr<TurnStages> turn_;
   std::unique_ptr<SocketStages> socket_;
   std::unique_ptr<StateApiStage> state_api_;

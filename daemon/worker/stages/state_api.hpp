@@ -18,8 +18,10 @@ namespace ringside::worker {
 
 class StateApiStage final : public Stage {
  public:
-  StateApiStage(HttpExchange& exchange, TimingStage& timing, StreamStage& stream)
-      : Stage(exchange), timing_(timing), stream_(stream), timer_(context_.timers, [this] { resume(); }) {}
+  StateApiStage(HttpExchange& exchange, TimingStage& timing, StreamStage& stream, obs::TurnResult& result)
+      : Stage(exchange), timing_(timing), stream_(stream), result_(result), timer_(context_.timers, [this] {
+          resume();
+        }) {}
 
   Next on_start() override {
     if (request_.is_changing_call())
@@ -123,6 +125,7 @@ class StateApiStage final : public Stage {
     auto& call = std::get<std::unique_ptr<Call>>(calls_);
     if (!call) call = std::make_unique<Call>(exchange_);
     scope_.span = timing_.span();
+    scope_.result = &result_;
     call->serve(scope_);
   }
 
@@ -163,6 +166,7 @@ class StateApiStage final : public Stage {
 
   TimingStage& timing_;
   StreamStage& stream_;
+  obs::TurnResult& result_;
   CallScope scope_;
   keys::OwnCallId own_id_;  // the id that this member has given the call
   std::string turn_key_;    // memory for scope_.key

@@ -28,6 +28,12 @@ class TimingStage final : public Stage, TimedRequest {
     return observer_ != nullptr ? observer_->span() : std::string_view();
   }
 
+  // The time that the request has waited for its turn and for the app to have room.
+  [[nodiscard]] Duration waited(Instant now) const {
+    const bool waits = step == obs::Step::turn || step == obs::Step::queue;
+    return spent.turn + spent.queue + (waits ? now - since : Duration());
+  }
+
   void enter(obs::Step next) {
     const bool needs_time = observer_ != nullptr || is_measured(step) || is_measured(next);
     enter(next, needs_time ? Clock::now() : since);

@@ -137,7 +137,7 @@ class TraceStage final : public Stage, TimingStage::Observer {
         {"ringside.socket.id", event == "resume" ? "" : socket_id},
         {"ringside.request_id", std::string_view(request_.metadata.request_id)}};
     const bool delivers = request_.is_own() && request_.is_delivery(),
-               is_alarm = http::find(request_.http().fields, http::Name::ringside_alarm).has_value();
+               is_alarm = request_.kind() == obs::RequestKind::alarm;
     context_.spans->add({.context = whole.context,
                          .parent = whole.caller,
                          .name = !delivers  ? method

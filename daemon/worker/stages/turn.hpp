@@ -15,6 +15,7 @@
 #pragma once
 
 #include "daemon/base/hex.hpp"
+#include "daemon/worker/stages/history.hpp"
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/waits.hpp"
 #include "daemon/worker/state/delivery_call.hpp"
@@ -24,8 +25,9 @@ namespace ringside::worker {
 
 class TurnStage final : public Stage, keys::Lease::Listener {
  public:
-  TurnStage(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing)
-      : Stage(exchange), affinity_(affinity), waits_(waits), timing_(timing) {}
+  TurnStage(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing,
+            HistoryStage& history)
+      : Stage(exchange), affinity_(affinity), waits_(waits), timing_(timing), history_(history) {}
 
   [[nodiscard]] const keys::Turn& turn() const { return turn_; }
   void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }    // for a stage above this one
@@ -497,6 +499,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     if (needs_turn) lease_.release();
     const keys::Committed committed =
         needs_turn ? keys::Committed::changed : lease_.commit(change ? &*change : nullptr);
+    if (turn_.seen()) history_.note_commit(*turn_.seen(), change);
     const End end = turn_.committed(committed);
     switch (end) {
       case End::pass_on: transaction_.confirm(); break;
@@ -517,6 +520,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     const End end = turn_.settled(settled.result);
     if (end == End::run_again) return run_again();
     if (end == End::fail) return exchange_.answer(not_committed(context_, request_.key, settled));
+    history_.note_stored(settled.version);
     transaction_.confirm();
     pass_on();
     exchange_.attempt().more_reply();  // not in pass_on(), which may run inside an Upstream callback
@@ -534,6 +538,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
 
   // Drops the response if its client has left. Its change has been handled by now.
   Next drop_if_unwanted(const Response& response) {
+    history_.note_response(response);
     if (exchange_.has_client()) return Next::go;
     if (!lasts_for_body() || response.end || response.head.status == 101) return finish();
     timing_.enter(obs::Step::response);  // the stages above do not get this response
@@ -557,6 +562,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   AffinityStage& affinity_;
   WaitsStage& waits_;
   TimingStage& timing_;
+  HistoryStage& history_;
   bool is_own_message_ = false, is_guest_ = false;
   keys::Turn turn_;
   keys::TurnLease transaction_{*context_.leases};

@@ -16,8 +16,9 @@ namespace ringside::worker {
 struct CallScope {
   std::uint64_t ticket = 0;  // of the turn whose transaction the call joins; 0: the call is stored on its own
   std::string_view key{};    // of that turn
-  keys::Transaction::Of of{};  // what that turn handles
-  std::string_view span{};     // the call's span at this node, as a traceparent; empty: it has none
+  keys::Transaction::Of of{};         // what that turn handles
+  std::string_view span{};            // the call's span at this node, as a traceparent; empty: it has none
+  obs::TurnResult* result = nullptr;  // what the recent turns of the key will show
 };
 
 // The id for the present attempt of a call; none if the call has not left its entry, or is a read.

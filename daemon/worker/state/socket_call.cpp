@@ -73,7 +73,8 @@ void SocketCall::take_report(const api::Query& query) {
 // --- calls of apps
 
 void SocketCall::list(const api::Query& query, std::string_view path) {
-  if (auto refusal = api::refuse_other_parameters(query, std::array<std::string_view, 2>{"limit", "after"}))
+  if (auto refusal =
+          api::refuse_other_parameters(query, std::array<std::string_view, 3>{"key", "limit", "after"}))
     return refuse(std::move(*refusal));
   const auto limit = page_limit(query);
   if (!limit) return refuse(limit.error());
@@ -81,8 +82,12 @@ void SocketCall::list(const api::Query& query, std::string_view path) {
   if (!after) return refuse({api::Code::bad_request, "after is the id of a socket"});
   const keys::SocketId first{after->process, after->number + 1};
   const int most = *limit;
-  const auto show = [this, path, most](const store::Page<store::KeyedSocket>& page) {
-    reply_text(200, api::socket_page(page, path, most));
+  if (query.get("key") && path != sockets_prefix)
+    return refuse({api::Code::bad_request, "the path names the key already"});
+  const std::string link =
+      std::string(path) + (query.get("key") ? "?key=" + http::percent_encode(request().key) + "&" : "?");
+  const auto show = [this, link, most](const store::Page<store::KeyedSocket>& page) {
+    reply_text(200, api::socket_page(page, link, most));
   };
   if (!request().has_key())
     return query_.run(

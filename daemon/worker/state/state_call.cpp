@@ -169,6 +169,7 @@ std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
 // --- the response
 
 void StateCall::reply_changed(Version version, std::int64_t messages) {
+  if (method_ == Method::put) scope_.result->version = version.number;
   if (method_ != Method::erase || messages == 0) return reply_with(204, {}, {}, version);
   reply_with(200, "{\"messages\":" + std::to_string(messages) + "}\n", "application/json", version);
 }
@@ -179,7 +180,10 @@ void StateCall::reply_settled(const keys::Seen& seen, Version version) {
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state has the version " + to_string(version)});
   if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
-  if (writes()) return reply_changed(version, keys::count_messages(seen.outbox));
+  if (writes()) {
+    scope_.result->has_changed = method_ == Method::put || seen.value != nullptr;
+    return reply_changed(version, keys::count_messages(seen.outbox));
+  }
   if (seen.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});
@@ -253,13 +257,19 @@ void StateCall::list(std::string_view target) {
                       [=](const auto& found) { return api::state_alarms(found, most); });
   }
   const std::string prefix(query->get("prefix").value_or(""));
+  const bool with_values = query->flag("values");
+  if (with_values && query->flag("answered"))
+    return refuse({Code::bad_request, "a list with answered=true has no values"});
   if (query->flag("answered"))
     return reply_page([=](store::Store& store) { return store.list_answered(prefix, after, most); },
                       [=](const auto& found) { return api::answered_keys(found, prefix, most); });
   const bool with_expired = query->flag("expired");
   const WallTime now = with_expired ? WallTime() : context_.key_service->now().wall;
-  reply_page([=](store::Store& store) { return store.list(prefix, after, most, now); },
-             [=](const auto& found) { return api::state_keys(found, prefix, most, with_expired); });
+  const auto ask = with_values ? &store::Store::list_values : &store::Store::list;
+  const std::string flags =
+      std::string(with_expired ? "&expired=true" : "") + (with_values ? "&values=true" : "");
+  reply_page([=](store::Store& store) { return (store.*ask)(prefix, after, most, now); },
+             [=](const auto& found) { return api::state_keys(found, prefix, most, flags); });
 }
 
 }  // namespace ringside::worker

@@ -52,6 +52,25 @@ TEST_CASE("an invalid duration is refused with a reason") {
   CHECK(value.error() == message);
 }
 
+TEST_CASE("durations are read as ISO 8601 has them, without months and years") {
+  using namespace std::chrono_literals;
+  for (const auto& [text, expected] : std::vector<std::pair<std::string, Millis>>{{"PT15M", 15min},
+                                                                                  {"P1DT2H", 26h},
+                                                                                  {"PT0.5S", 500ms},
+                                                                                  {"P2W", 336h},
+                                                                                  {"PT0S", 0s},
+                                                                                  {"-PT5S", -5s},
+                                                                                  {"PT-1M-5S", -65s}}) {
+    CAPTURE(text);
+    REQUIRE(parse_time_left(text));
+    CHECK(*parse_time_left(text) == expected);
+  }
+  for (const char* wrong : {"P", "PT", "P1DT", "P1M", "P1Y", "P1S", "PT1M1H", "PT5", "PT-5S", "P99999D"}) {
+    CAPTURE(wrong);
+    CHECK(!parse_duration(wrong));
+  }
+}
+
 TEST_CASE("durations are read as Go, Prometheus and Python print them") {
   using namespace std::chrono_literals;
   for (const auto& [text, expected] :

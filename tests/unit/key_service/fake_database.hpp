@@ -136,6 +136,10 @@ class FakeDatabase {
     }
     Answer<keys::PausedPaths> paused_paths() override { return keys::PausedPaths(); }
     Answer<void> set_paused(std::string_view, bool) override { return unsupported_; }
+    Answer<store::Page<store::Listed>> list_values(std::string_view, std::string_view, int,
+                                                   WallTime) override {
+      return store::Page<store::Listed>();
+    }
     Answer<store::Page<store::KeyedStream>> list_streams(std::string_view, std::string_view, int,
                                                          WallTime) override {
       return unsupported_;

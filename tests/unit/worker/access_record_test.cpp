@@ -33,7 +33,8 @@ std::string line(const AccessRecord& record, Format format,
 }  // namespace
 
 TEST_CASE("a forwarded request is logged in both formats") {
-  AccessRecord record(request(), {worker::Listener::ingress, {}, "10.0.0.1"}, begun);
+  const worker::Client client{worker::Listener::ingress, {}, "10.0.0.1"};
+  AccessRecord record(request(), &client, begun);
   record.request_body(3);
   record.request_body(4);
   http::ResponseHead reply;
@@ -42,17 +43,19 @@ TEST_CASE("a forwarded request is logged in both formats") {
                   {"Ringside-Attempts", "1"}, {"X-Request-Id", "id-7"},    {"Set-Cookie", "secret"}};
   record.reply(reply);
   record.reply_body(512);
-  CHECK(line(record, Format::json) ==
-        R"({"ts":"2026-10-09T13:05:06.007Z","listener":"ingress","client":"10.0.0.1","http":"1.1",)"
-        R"("method":"POST","host":"shop.example","target":"/cart?x=1","status":201,"bytes_in":7,)"
-        R"("bytes_out":512,"took_ms":1.234,"owner":"b","served_by":"c","hops":2,"attempts":1,)"
-        R"("request_id":"id-7"})");
+  CHECK(
+      line(record, Format::json) ==
+      R"({"ts":"2026-10-09T13:05:06.007Z","kind":"request","listener":"ingress","client":"10.0.0.1","http":"1.1",)"
+      R"("method":"POST","host":"shop.example","target":"/cart?x=1","status":201,"bytes_in":7,)"
+      R"("bytes_out":512,"took_ms":1.234,"owner":"b","served_by":"c","hops":2,"attempts":1,)"
+      R"("request_id":"id-7"})");
   CHECK(line(record, Format::common) ==
         R"(10.0.0.1 - - [09/Oct/2026:13:05:06 +0000] "POST /cart?x=1 HTTP/1.1" 201 512)");
 }
 
 TEST_CASE("the access log names ringside's own errors and marks responses that were cut off") {
-  AccessRecord record(request("/x"), {worker::Listener::api, {}, "unix"}, begun);
+  const worker::Client client{worker::Listener::api, {}, "unix"};
+  AccessRecord record(request("/x"), &client, begun);
   http::ResponseHead reply;
   reply.status = 503;
   reply.fields = {{"Ringside-Error", "app_down"}};
@@ -65,22 +68,36 @@ TEST_CASE("the access log names ringside's own errors and marks responses that w
 }
 
 TEST_CASE("the access log has no method for a head that could not be read") {
-  AccessRecord record({}, {worker::Listener::api, {}, "::1"}, begun);
+  const worker::Client client{worker::Listener::api, {}, "::1"};
+  AccessRecord record({}, &client, begun);
   http::ResponseHead reply;
   reply.status = 400;
   record.reply(reply);
-  CHECK(line(record, Format::json) ==
-        R"({"ts":"2026-10-09T13:05:06.007Z","listener":"api","client":"::1","status":400,"bytes_in":0,)"
-        R"("bytes_out":0,"took_ms":1.234})");
+  CHECK(
+      line(record, Format::json) ==
+      R"({"ts":"2026-10-09T13:05:06.007Z","kind":"request","listener":"api","client":"::1","status":400,"bytes_in":0,)"
+      R"("bytes_out":0,"took_ms":1.234})");
   CHECK(line(record, Format::common) == R"(::1 - - [09/Oct/2026:13:05:06 +0000] "-" 400 -)");
 }
 
 TEST_CASE("the access log escapes the target, so that a client cannot forge fields") {
-  const AccessRecord record(request("/\"\\\x7f\x80 200"), {}, begun);
+  const worker::Client client{};
+  const AccessRecord record(request("/\"\\\x7f\x80 200"), &client, begun);
   const auto common = line(record, Format::common);
   CHECK_THAT(common, Catch::Contains(R"("POST /\x22\x5c\x7f\x80 200 HTTP/1.1" 0 -)"));
   const auto json = line(record, Format::json);
   CHECK_THAT(json, Catch::Contains(R"("target":"/\"\\\u007f\\x80 200")"));
+}
+
+TEST_CASE("the access log escapes a key, and has only the hash of one that may be a secret") {
+  AccessRecord record(request(), nullptr, begun);
+  record.subject = {.kind = obs::RequestKind::message, .key = {"a \"\xff"}, .sender = {"hidden", true}};
+  CHECK_THAT(line(record, Format::json),
+             Catch::Contains(R"("key":"a%20%22%FF","key_encoding":"percent","sender_hash":"0x)") &&
+                 !Catch::Contains("hidden") && !Catch::Contains("listener"));
+  CHECK_THAT(line(record, Format::common), Catch::StartsWith("- - a%20%22%FF ["));
+  record.subject.key.is_secret = true;
+  CHECK_THAT(line(record, Format::common), Catch::StartsWith("- - - ["));
 }
 
 }  // namespace access_record_test

@@ -1,0 +1,46 @@
+// `ringside inspect`: all that the cluster knows about one key. The page of a key in /ui makes the same calls.
+#include "daemon/cli/http_client.hpp"
+#include "daemon/cli/render.hpp"
+#include "daemon/cli/state.hpp"
+
+namespace ringside::cli {
+namespace {
+
+// Adds the first page of a list to `found[part]`. A list that fails must not hide the others: the role read
+// gets none of them, and an outage of the store is when an operator looks at a key.
+void add_page(const Context& cli, Json& found, const char* part, const std::string& target,
+              const std::function<bool(const Json&)>& is_wanted = {}) {
+  const auto page = attempt([&] { return ask(cli, {target}); });
+  if (!page) return void(found["errors"][part] = page.error().what());
+  for (const Json& item : page->at(part))
+    if (!is_wanted || is_wanted(item)) found[part].push_back(item);
+  Json& incomplete = found["incomplete"];
+  if (page->contains("next") && (incomplete.empty() || incomplete.back() != part)) incomplete.push_back(part);
+}
+
+}  // namespace
+
+void inspect(const Context& cli) {
+  const std::string &key = cli.words[0], encoded = http::percent_encode(key);
+  if (key.empty()) throw Stop(usage, "the key is empty");
+  Json found = ask(cli, {"/v1/keys?key=" + encoded});
+  found["state"] = nullptr;
+  for (const char* list : {"messages", "streams", "sockets", "incomplete"}) found[list] = Json::array();
+  found["errors"] = Json::object();
+
+  // A key sorts before all other keys that begin with it.
+  const auto first = attempt([&] { return ask(cli, {"/v1/state?values=true&limit=1&prefix=" + encoded}); });
+  if (!first)
+    found["errors"]["state"] = first.error().what();
+  else if (const Json& keys = first->at("keys"); !keys.empty() && listed_key(keys.front()) == key)
+    found["state"] = keys.front();
+
+  add_page(cli, found, "messages", "/v1/messages?limit=100&key=" + encoded);
+  add_page(cli, found, "messages", "/v1/messages?limit=100&receiver=" + encoded,
+           [&key](const Json& message) { return listed_key(message) != key; });
+  add_page(cli, found, "streams", "/v1/streams?key=" + encoded);
+  add_page(cli, found, "sockets", "/v1/sockets?limit=100&key=" + encoded);
+  print(cli, found.dump(), "", [&] { return render_inspection(found); });
+}
+
+}  // namespace ringside::cli

@@ -1,0 +1,129 @@
+// What happened to a key, for operators (decisions/0117).
+#pragma once
+
+#include "daemon/keys/access.hpp"
+#include "daemon/worker/stages/timing.hpp"
+
+namespace ringside::worker {
+
+// Adds a request to the recent turns of its key, at the member that serves it.
+class HistoryStage final : public Stage {
+ public:
+  HistoryStage(HttpExchange& exchange, const TimingStage& timing) : Stage(exchange), timing_(timing) {}
+
+  // Calls for streams and sockets are left out, because one response of a model would displace all turns.
+  [[nodiscard]] static bool records_call(const IncomingRequest& request) {
+    return request.is_changing_call() && request.has_key() &&
+           (request.is_message_call() || request.http().target.starts_with("/v1/state"));
+  }
+
+  [[nodiscard]] obs::TurnResult& result() { return result_; }  // for a call that changes the value
+
+  // --- TurnStage calls these, because a turn may outlast its client, and no response then passes this stage.
+  void note_commit(const keys::Seen& seen, const std::optional<keys::Change>& change) {
+    edit_ = !change || !change->value ? Edit::none : *change->value ? Edit::sets : Edit::deletes;
+    result_.version = edit_ == Edit::none && seen.value ? seen.version.number : 0;
+  }
+  void note_stored(keys::Version of_row) {
+    result_.has_changed = edit_ != Edit::none;
+    if (edit_ == Edit::sets) result_.version = of_row.number;
+  }
+  void note_response(const Response& response) {
+    result_.status = static_cast<std::uint16_t>(response.head.status);
+    result_.is_replay = response.repeat == "replayed";
+  }
+
+  // A call that has joined a turn is a part of that turn.
+  Next on_app() override {
+    is_here_ = !(request_.metadata.of_state ? request_.here_only : request_.metadata.awaits_news);
+    return Next::go;
+  }
+
+  Next on_action(const forward::Action& action) override {
+    if (std::holds_alternative<forward::SendToPeer>(action)) is_here_ = false;
+    return Next::go;
+  }
+
+  Next on_response(Response& response) override {
+    if (request_.metadata.of_state) note_response(response);
+    return Next::go;
+  }
+
+  void on_error(int status, std::string_view name) override {
+    const api::CodeRow* const row = api::find_row(name);
+    result_.error = row != nullptr ? row->name : "aborted";
+    if (status != 0) result_.status = static_cast<std::uint16_t>(status);
+    if (row != nullptr && row->code == api::Code::not_owner) is_here_ = false;  // the owner will record it
+  }
+
+  void on_end() override {
+    if (std::exchange(is_here_, false)) record();
+    result_ = {};
+  }
+
+ private:
+  enum class Edit : std::uint8_t { none, sets, deletes };  // what the commit does to the value
+
+  void record() {
+    const std::string_view target = request_.http().target;
+    obs::RecentTurn& turn = context_.load->recent_turns.add(request_.key, request_.is_read());
+    turn.ended = Clock::now();
+    turn.took = turn.ended - exchange_.started();
+    turn.waited = timing_.waited(turn.ended);
+    turn.result = result_;
+    turn.kind = request_.kind();
+    turn.method.assign(request_.http().method);
+    turn.path.assign(target.substr(0, target.find('?')));
+    turn.request_id.assign(request_.metadata.request_id);
+  }
+
+  const TimingStage& timing_;
+  bool is_here_ = false;
+  Edit edit_ = Edit::none;
+  obs::TurnResult result_;
+};
+
+// Writes the line of the access log for a message, an alarm or a socket's event, at the member that starts it.
+// ClientRequest writes those of clients, since many of their requests never get an exchange.
+class OwnLogStage final : public Stage {
+ public:
+  using Stage::Stage;
+
+  void on_source(RequestSource source) override {
+    record_ = context_.access_log.begin(request_.http(), nullptr, context_.rng);
+    if (!record_) return;
+    const routes::Table& routes = context_.routes.back();
+    AccessRecord::Subject& subject = record_->subject;
+    subject.kind = request_.kind();
+    subject.key = {request_.key, routes.may_be_secret(request_.key)};
+    subject.sender = {std::string(source.own->sender), routes.may_be_secret(source.own->sender)};
+    subject.request_id = request_.metadata.request_id;
+    if (subject.kind != obs::RequestKind::alarm) subject.message_id = request_.metadata.message;
+    if (!request_.metadata.socket.empty() && subject.kind != obs::RequestKind::socket_resume)
+      subject.socket = to_string(keys::parse_socket_event(request_.metadata.socket).id);
+    record_->request_body(source.own->body.size());
+    end_ = AccessRecord::End::cut;
+  }
+
+  Next on_response(Response& response) override {
+    if (record_) record_->reply(response.head);
+    end_ = AccessRecord::End::whole;
+    return Next::go;
+  }
+
+  void on_error(int status, std::string_view name) override {
+    if (record_ && status != 0) record_->fail(status, name);
+    end_ = status != 0 ? AccessRecord::End::whole : AccessRecord::End::cut;
+  }
+
+  void on_end() override {
+    if (record_) record_->reply_body(exchange_.reply_bytes());
+    context_.access_log.end(record_, end_);
+  }
+
+ private:
+  std::unique_ptr<AccessRecord> record_;  // null: sampling has left this request out
+  AccessRecord::End end_ = AccessRecord::End::cut;
+};
+
+}  // namespace ringside::worker
