@@ -52,7 +52,7 @@ class ScatterCall::Part final : public Downstream {
     complete(state_ == State::answers ? State::broken : State::failed);
   }
   [[nodiscard]] std::size_t reply_backlog() const override { return buffer_.size() - taken_; }
-  void more_body() override;
+  void more_body() override { exchange_.send_body(unsent_); }
 
  private:
   void complete(State);
@@ -65,10 +65,10 @@ class ScatterCall::Part final : public Downstream {
   std::string member_, key_, type_;
   bool encoded_ = false;  // the body has a Content-Encoding
   int status_ = 0;
-  std::string error_;          // ringside's error code, if the request failed
-  std::string buffer_;         // the response body
-  std::size_t taken_ = 0;      // bytes at the start of buffer_ that are already written
-  std::size_t body_sent_ = 0;  // bytes of the request body that were sent
+  std::string error_;        // ringside's error code, if the request failed
+  std::string buffer_;       // the response body
+  std::size_t taken_ = 0;    // bytes at the start of buffer_ that are already written
+  std::string_view unsent_;  // the rest of the request body
   std::optional<api::AnswerLine> line_;
   ExchangeHandle exchange_;
 };
@@ -95,18 +95,9 @@ void ScatterCall::Part::ask(const std::string& target) {
   route.node = member_;
   route.target = ask.path;
   route.upgrades = Upgrades::none;
+  unsent_ = ask.body;
   exchange_->start_from_client(head, route, call_.from_, ask.body.empty());
   more_body();
-}
-
-void ScatterCall::Part::more_body() {
-  const std::string_view body = call_.ask_->body;
-  while (body_sent_ < body.size()) {
-    const std::size_t count = std::min(exchange_->body_room(), body.size() - body_sent_);
-    if (count == 0) return;
-    exchange_->body(body.substr(std::exchange(body_sent_, body_sent_ + count), count));
-  }
-  exchange_->body_end({});
 }
 
 void ScatterCall::Part::send_reply(const http::ResponseHead& head, bool end) {
@@ -143,7 +134,7 @@ void ScatterCall::Part::free() {
   member_.clear();
   key_.clear();
   buffer_.clear();
-  taken_ = body_sent_ = 0;
+  taken_ = 0;
   line_.reset();
 }
 

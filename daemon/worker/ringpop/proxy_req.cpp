@@ -224,16 +224,6 @@ void RingpopServerRequest::start() {
   more_body();
 }
 
-void RingpopServerRequest::more_body() {
-  while (exchange_->active() && given_ < request_.body.size()) {
-    const auto piece = std::string_view(request_.body).substr(given_, exchange_->body_room());
-    if (piece.empty()) return;
-    given_ += piece.size();
-    exchange_->body(piece);
-  }
-  if (exchange_->active() && !exchange_->body_finished()) exchange_->body_end({});
-}
-
 void RingpopServerRequest::send_reply(const http::ResponseHead& head, bool end) {
   reply_.status = head.status;
   refused_ = http::find(head.fields, http::Name::ringside_error).value_or("");

@@ -86,7 +86,7 @@ class RingpopServerRequest final : public Downstream, public net::Deletable {
   void send_reply_body(std::string_view) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override { fail_executed("the app's reply broke off"); }
-  void more_body() override;
+  void more_body() override { exchange_.send_body(unsent_); }
 
  private:
   friend class RingpopServer;
@@ -96,7 +96,7 @@ class RingpopServerRequest final : public Downstream, public net::Deletable {
   RingpopServer& server_;
   std::uint64_t id_;
   net::ProxiedRequest request_;
-  std::size_t given_ = 0;  // bytes of request_.body already given to the exchange
+  std::string_view unsent_ = request_.body;  // not yet given to the exchange
   ringpop::ProxyResponse reply_;
   std::string reply_body_;
   std::string refused_;  // the reply's Ringside-Error value; empty: the reply is the app's
