@@ -39,15 +39,17 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
   const auto served_by = [&context](std::string_view key) {
     return std::string(place_of(context, key).member.name);
   };
+  const auto streams = static_cast<std::size_t>(context.metrics.event_streams.value());
+  const auto logs = static_cast<std::size_t>(context.metrics.log_streams.value());
   api::Response answer =
       api::handle({.view = *context.view,
                    .metrics = context.all_metrics,
                    .now = net::wall_now(),
                    .waited = since.waited,
                    .polls_full = !since.is_polling && context.watches->polls_full(*client_),
-                   .streams_full = context.watches->streams_full(),
+                   .streams_full = streams >= limits::event_streams,
                    .stats = since.stats,
-                   .logs_full = context.watches->logs_full(),
+                   .logs_full = logs >= limits::log_streams,
                    .recent_log = obs::recent_log,
                    .served_by = served_by},
                   request);
@@ -81,13 +83,11 @@ Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::
       timer_.after(first.wait);
       break;
     case api::Later::stream:
-      ++context_.watches->streams_;
       context_.metrics.event_streams.add(1);
       begin_stream(first);
       break;
     case api::Later::stats: gather(); break;
     case api::Later::logs:
-      ++context_.watches->logs_;
       context_.metrics.log_streams.add(1);
       begin_stream(first);
       read_log(first.log_level);
@@ -96,25 +96,19 @@ Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::
 }
 
 Watch::~Watch() {
-  leave();
+  cancel();
 }
 
-void Watch::leave() {
+void Watch::cancel() {
   switch (std::exchange(kind_, api::Later::no)) {
     case api::Later::no: return;
     case api::Later::poll:
       --context_.watches->polls_[pool_];
       context_.metrics.long_polls.add(-1);
       break;
-    case api::Later::stream:
-      --context_.watches->streams_;
-      context_.metrics.event_streams.add(-1);
-      break;
+    case api::Later::stream: context_.metrics.event_streams.add(-1); break;
     case api::Later::stats: break;
-    case api::Later::logs:
-      --context_.watches->logs_;
-      context_.metrics.log_streams.add(-1);
-      break;
+    case api::Later::logs: context_.metrics.log_streams.add(-1); break;
   }
   log_.reset();
   timer_.cancel();
@@ -122,12 +116,8 @@ void Watch::leave() {
   std::erase(context_.watches->all_, this);
 }
 
-void Watch::cancel() {
-  leave();
-}
-
 void Watch::answer(const api::Response& response) {
-  leave();
+  cancel();
   send_whole(downstream_, response, to_head_);
 }
 
@@ -144,16 +134,11 @@ void Watch::view_changed() {
 }
 
 void Watch::end() {
-  switch (kind_) {
-    case api::Later::poll: return poll_again(true);
-    case api::Later::stream:
-    case api::Later::logs:
-      write_on();
-      leave();
-      return downstream_.send_reply_end({});
-    case api::Later::no:
-    case api::Later::stats: return;  // gather() sends the response once the statistics are collected
-  }
+  if (kind_ == api::Later::poll) return poll_again(true);
+  if (!has_no_end(kind_)) return;  // gather() sends the response once the statistics are collected
+  write_on();
+  cancel();
+  downstream_.send_reply_end({});
 }
 
 // A change that the read does not wait for leaves its timer running.
@@ -164,13 +149,8 @@ void Watch::poll_again(bool waited) {
 }
 
 void Watch::on_time() {
-  switch (kind_) {
-    case api::Later::poll: return poll_again(true);
-    case api::Later::stream:
-    case api::Later::logs: return look_after_stream();
-    case api::Later::no:
-    case api::Later::stats: return;
-  }
+  if (kind_ == api::Later::poll) return poll_again(true);
+  if (has_no_end(kind_)) look_after_stream();
 }
 
 // --- streams
@@ -235,7 +215,7 @@ void Watch::look_after_stream() {
     stuck_since_ = now;
   else if (now - stuck_since_ >= limits::event_stall_time) {
     context_.metrics.event_streams_slow.add();
-    leave();
+    cancel();
     return downstream_.abort_reply();
   }
   const bool silent = kind_ == api::Later::stream && backlog == 0;  // log streams have no SSE comments

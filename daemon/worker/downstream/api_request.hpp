@@ -73,7 +73,7 @@ class Watch {
 
   // --- from the connection
   void drained();  // the connection has room for more of the response
-  void cancel();   // the client is gone
+  void cancel();   // the client is gone, or the response ends
 
   // --- from the worker
   void view_changed();
@@ -90,7 +90,6 @@ class Watch {
   void poll_again(bool waited);
   void look_after_stream();
   void answer(const api::Response&);
-  void leave();
 
   Context& context_;
   Downstream& downstream_;
@@ -114,8 +113,6 @@ class Watches {
   [[nodiscard]] bool polls_full(const Client& client) const noexcept {
     return polls_[pool_of(client)] >= limits::long_polls;
   }
-  [[nodiscard]] bool streams_full() const noexcept { return streams_ >= limits::event_streams; }
-  [[nodiscard]] bool logs_full() const noexcept { return logs_ >= limits::log_streams; }
   void on_view();
   void end_all();
 
@@ -127,7 +124,6 @@ class Watches {
   }
   std::vector<Watch*> all_;
   std::array<std::size_t, 2> polls_{};
-  std::size_t streams_ = 0, logs_ = 0;
 };
 
 }  // namespace ringside::worker
