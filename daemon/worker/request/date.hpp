@@ -31,7 +31,4 @@ class Times {
   TimeText text_{};
 };
 
-// Formats the time in the form "Sun, 06 Nov 1994 08:49:37 GMT".
-[[nodiscard]] std::string http_date(WallTime);
-
 }  // namespace ringside::worker

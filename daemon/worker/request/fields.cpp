@@ -59,13 +59,6 @@ int parse_retries(std::string_view value) noexcept {
   return parsed.ec == std::errc::result_out_of_range ? std::numeric_limits<std::uint16_t>::max() : number;
 }
 
-// Parses a time limit; zero means no limit. A negative value gives the shortest limit, 1 ms.
-Result<Millis, std::string> parse_limit(std::string_view text) {
-  auto limit = parse_time_left(text);
-  if (limit && *limit < Millis::zero()) return Millis(1);
-  return limit;
-}
-
 template <class Value>
 struct Word {
   std::string_view text;
@@ -483,13 +476,15 @@ Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {
 }
 
 Result<Millis, std::string> parse_timeout(std::string_view text) {
-  const auto timeout = parse_limit(text);
+  const auto timeout = parse_ttl(text);
   if (!timeout) return "Ringside-Timeout: " + timeout.error();
   return std::min(*timeout, Millis(limits::timeout_max));
 }
 
 Result<Millis, std::string> parse_ttl(std::string_view text) {
-  return parse_limit(text);
+  auto limit = parse_time_left(text);
+  if (limit && *limit < Millis::zero()) return Millis(1);
+  return limit;
 }
 
 bool ends_here(const http::RequestHead& head) {

@@ -12,6 +12,7 @@
 #include "daemon/base/network.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/routes/host_names.hpp"
+#include "daemon/routes/spellings.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
@@ -115,14 +116,9 @@ void start_over(Route& out) {
   out.authorization_is_ours = out.of_state = false;
 }
 
-// The path of an API request, without the query.
-std::string_view page_of(const http::RequestHead& head) {
-  return head.target.substr(0, head.target.find('?'));
-}
-
 // The role that a request for this destination requires.
 Role role_needed(const http::RequestHead& head, Route::Kind kind) {
-  return kind == Route::Kind::api ? api::role_needed(head.method, page_of(head)) : Role::app;
+  return kind == Route::Kind::api ? api::role_needed(head.method, routes::path_of(head.target)) : Role::app;
 }
 
 void refuse_role(const ApiAccess::Verdict& verdict, Role needed, Route& out) {
@@ -275,10 +271,11 @@ void api_route(const http::RequestHead& head, Route& out) {
   if (head.target.starts_with(route_prefix)) return by_path(head.target, route_prefix, out);
   if (head.target.starts_with(nodes_prefix)) return by_node(head.target, out);
   if (head.target.starts_with(state_prefix)) return by_state(head.target, state_prefix, out);
-  if (page_of(head) == sockets_prefix) return by_state(head.target, sockets_prefix, out);
-  std::string_view paused = page_of(head);
+  const std::string_view page = routes::path_of(head.target);
+  if (page == sockets_prefix) return by_state(head.target, sockets_prefix, out);
+  std::string_view paused = page;
   if ((take_prefix(paused, pauses_prefix) && (paused.empty() || paused.starts_with('/'))) ||
-      page_of(head) == alarms_page || page_of(head) == messages_prefix || page_of(head) == streams_page) {
+      page == alarms_page || page == messages_prefix || page == streams_page) {
     out.of_state = true;
     out.target = head.target;
     out.kind = Route::Kind::local;
@@ -381,7 +378,7 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
 
 void telemetry_route(const http::RequestHead& head, Route& out) {
   start_over(out);
-  if (!api::is_telemetry(page_of(head)))
+  if (!api::is_telemetry(routes::path_of(head.target)))
     refuse(out, api::Code::not_found, "listen.telemetry has the health pages and /metrics, and nothing else");
 }
 
@@ -411,7 +408,7 @@ void route_of(const http::RequestHead& head, const Client& client, const config:
   const Role needed = role_needed(head, out.kind);
   if (verdict.wrong_token || verdict.role < needed) return refuse_role(verdict, needed, out);
   if (out.kind == Route::Kind::api && !client.caller.is_local && !client.secured &&
-      api::takes_secrets(head.method, page_of(head)))
+      api::takes_secrets(head.method, routes::path_of(head.target)))
     refuse(out, api::Code::forbidden,
            "a secret is not taken over a connection that others can read; ask at https://, or on the node "
            "itself, at its unix socket or a listener on the loopback");

@@ -32,8 +32,6 @@ class DeliveryCall final : public KeyCall {
   explicit DeliveryCall(HttpExchange& owner) : KeyCall(owner), row_(context_, guest_test()) {}
 
   void start(const IncomingRequest&, bool end) override;
-  void send_body(std::string_view) override {}
-  void send_end(const http::Trailers&) override {}
   void cancel() override;
 
  private:

@@ -34,6 +34,8 @@ class KeyCall : public Upstream {
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }
   [[nodiscard]] bool sent() const override { return true; }
   void more_reply() override;
+  void send_body(std::string_view) override {}
+  void send_end(const http::Trailers&) override {}
 
  protected:
   explicit KeyCall(HttpExchange& owner) : context_(owner.context()), owner_(owner) {}

@@ -19,8 +19,6 @@ class MessageList final : public KeyCall {
   explicit MessageList(HttpExchange& owner) : KeyCall(owner) {}
 
   void start(const IncomingRequest&, bool end) override;
-  void send_body(std::string_view) override {}
-  void send_end(const http::Trailers&) override {}
   void cancel() override;
 
  private:

@@ -45,8 +45,6 @@ class PageCall final : public KeyCall, keys::Lease::Listener {
   using OnChunks = std::function<void(const store::Answer<std::vector<keys::Chunk>>&)>;
 
   void start(const IncomingRequest&, bool end) override;
-  void send_body(std::string_view) override {}
-  void send_end(const http::Trailers&) override {}
   void cancel() override;
 
   void read(RowEdit::Kind);

@@ -161,10 +161,8 @@ void Relay::leave_app() {
 
 void Relay::on_view() {
   using ringpop::Status;
-  std::vector<TchannelSession*> dialled;  // a copy: the calls of a session that ends may open new sessions
-  for (const auto& session : sessions_)
-    if (session->side() == Side::owner) dialled.push_back(session.get());
-  for (TchannelSession* session : dialled) {
+  for (TchannelSession* session : sessions_.snapshot()) {  // the calls of one that ends may open new sessions
+    if (session->side() != Side::owner) continue;
     const api::MemberView* member = api::member_at(*context_.view, session->target());
     const Liveness liveness = session->is_stale() ? Liveness::dead : liveness_of(member);
     if (liveness == Liveness::dead || member->status == Status::leave) session->retire();
@@ -173,10 +171,8 @@ void Relay::on_view() {
 }
 
 void Relay::end_plain(const security::PeerSecurity& security) {
-  std::vector<TchannelSession*> plain;
-  for (const auto& session : sessions_)
-    if (session->plain()) plain.push_back(session.get());
-  for (TchannelSession* session : plain) {
+  for (TchannelSession* session : sessions_.snapshot()) {
+    if (!session->plain()) continue;
     if (session->side() == Side::owner && !security.dials_plain) session->retire();
     if (session->side() == Side::peer && !security.takes_plain) session->drain();
   }
