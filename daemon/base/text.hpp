@@ -45,6 +45,10 @@ using TimeText = std::array<char, 24>;
 [[nodiscard]] std::string print_size(std::int64_t bytes);  // "64GiB"; parse_size reads it back
 
 [[nodiscard]] Result<std::int64_t, std::string> parse_integer(std::string_view);
+[[nodiscard]] inline std::int64_t integer_or(std::string_view text, std::int64_t otherwise) {
+  const auto number = parse_integer(text);
+  return number ? *number : otherwise;
+}
 
 // Counts the insertions, deletions, replacements and swaps of neighbours that turn one word into the other.
 [[nodiscard]] std::size_t edit_distance(std::string_view, std::string_view);

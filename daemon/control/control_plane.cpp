@@ -95,10 +95,7 @@ void ControlPlane::assemble() {
   peer_resolver.emplace(io, limits::seed_look_up_time);
   app.emplace(io, config.app, all_metrics, [this] { on_app(); });
   observer = workers_.observe_app(io, *app, [this](std::string types) {
-    if (config.ring.identity == config::Identity::name)
-      step([&](swim::Node& core, Now time, swim::Outbox& out) {
-        core.set_actor_types(time, std::move(types), out);
-      });
+    if (config.ring.identity == config::Identity::name) step(&swim::Node::set_actor_types, std::move(types));
     publish_soon();
   });
 }

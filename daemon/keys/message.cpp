@@ -18,8 +18,7 @@ RepeatId with_time(RepeatId id, WallTime time) {
 }
 
 std::int64_t take_figure(std::string_view& text) {
-  const auto number = parse_integer(take_until(text, ','));
-  return number ? *number : 0;
+  return integer_or(take_until(text, ','), 0);
 }
 
 }  // namespace

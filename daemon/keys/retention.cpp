@@ -57,10 +57,7 @@ std::string to_string(const Retention& retention) {
 
 Retention parse_retention(std::string_view text) {
   if (text.empty()) return {};
-  const auto next = [&text] {
-    const auto number = parse_integer(take_until(text, ' '));
-    return number ? *number : 0;
-  };
+  const auto next = [&text] { return integer_or(take_until(text, ' '), 0); };
   Retention retention{{next(), Millis(next())}, next(), next()};
   while (!text.empty()) retention.segments.push_back({next(), WallTime(Millis(next()))});
   return retention;

@@ -97,8 +97,8 @@ void Transaction::note_live_append(std::size_t stream) {
 std::optional<Producer> parse_live_writer(std::string_view text) {
   const std::string_view key = take_until(text, ' ');
   if (text.empty()) return std::nullopt;
-  const auto ticket = parse_integer(take_until(text, ' '));
-  return Producer{turn_mark + std::string(key), ticket ? *ticket : 0, text == "1"};
+  const auto ticket = integer_or(take_until(text, ' '), 0);
+  return Producer{turn_mark + std::string(key), ticket, text == "1"};
 }
 
 void merge(Change& response, Change calls) {

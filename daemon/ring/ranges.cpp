@@ -90,9 +90,8 @@ std::vector<Range> ranges(const Snapshot& ring, MemberId id) {
 }
 
 std::vector<Range> ranges_at(const Snapshot& ring, std::string_view address) {
-  const auto found = std::ranges::find(ring.servers(), address, &Server::address);
-  if (found == ring.servers().end()) return {};
-  return ranges(ring, MemberId{static_cast<std::uint32_t>(found - ring.servers().begin())});
+  const auto id = ring.find_address(address);
+  return id ? ranges(ring, *id) : std::vector<Range>();
 }
 
 std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b) {

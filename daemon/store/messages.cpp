@@ -20,11 +20,6 @@ std::string take_text(std::string_view& line) {
   return key_of(take_until(line, ' '));
 }
 
-std::int64_t take_count(std::string_view& line) {
-  const auto number = parse_integer(take_until(line, ' '));
-  return number ? *number : 0;
-}
-
 }  // namespace
 
 std::string request_column(const keys::Message& message) {
@@ -69,8 +64,8 @@ KeyedMessage message_of(const ResultRow& row) {
                         .number = row.number(2)};
   if (!words.empty()) {
     message.attempts = keys::parse_attempts(take_until(words, ' '));
-    const Millis timeout(take_count(words));
-    const std::int64_t most_runs = take_count(words);
+    const Millis timeout(integer_or(take_until(words, ' '), 0));
+    const std::int64_t most_runs = integer_or(take_until(words, ' '), 0);
     message.set_options({take_text(words), take_text(words), timeout, most_runs, take_text(context),
                          take_text(context), take_text(context)});
   }

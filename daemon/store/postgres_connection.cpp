@@ -10,6 +10,8 @@
 #include <thread>
 #include <utility>
 
+#include "daemon/base/text.hpp"
+
 namespace ringside::store {
 namespace {
 
@@ -90,10 +92,8 @@ constexpr Cause causes[] = {
 std::string one_sentence(std::string_view message) {
   std::string text;
   while (!message.empty()) {
-    const auto end = std::min(message.find('\n'), message.size());
-    const auto line = message.substr(0, end);
+    const auto line = take_until(message, '\n');
     if (!line.empty() && line.front() != '\t') text += (text.empty() ? "" : "; ") + std::string(line);
-    message.remove_prefix(std::min(end + 1, message.size()));
   }
   return text;
 }
@@ -146,7 +146,7 @@ void PgParameters::append(PgType type, std::string_view value) {
 }
 
 void PgParameters::add(const Parameter& value) {
-  if (const auto* text = std::get_if<std::string_view>(&value)) return add_text(*text);
+  if (const auto* text = std::get_if<std::string_view>(&value)) return append(pg_text, *text);
   if (const auto* bytes = std::get_if<Bytes>(&value)) return append(pg_bytes, bytes->view);
   put_number<std::int64_t>(encoded_.emplace_back(8, '\0').data(), std::get<std::int64_t>(value));
   append(pg_number, encoded_.back());

@@ -51,7 +51,6 @@ class PgParameters {
   void add_column(std::span<const Parameter> cells, std::size_t step);
   void add(std::span<const std::string> array);
   void add(std::span<const std::int64_t> array);
-  void add_text(std::string_view text) { append(pg_text, text); }
   [[nodiscard]] std::size_t size() const { return types_.size(); }
 
  private:

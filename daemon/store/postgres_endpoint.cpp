@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "daemon/base/text.hpp"
 #include "daemon/store/libraries.hpp"
 
 namespace ringside::store {
@@ -21,15 +22,9 @@ bool is_plain(const std::string& url) {
 
 // Returns the items of a parameter that is a list. An empty item stands for libpq's default.
 std::vector<std::string> items_of(const PgSettings& settings, const std::string& keyword) {
-  std::vector<std::string> items(1);
-  if (const auto found = settings.find(keyword); found != settings.end())
-    for (const char c : found->second) {
-      if (c == ',')
-        items.emplace_back();
-      else
-        items.back() += c;
-    }
-  return items;
+  const auto found = settings.find(keyword);
+  if (found == settings.end() || found->second.empty()) return std::vector<std::string>(1);
+  return split(found->second, ',');
 }
 
 }  // namespace

@@ -34,9 +34,8 @@ constexpr WorkerStat worker_stats[] = {
 };
 
 std::int64_t missing_in(const ring::Snapshot& ring, std::span<const ring::Server> servers) {
-  return std::ranges::count_if(servers, [&](const ring::Server& server) {
-    return !std::ranges::binary_search(ring.servers(), server.address, {}, &ring::Server::address);
-  });
+  return std::ranges::count_if(
+      servers, [&](const ring::Server& server) { return !ring.find_address(server.address); });
 }
 
 }  // namespace

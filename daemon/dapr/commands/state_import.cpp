@@ -25,11 +25,6 @@ constexpr std::size_t rows_at_once = 500;
 constexpr int postgres_page = 1000;
 constexpr auto source_time = std::chrono::seconds(10);
 
-std::int64_t integer_or(std::string_view text, std::int64_t otherwise) {
-  const auto number = parse_integer(text);
-  return number ? *number : otherwise;
-}
-
 // A minimal Redis client (RESP, version 2), sufficient to read keys.
 class Redis {
  public:
@@ -242,9 +237,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
   const std::string statement = select_rows(version.number(0, 0) > 0);
   for (const std::string& prefix : {app + "||", std::string("actors||")})
     for (std::string key;;) {
-      store::PgParameters parameters(2);
-      parameters.add_text(prefix);
-      parameters.add_text(key);
+      const auto parameters = store::PgParameters::of(prefix, key);
       const store::PgRows rows = checked(connection.ask(statement, parameters));
       for (int row = 0; row < rows.size(); ++row) {
         key = rows.text(row, 0);
