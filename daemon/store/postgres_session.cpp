@@ -98,10 +98,6 @@ Answer<PgContents> read_contents(PgConnection& connection, const Expected& expec
 
 // --- connecting
 
-Answer<void> PgSession::connect() {
-  return connect(false);
-}
-
 Answer<void> PgSession::connect(bool retries_direct) {
   known_ = database_->known();
   if (auto worker = shards() != nullptr ? shards()->workers[server_] : nullptr; worker != worker_) {

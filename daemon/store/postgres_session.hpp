@@ -69,7 +69,7 @@ class PgSession {
       : database_(std::move(database)), server_(server), direct_{PgConnection(database_->endpoint)} {}
 
   // Call before each transaction. The functions below describe the connection that it has chosen.
-  [[nodiscard]] Answer<void> connect();
+  [[nodiscard]] Answer<void> connect(bool retries_direct = false);
   [[nodiscard]] Answer<Status> status();          // see Store::status()
   [[nodiscard]] Answer<void> learn_generation();  // for identity(); otherwise only status() notices a new one
 
@@ -108,7 +108,6 @@ class PgSession {
   };
   using Check = Answer<void> (PgSession::*)(PgConnection&);
 
-  [[nodiscard]] Answer<void> connect(bool retries_direct);
   [[nodiscard]] Answer<void> open(Link&, Check);
   [[nodiscard]] Answer<void> connect_to_worker(bool retries_direct);
   [[nodiscard]] Answer<void> open_detour();

@@ -59,8 +59,6 @@ class Rotation {
     return nullptr;
   }
 
-  [[nodiscard]] std::size_t size() const { return order_.size(); }
-
  private:
   std::vector<std::string> order_;
   std::size_t next_ = 0;
