@@ -132,11 +132,8 @@ std::optional<std::uint32_t> membership_checksum_in(std::string_view stats) {
 }
 
 std::optional<std::string> owners_question(std::string_view key) {
-  try {
-    return Json{{"key", key}, {"ring", true}}.dump();
-  } catch (const Json::type_error&) {
-    return std::nullopt;
-  }
+  if (!is_utf8(key)) return std::nullopt;
+  return Json{{"key", key}, {"ring", true}}.dump();
 }
 
 Response owners_answer(const View& view, std::string_view key, std::span<const ToldOwner> all) {

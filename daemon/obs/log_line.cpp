@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/locale/utf.hpp>
 #include <charconv>
 #include <cmath>
 #include <type_traits>
@@ -20,19 +21,12 @@ struct Character {
 // Decodes the first character of a text that is not empty. Overlong forms, surrogates and code points above
 // U+10FFFF are not UTF-8.
 Character first_character(std::string_view text) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  const unsigned lead = byte(0);
-  if (lead < 0x80) return {1, lead};
-  const std::size_t bytes = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-  if (lead < 0xc2 || lead > 0xf4 || text.size() < bytes) return {};
-  char32_t code = lead & (0x7fU >> bytes);
-  for (std::size_t i = 1; i < bytes; ++i) {
-    if ((byte(i) & 0xc0U) != 0x80U) return {};
-    code = code << 6 | (byte(i) & 0x3fU);
-  }
-  constexpr std::array<char32_t, 5> least = {0, 0, 0x80, 0x800, 0x10000};
-  if (code < least[bytes] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return {};
-  return {bytes, code};
+  namespace utf = boost::locale::utf;
+  if (const auto lead = static_cast<unsigned char>(text.front()); lead < 0x80) return {1, lead};
+  auto end = text.begin();
+  const utf::code_point code = utf::utf_traits<char>::decode(end, text.end());
+  if (!utf::is_valid_codepoint(code)) return {};
+  return {static_cast<std::size_t>(end - text.begin()), static_cast<char32_t>(code)};
 }
 
 // True for control characters (C0, DEL, C1), line and paragraph separators, and marks that change the

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/locale/utf.hpp>
+#include <iterator>
 #include <nlohmann/json.hpp>
 
 #include "proto/http/names.hpp"
@@ -11,6 +13,7 @@ namespace ringside::ringpop {
 namespace {
 
 using Json = nlohmann::ordered_json;
+using Utf8 = boost::locale::utf::utf_traits<char>;
 using wire::WireErrc;
 using wire::WireError;
 
@@ -34,15 +37,7 @@ std::string lower(std::string_view text) {
 std::string to_text(std::string_view bytes) {
   std::string out;
   out.reserve(bytes.size());
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte < 0x80) {
-      out += c;
-    } else {
-      out += static_cast<char>(0xc0 | byte >> 6);
-      out += static_cast<char>(0x80 | (byte & 0x3f));
-    }
-  }
+  for (const char c : bytes) Utf8::encode(static_cast<unsigned char>(c), std::back_inserter(out));
   return out;
 }
 
@@ -50,15 +45,10 @@ std::string to_text(std::string_view bytes) {
 std::optional<std::string> to_bytes(std::string_view text) {
   std::string out;
   out.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    if (byte < 0x80) {
-      out += text[i];
-    } else if ((byte == 0xc2 || byte == 0xc3) && i + 1 < text.size()) {
-      out += static_cast<char>((byte & 0x03) << 6 | (static_cast<unsigned char>(text[++i]) & 0x3f));
-    } else {
-      return std::nullopt;
-    }
+  for (auto at = text.begin(); at != text.end();) {
+    const auto point = Utf8::decode(at, text.end());
+    if (point > 0xff) return std::nullopt;
+    out += static_cast<char>(point);
   }
   return out;
 }
