@@ -11,8 +11,7 @@
 namespace ringside::api {
 namespace {
 
-constexpr std::array statuses{ringpop::Status::alive, ringpop::Status::suspect, ringpop::Status::faulty,
-                              ringpop::Status::leave, ringpop::Status::tombstone};
+using ringpop::statuses;
 
 // The filter of GET /v1/members. A member must have one of the statuses (?status=alive&status=suspect) and
 // pass all label tests (?label=zone==eu&label=tier!=gold).

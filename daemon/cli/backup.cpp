@@ -26,10 +26,6 @@ void expect_source(const std::string& where) {
     throw Stop(not_found, "the file " + std::string(*file) + " does not exist");
 }
 
-bool is_json(const keys::Stream& stream) {
-  return keys::media_type(stream.type) == "application/json";
-}
-
 // Turns stored lines of a JSON stream into its messages with commas between them (api/stream_wire.hpp).
 std::string json_messages(std::string_view lines) {
   std::string text(lines.substr(0, lines.size() - 1));
@@ -143,9 +139,9 @@ class KeyRestorer {
       change("POST",
              start + length == stream.length && !stream.seq.empty() ? Fields{{"Stream-Seq", stream.seq}}
                                                                     : Fields(),
-             !is_json(stream) ? std::string(bytes)
-             : fits           ? "[" + json_messages(bytes) + "]"
-                              : json_messages(bytes));
+             !api::holds_json(stream.type) ? std::string(bytes)
+             : fits                        ? "[" + json_messages(bytes) + "]"
+                                           : json_messages(bytes));
     };
 
     Fields settings;
@@ -159,8 +155,9 @@ class KeyRestorer {
     backup_.for_each_piece(key, stream, start, [&](std::string_view piece) {
       // A piece that is too long is one long append with a few short ones before it.
       const std::size_t last = piece.size() < limits::stream_append_bytes ? 0
-                               : is_json(stream) ? piece.rfind('\n', limits::stream_tail_bytes) + 1
-                                                 : piece.size() - limits::stream_append_bytes;
+                               : api::holds_json(stream.type)
+                                   ? piece.rfind('\n', limits::stream_tail_bytes) + 1
+                                   : piece.size() - limits::stream_append_bytes;
       if (last > 0) append(piece.substr(0, last));
       append(piece.substr(last));
     });
@@ -268,7 +265,7 @@ void Backup::print_stream(std::ostream& out, const std::string& key, const std::
   if (!from || (offset != "-1" && offset != "now" && !api::parse_offset(offset)))
     throw Stop(failed, "the stream in the backup does not have the offset " + quote(offset));
   for_each_piece(key, *stream, *from, [&](std::string_view piece) {
-    is_json(*stream) ? out << '[' << json_messages(piece) << "]\n" : out << piece;
+    api::holds_json(stream->type) ? out << '[' << json_messages(piece) << "]\n" : out << piece;
   });
   if (!out.flush()) throw Stop(failed, "the output cannot be written");
 }

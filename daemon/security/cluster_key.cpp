@@ -27,12 +27,6 @@ std::string id_of(const std::array<unsigned char, 32>& bytes) {
   return hex(digest).substr(0, id_digits);
 }
 
-std::vector<std::string> ids_of(const ClusterKeys& keys) {
-  std::vector<std::string> ids;
-  for (const auto& key : keys) ids.push_back(key.id);
-  return ids;
-}
-
 std::string sum_line(std::string_view lines) {
   return "sha256 " + hex(sha256(lines)) + "\n";
 }
@@ -63,7 +57,9 @@ std::string new_key_text() {
 }
 
 std::vector<std::string> Keyring::ids() const {
-  return ids_of(keys_);
+  std::vector<std::string> all;
+  for (const auto& key : keys_) all.push_back(key.id);
+  return all;
 }
 
 Result<void, std::string> Keyring::install(const ClusterKey& key) {
@@ -125,7 +121,7 @@ Result<StoredKeyring, std::string> parse_stored_keyring(std::string_view text) {
 }
 
 bool counts(const StoredKeyring& stored, const ClusterKeys& file) {
-  return stored.file_ids == ids_of(file);
+  return std::ranges::equal(stored.file_ids, file, {}, {}, &ClusterKey::id);
 }
 
 }  // namespace ringside::security

@@ -84,9 +84,6 @@ struct Slot {
   std::variant<std::string*, std::int64_t*, std::uint32_t*, bool*, std::vector<Change>*, Labels::List*> to;
 };
 
-constexpr std::array statuses{Status::alive, Status::suspect, Status::faulty, Status::leave,
-                              Status::tombstone};
-
 // A change as it appears in JSON.
 struct Record {
   Change change;

@@ -16,6 +16,8 @@ namespace ringside::ringpop {
 
 // Ordered by precedence: at equal incarnation, a status overrides those listed before it.
 enum class Status : std::uint8_t { alive, suspect, faulty, leave, tombstone };
+inline constexpr std::array statuses{Status::alive, Status::suspect, Status::faulty, Status::leave,
+                                     Status::tombstone};
 
 // Returns the name of a status, as used on the wire, in checksums and in output for users.
 constexpr std::string_view to_string(Status status) noexcept {

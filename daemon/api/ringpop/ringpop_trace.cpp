@@ -123,8 +123,7 @@ Result<TraceSink, std::string> read_trace_sink(std::string_view body) {
 
 std::string trace_report(std::string_view self, WallTime now, std::uint32_t checksum, const View& view) {
   PlainJson counts = PlainJson::object();
-  for (const auto status : {ringpop::Status::alive, ringpop::Status::suspect, ringpop::Status::faulty,
-                            ringpop::Status::leave, ringpop::Status::tombstone})
+  for (const auto status : ringpop::statuses)
     counts[std::string(ringpop::to_string(status))] =
         std::ranges::count(view.members, status, &MemberView::status);
   return dump(PlainJson{{"id", self},
