@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <boost/asio/post.hpp>
 #include <cassert>
-#include <stdexcept>
 #include <utility>
 
 #include "proto/ringpop/codec.hpp"
@@ -33,10 +32,6 @@ bool is_surely_not_executed(ErrorCode code) {
 }
 
 }  // namespace
-
-void throw_exception_from_error(const CallFailure& failure, const boost::source_location&) {
-  throw std::runtime_error(failure.message);
-}
 
 TchannelLink::TchannelLink(boost::asio::io_context& io, Timers& timers, TchannelLinkEvents& events,
                            std::shared_ptr<const TchannelOptions> options, std::string dialled,

@@ -22,8 +22,6 @@
 
 namespace ringside::net {
 
-[[noreturn]] void throw_exception_from_error(const CallFailure&, const boost::source_location&);
-
 using CallResult = Result<tchannel::CallResponse, CallFailure>;
 using CallDone = std::function<void(CallResult)>;  // called exactly once
 

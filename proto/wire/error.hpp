@@ -3,8 +3,6 @@
 
 #include <boost/system/result.hpp>
 #include <cstddef>
-#include <stdexcept>
-#include <string>
 #include <string_view>
 
 namespace ringside::wire {
@@ -41,11 +39,6 @@ struct WireError {
   std::size_t offset = 0;  // bytes from the start of the frame or body
   friend bool operator==(const WireError&, const WireError&) = default;
 };
-
-// Boost requires this hook, which result::value() calls on an error. No code here calls value() on an error.
-[[noreturn]] inline void throw_exception_from_error(const WireError& e, const boost::source_location&) {
-  throw std::runtime_error(std::string(describe(e.code)) + " at byte " + std::to_string(e.offset));
-}
 
 template <class T>
 class [[nodiscard]] Parsed : public boost::system::result<T, WireError> {
