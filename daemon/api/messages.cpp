@@ -57,7 +57,7 @@ std::optional<Problem> refuse_other_parameters(const Query& query, std::span<con
     if (std::ranges::count(known, name) == 0)
       return Problem{Code::bad_request,
                      "the parameter " + quote(name) + " is not one of " + joined(known, ", ")};
-    if (query.all(name).size() > 1 || (value.empty() && name != "failing"))
+    if (query.all(name).size() > 1 || (value.empty() && name != "failing" && name != "reason"))
       return Problem{Code::bad_request, "the parameter " + name + " must be there once, with a value"};
   }
   return std::nullopt;

@@ -31,7 +31,7 @@ struct MessageQuery {
                                                                    std::string_view receiver);
 [[nodiscard]] Problem no_such_message(const store::MessageChoice&, bool must_have_failed);
 
-// Each parameter must be among `known`, and be there once.
+// Each parameter must be among `known`, and be there once. Only `failing` and `reason` may be empty.
 [[nodiscard]] std::optional<Problem> refuse_other_parameters(const Query&,
                                                              std::span<const std::string_view> known);
 

@@ -348,6 +348,13 @@ class Sends(SharedRooms):
         self.assertEqual(call(self.a, "POST", path, bytes(MIB + 1)).status, 413)
         client.echo()
 
+    def test_only_the_reason_may_be_empty(self):
+        client = self.connect(self.room())
+        path = f"/v1/sockets/{client.key}"
+        self.assertEqual(call(self.a, "POST", f"{path}?except=", b"secret").status, 400)
+        self.assertEqual([call(self.a, "DELETE", f"{path}/{client.id}?{name}=").status for name in ("code", "reason")], [400, 204])
+        client.expect(Closed(1000))
+
     def test_the_commands_list_send_and_close(self):
         key = self.room(open=respond(Ringside_Socket_State="ann"))
         one, two, stranger = self.connect(key), self.connect(key), self.connect(self.room())
