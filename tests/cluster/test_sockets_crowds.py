@@ -1,13 +1,15 @@
 """Held sockets beside each other and beside other work: one socket or room must not spoil the rest."""
+import contextlib
 import socket
 import struct
 import threading
 
 import pytest
 
+from followers import MIB
 from keyed import WAIT_SECONDS
 from senders import CRASH, call
-from socket_case import OwnRooms, close_frame, echo
+from socket_case import BINARY, OwnRooms, close_frame, echo, frame, total
 from support import metric
 
 pytestmark = [pytest.mark.keyed, pytest.mark.data_plane]
@@ -45,6 +47,17 @@ class Crowds(OwnRooms):
         self.wait_for_messages(8)
         self.push(listener.key, b"news")
         listener.expect("news")
+
+    def test_large_messages_for_busy_rooms_leave_memory_to_others(self):
+        self.start()
+        modest, large = self.connect(self.room()), frame(BINARY, bytes(MIB))
+        keys = [self.blocked_room()[0] for _ in range(20)]
+        for client in [self.connect(key) for key in keys * 15]:
+            with contextlib.suppress(ConnectionError):
+                client.write(large)
+        self.wait(lambda: total(self.entry, "ringside_sockets_closed_total") >= 300 - 256, "the excess is closed")
+        self.assertLessEqual(sum(len(self.steps(key)) for key in keys), 150)
+        modest.echo(bytes(100_000))
 
     def test_the_backlog_of_a_client_that_has_left_does_not_delay_its_close(self):
         self.start()

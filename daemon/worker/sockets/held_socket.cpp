@@ -113,6 +113,7 @@ bool HeldSocket::advance(Instant now) {
 // After a 3xx or 4xx the owner has closed the socket, and its output has the reason.
 void HeldSocket::take_answer(Instant now, MessageRequest::Answer answer) {
   using enum forward::Socket::Attempt;
+  all_.bytes_in_flight_ -= message_->data.size();
   all_.give_back(std::move(request_));
   constexpr std::array lasting{api::Code::effect_refused, api::Code::bad_request, api::Code::bad_key,
                                api::Code::reserved_path};
@@ -206,10 +207,11 @@ void HeldSocket::send_message(Instant now) {
   const std::string event =
       to_string(keys::SocketEvent{keys::SocketEvent::Kind::message, handshake.id, core_.messages()});
   const Millis time = core_.time_for_attempt(now);
-  if (time == Millis::zero()) {
+  if (time == Millis::zero() || !all_.has_room_in_flight(message_->data.size())) {
     core_.attempt_ended(now, forward::Socket::Attempt::postponed, context_.rng);
     return schedule();
   }
+  all_.bytes_in_flight_ += message_->data.size();
   request_ = all_.take_request();
   request_->send({.key = handshake.key,
                   .method = "POST",

@@ -108,6 +108,14 @@ void HeldSockets::limit_memory() {
   }
 }
 
+// limit_memory() cannot free messages in flight, so they get only a part of the memory. The larger a message is, the
+// more room it must leave to others.
+bool HeldSockets::has_room_in_flight(std::size_t message_bytes) const {
+  constexpr auto quarter = static_cast<std::size_t>(limits::sockets_bytes / 4);
+  const std::size_t reserve = quarter / limits::socket_message_bytes * message_bytes;
+  return message_bytes <= limits::socket_input_bytes || bytes_in_flight_ + reserve <= 3 * quarter;
+}
+
 std::unique_ptr<MessageRequest> HeldSockets::take_request() {
   if (spare_.empty()) return std::make_unique<MessageRequest>(context_);
   auto request = std::move(spare_.back());

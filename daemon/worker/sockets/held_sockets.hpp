@@ -26,6 +26,7 @@ class HeldSockets final : net::Flushable {
   // --- for a socket
   [[nodiscard]] static forward::Socket::End unlisted();
   void schedule(HeldSocket&);
+  [[nodiscard]] bool has_room_in_flight(std::size_t message_bytes) const;
   [[nodiscard]] std::unique_ptr<MessageRequest> take_request();
   void give_back(std::unique_ptr<MessageRequest>);
   void report_close(const std::string& key, keys::SocketId, const forward::Socket::End&);
@@ -49,6 +50,7 @@ class HeldSockets final : net::Flushable {
   std::vector<std::uint64_t> scheduled_;
   std::vector<std::unique_ptr<MessageRequest>> spare_;
   forward::MessageGate messages_, last_attempts_{1, 1};
+  std::size_t bytes_in_flight_ = 0;  // of messages
   Instant limited_at_{};
 
   struct Leaving {
