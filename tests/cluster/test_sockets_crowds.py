@@ -1,5 +1,6 @@
 """Held sockets beside each other and beside other work: one socket or room must not spoil the rest."""
 import contextlib
+import signal
 import socket
 import struct
 import threading
@@ -9,7 +10,7 @@ import pytest
 from followers import MIB
 from keyed import WAIT_SECONDS
 from senders import CRASH, call
-from socket_case import BINARY, OwnRooms, close_frame, echo, frame, total
+from socket_case import BINARY, OwnRooms, close_frame, echo, frame, stop_daemon, total
 from support import metric
 
 pytestmark = [pytest.mark.keyed, pytest.mark.data_plane]
@@ -70,6 +71,19 @@ class Crowds(OwnRooms):
         free.set()
         self.assertEqual(self.close_of(client).code, 1006)
         self.assertLess(len(self.events(key, "message")), 5000)
+
+    def test_an_owner_that_hangs_does_not_delay_the_closes_of_another(self):
+        _, b = self.start("ab")
+        key = self.key(b)
+        self.on(key)
+        crowd, client = [self.connect(key) for _ in range(300)], self.connect(self.room())
+        stop_daemon(b)
+        self.addCleanup(b.daemon.kill, signal.SIGCONT)
+        for each in crowd:
+            each.vanish()
+        self.wait(lambda: metric(self.entry, "ringside_sockets_open") == 1, "the crowd has left")
+        client.write(close_frame(1000))
+        self.assertEqual((client.next().code, self.sockets(client.key)), (1000, []))
 
     def test_last_attempts_run_one_at_a_time(self):
         self.start()

@@ -1,35 +1,54 @@
 #include "daemon/worker/sockets/reports.hpp"
 
+#include "daemon/worker/state/placement.hpp"
+
 namespace ringside::worker {
 
 void RosterReports::add(std::string key, std::string subject, std::string details) {
   if (pending_.size() >= 2 * limits::worker_sockets) return;
   const auto [at, is_new] = pending_.try_emplace({std::move(key), std::move(subject)}, std::move(details));
-  if (is_new) waiting_.push_back(at);
-  send();
+  if (is_new) enqueue(at);
 }
 
 void RosterReports::drop_waiting() {
-  for (const auto report : std::exchange(waiting_, {})) pending_.erase(report);
+  for (auto& [owner, lane] : lanes_)
+    for (const auto report : std::exchange(lane.waiting, {})) pending_.erase(report);
 }
 
-void RosterReports::send() {
-  for (; !waiting_.empty() && calls_.size() < limits::socket_reports; waiting_.pop_front()) {
-    const auto report = waiting_.front();
-    const auto call = calls_.emplace(calls_.end(), context_);
-    const std::string target = std::string(report_path) + "?" + report->first.second + report->second;
-    call->send(
-        {.key = report->first.first, .method = "POST", .target = target, .timeout = limits::push_timeout},
-        [this, call, report](const OwnCall::Answer& answer) {
-          if (answer.status == 204 || answer.status == 400 || repeats_ == Repeats::no)
-            pending_.erase(report);
-          else
-            failed_.push_back(report);
-          if (!failed_.empty() && !pause_.pending()) pause_.after(limits::socket_pause_max);
-          calls_.erase(call);
-          send();
-        });
+void RosterReports::enqueue(Pending::iterator report) {
+  const std::string owner(place_of(context_, report->first.first).member.address);
+  const auto lane = lanes_.try_emplace(owner).first;
+  lane->second.waiting.push_back(report);
+  advance(lane);
+}
+
+// An owner that hangs may have all the common places, so each has a few of its own.
+void RosterReports::advance(Lanes::iterator at) {
+  Lane& lane = at->second;
+  while (!lane.waiting.empty() &&
+         (calls_.size() < limits::socket_reports || lane.calls < limits::socket_reports / 8)) {
+    send(at, lane.waiting.front());
+    lane.waiting.pop_front();
   }
+  if (lane.calls == 0) lanes_.erase(at);
+}
+
+void RosterReports::send(Lanes::iterator lane, Pending::iterator report) {
+  ++lane->second.calls;
+  const auto call = calls_.emplace(calls_.end(), context_);
+  const std::string target = std::string(report_path) + "?" + report->first.second + report->second;
+  call->send(
+      {.key = report->first.first, .method = "POST", .target = target, .timeout = limits::push_timeout},
+      [this, lane, call, report](const OwnCall::Answer& answer) {
+        if (answer.status == 204 || answer.status == 400 || repeats_ == Repeats::no)
+          pending_.erase(report);
+        else
+          failed_.push_back(report);
+        if (!failed_.empty() && !pause_.pending()) pause_.after(limits::socket_pause_max);
+        calls_.erase(call);
+        --lane->second.calls;
+        advance(lane);
+      });
 }
 
 void RosterScan::run(keys::SocketId first, keys::SocketId last, Then then) {

@@ -23,17 +23,24 @@ class RosterReports {
 
  private:
   using Pending = std::map<std::pair<std::string, std::string>, std::string>;
+  struct Lane {
+    std::deque<Pending::iterator> waiting;
+    std::size_t calls = 0;  // in flight; the lane ends with the last
+  };
+  using Lanes = std::map<std::string, Lane>;  // by the address of the owner
 
-  void send();
+  void enqueue(Pending::iterator);
+  void advance(Lanes::iterator);
+  void send(Lanes::iterator, Pending::iterator);
 
   Context& context_;
   const Repeats repeats_;
   Pending pending_;
-  std::deque<Pending::iterator> waiting_, failed_;
+  Lanes lanes_;
+  std::deque<Pending::iterator> failed_;
   std::list<OwnCall> calls_;
   net::Timer pause_{context_.timers, [this] {
-                      std::ranges::copy(std::exchange(failed_, {}), std::back_inserter(waiting_));
-                      send();
+                      for (const auto report : std::exchange(failed_, {})) enqueue(report);
                     }};
 };
 
