@@ -11,7 +11,6 @@ using std::to_string;
 
 constexpr Duration close_time = 30s;       // from the end of a client or its entry to the close event
 constexpr Duration unlisted_time = 15s;    // an entry compares its sockets with the store every 10 s
-constexpr Duration mute_time = 50s;        // a ping after 40 s, and 10 s for the pong
 constexpr Duration forward_timeout = 60s;  // the default
 constexpr Duration harmless_silence = 4s;  // an entry that is silent for longer may be declared dead
 constexpr Duration fatal_pause = 25s;      // one that pauses for longer must be
@@ -291,7 +290,7 @@ class RoomJudge {
         return may_seem_dead(visit) || (was_closed_by_app(visit) && history_.has_failure(life_of(visit)));
       case WebSocket::no_close_frame:
         return death_of_entry(visit) != forever ||
-               (visit.is_mute && visit.ended > life_of(visit).begin + mute_time - 1s);
+               (visit.is_mute && visit.ended > life_of(visit).begin + Visit::mute_time - 1s);
       case 1008: return has_response(visit, 4);
       case 1011: return has_response(visit, 5) || has_lost_three_attempts(visit);
       case 1012: return has_entry_left(visit);
@@ -304,7 +303,7 @@ class RoomJudge {
     if (visit.code == 0) return;
     if (!visit.client_left && !has_cause(visit))
       report("needless_close", visit, visit.ended, "was closed with " + to_string(visit.code));
-    if (visit.is_mute && visit.ended > visit.accepted + mute_time + 5s &&
+    if (visit.is_mute && visit.ended > visit.accepted + Visit::longest_mute_time &&
         !history_.has_failure(life_of(visit)))
       report("late_close", visit, visit.ended, "has stayed open without a pong");
   }

@@ -8,6 +8,9 @@ namespace ringside::simulator {
 
 // One socket, from the beginning of its handshake.
 struct Visit {
+  static constexpr Duration mute_time = 50s;  // a ping after 40 s, and 10 s for the pong
+  static constexpr Duration longest_mute_time = mute_time + 5s;
+
   Id open, close;              // operations; `open` also names the visit
   std::vector<Id> messages{};  // operations, as they were sent
   bool follows_stream = false;

@@ -121,7 +121,8 @@ std::optional<int> Clients::converse(const std::string& key, WebSocket& socket, 
     for (auto left = 1 + rng_.below(3); left > 0; --left) say(key, socket, visit);
     if (!stays && rng_.chance(1, 3)) return std::nullopt;
   }
-  while (!leaves_rooms_)
+  // The load is shorter than the time after which an entry gives up a mute client.
+  while (!leaves_rooms_ || (visit.is_mute && now() <= visit.accepted + Visit::longest_mute_time))
     if (const auto code = listen_until(now() + 500ms, socket, visit)) return code;
   return std::nullopt;
 }
