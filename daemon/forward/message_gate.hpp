@@ -12,15 +12,19 @@ namespace ringside::forward {
 
 class MessageGate {
  public:
-  // The most messages that may have a place: of one key, and in all.
-  MessageGate(std::size_t of_key, std::size_t in_all) : of_key_(of_key), free_(in_all) {}
+  // The most messages that may have a place: of one key, and in all. Half of all places are only for the first
+  // message of a key, so that a few slow rooms do not stop the others.
+  MessageGate(std::size_t of_key, std::size_t in_all)
+      : of_key_(of_key), free_(in_all), further_(in_all / 2) {}
 
   // next() will return the socket, and leave() must follow that.
   void enter(const std::string& key, std::uint64_t socket) {
     Lane& lane = lanes_[key];
-    if (lane.places == of_key_) return lane.waiting.push_back(socket);
-    ++lane.places;
-    ready_.push_back(socket);
+    if (lane.places == of_key_ || (lane.places > 0 && further_ == 0)) return lane.waiting.push_back(socket);
+    if (++lane.places > 1) --further_;
+    if (lane.waiting.empty()) return ready_.push_back(socket);
+    lane.waiting.push_back(socket);
+    admit_first(lane);
   }
 
   [[nodiscard]] std::optional<std::uint64_t> next() {
@@ -35,10 +39,11 @@ class MessageGate {
     ++free_;
     const auto at = lanes_.find(key);
     if (Lane& lane = at->second; !lane.waiting.empty()) {
-      ready_.push_back(lane.waiting.front());
-      lane.waiting.pop_front();
+      admit_first(lane);
     } else if (--lane.places == 0) {
       lanes_.erase(at);
+    } else {
+      ++further_;
     }
   }
 
@@ -50,8 +55,14 @@ class MessageGate {
     std::list<std::uint64_t> waiting;
   };
 
+  void admit_first(Lane& lane) {
+    ready_.push_back(lane.waiting.front());
+    lane.waiting.pop_front();
+  }
+
   const std::size_t of_key_;
   std::size_t free_;
+  std::size_t further_;  // places that are left for keys which have one
   boost::unordered_flat_map<std::string, Lane> lanes_;
   std::deque<std::uint64_t> ready_;
 };

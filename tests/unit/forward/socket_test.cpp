@@ -84,22 +84,33 @@ TEST_CASE("the input of a client that has left is read only for a moment") {
   CHECK(socket.poll(socket.now + 2s) == report_end);
 }
 
+std::string admitted(forward::MessageGate& gate) {
+  std::string all;
+  while (const auto socket = gate.next()) all += std::to_string(*socket);
+  return all;
+}
+
 TEST_CASE("the messages of a large room wait in order, and leave places to other rooms") {
   forward::MessageGate gate(2, 3);
-  const auto admitted = [&gate] {
-    std::string all;
-    while (const auto socket = gate.next()) all += std::to_string(*socket);
-    return all;
-  };
   std::uint64_t socket = 0;
   for (const char* key : {"large", "large", "large", "large", "a", "b"}) gate.enter(key, ++socket);
-  CHECK(admitted() == "125");
+  CHECK(admitted(gate) == "125");
   gate.leave("large");
   gate.enter("large", 1);
-  CHECK(admitted() == "6");
+  CHECK(admitted(gate) == "6");
   gate.leave("large");
   gate.leave("a");
-  CHECK(admitted() == "34");
+  CHECK(admitted(gate) == "34");
+}
+
+TEST_CASE("slow rooms leave a place for the first message of another") {
+  forward::MessageGate gate(4, 6);
+  std::uint64_t socket = 0;
+  for (const char* key : {"a", "a", "a", "a", "b", "b", "b", "c"}) gate.enter(key, ++socket);
+  CHECK(admitted(gate) == "123458");
+  gate.leave("a");
+  gate.enter("b", 9);
+  CHECK(admitted(gate) == "6");
 }
 
 }  // namespace ringside::socket_test
