@@ -583,7 +583,7 @@ paths:
       tags: [streams]
       summary: List the streams
       parameters:
-        - {name: key, in: query, schema: {type: string}, description: only the streams of this key}
+        - {name: key, in: query, schema: {type: string}, description: "only the streams of this key, as one page"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: as in `next` of a page}
         - {name: after_name, in: query, schema: {type: string}, description: as in `next` of a page}

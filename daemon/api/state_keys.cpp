@@ -80,7 +80,7 @@ std::string state_streams(const store::Page<store::KeyedStream>& page, int limit
 std::optional<keys::Alarm> parse_after(std::string_view text) {
   const auto time = parse_rfc3339(text.substr(0, TimeText().size()));
   if (!time) return std::nullopt;
-  return keys::Alarm{std::string(text.substr(TimeText().size())), *time};
+  return keys::Alarm{std::string(text.substr(std::min(text.size(), TimeText().size()))), *time};
 }
 
 }  // namespace ringside::api

@@ -45,9 +45,9 @@ template <class T>
 // Returns the result of `action`, or the Stop that it throws.
 template <class Action>
 auto attempt(const Action& action) -> Result<decltype(action()), Stop> try {
-  return action();
+  return {boost::system::in_place_value, action()};
 } catch (const Stop& stop) {
-  return stop;
+  return {boost::system::in_place_error, stop};
 }
 
 // The I/O, environment and clock that commands use. Tests supply their own.

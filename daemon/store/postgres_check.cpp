@@ -103,12 +103,13 @@ Findings check_server(PgConnection& connection) {
 Finding privileges(PgConnection& connection, const PgContents& has, bool distributes) {
   const bool changes = !has.missing.empty() || distributes;
   const PgRows lacking = connection.ask(
-      R"(SELECT 'CREATE in the first schema of the search_path' WHERE $1 = 1
+      R"(WITH ours AS (SELECT oid, relname, relowner FROM pg_class
+                       WHERE relname ~ '^ringside_(state|answers|messages|streams|chunks|sockets|members|store)$' AND pg_table_is_visible(oid))
+         SELECT 'CREATE in the first schema of the search_path' WHERE $1 = 1
            AND NOT coalesce(has_schema_privilege(current_schema(), 'CREATE'), false)
-         UNION ALL SELECT 'the ownership of ' || relname FROM pg_class WHERE $1 = 1
-           AND oid IN (to_regclass('ringside_state'), to_regclass('ringside_answers')) AND NOT pg_has_role(relowner, 'USAGE')
-         UNION ALL SELECT what || ' on ' || name FROM unnest(ARRAY['ringside_state', 'ringside_answers', 'ringside_members', 'ringside_store']) AS name,
-           unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS what WHERE NOT has_table_privilege(to_regclass(name), what))",
+         UNION ALL SELECT 'the ownership of ' || relname FROM ours WHERE $1 = 1 AND NOT pg_has_role(relowner, 'USAGE')
+         UNION ALL SELECT what || ' on ' || relname FROM ours, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS what
+           WHERE NOT has_table_privilege(oid, what))",
       PgParameters::of(changes ? 1 : 0));
   if (!lacking)
     return {Level::warning, "the privileges of this user are unknown: " + connection.failure().text};

@@ -376,6 +376,7 @@ void Node::evict(Now now, const std::string& address, Outbox& out) {
 void Node::evict_self(Now now, TicketId ticket, Outbox& out) {
   if (notification_) return out.done.push_back({ticket, {}, "this node is evicting itself already"});
   own_.yielded = own_.damped = false;
+  own_.left = true;  // or the next change of the app would bring this node back into the ring
   own_.reach.stop();
   own_.damped_until = never;
   set_self(now, ringpop::Status::faulty, 0, out);

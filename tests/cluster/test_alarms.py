@@ -81,6 +81,7 @@ class Alarms(ClusterTest):
         began = time.time()
         self.post(host, "k", Ringside_State="5", Ringside_Alarm="300ms")
         [listed] = host.get("/v1/alarms").json()["alarms"]
+        self.assertEqual(host.get("/v1/alarms?after=2020-01-02T03:04:05Z").json()["alarms"], [listed])
         self.assertEqual(listed["key"], "k")
         self.assertEqual(run("alarms", "--addr", host.api_address)[1].split()[2:], [listed["due"], "k"])
         self.wait_state(host, "k", b"6")

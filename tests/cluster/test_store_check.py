@@ -76,6 +76,14 @@ class Server(Checks, ServerTest):
         self.execute("REVOKE ringside FROM member; GRANT USAGE ON SCHEMA public TO member")
         self.assertRegex(self.check(store)["error"], "(?i)create")
 
+    def test_a_role_without_privileges_is_told_each_table(self):
+        self.create_tables()
+        store = self.role(self.server, "member")
+        self.execute("REVOKE ringside FROM member; GRANT USAGE ON SCHEMA public TO member; GRANT SELECT ON ALL TABLES IN SCHEMA public TO member")
+        error = self.check(store)["error"]
+        for table in self.tables():
+            self.assertIn(f"INSERT on {table}", error)
+
     def test_tables_in_a_later_schema_of_the_search_path_are_an_error(self):
         self.create_tables()
         self.execute("CREATE SCHEMA b")

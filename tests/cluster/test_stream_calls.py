@@ -1,6 +1,5 @@
 """Streams of keys, beyond the protocol's conformance suite: turns, Ringside-Stream, access, limits, lists and commands."""
 import subprocess
-from urllib.parse import quote
 
 import pytest
 
@@ -68,8 +67,6 @@ class Core(StreamSteps):
             self.create(key, name=name)
         self.create(keys[0], name="expired", Stream_Expires_At="2020-01-01T00:00:00Z")
         self.assertCountEqual([each for each in paged("/v1/streams?limit=2") if each[0] in keys], streams)
-        for key in keys:
-            self.assertCountEqual(paged(f"/v1/streams?key={quote(key, safe='')}&limit=2"), [each for each in streams if each[0] == key])
         offset = self.close(keys[0], b"abc")
         listed = call(self.a, "GET", f"/v1/streams?key={keys[0]}").json()["streams"]
         self.assertEqual((len(listed), listed[0]), (5, {"key": keys[0], "name": "", "type": TEXT, "bytes": 3, "offset": offset, "state": "closed"}))

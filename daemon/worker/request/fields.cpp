@@ -470,7 +470,9 @@ http::Trailers without_own_fields(http::Trailers trailers) {
 Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {
   if (text == "off") return WallTime{};
   if (const auto time = parse_rfc3339(text)) return std::max(*time, WallTime{} + Millis(1));
-  if (const auto delay = parse_time_left(text)) return now + std::max(*delay, Millis::zero());
+  const auto delay = parse_time_left(text);
+  if (delay) return now + std::max(*delay, Millis::zero());
+  if (text.starts_with('P')) return delay.error();  // it is meant as a period of ISO 8601
   return "'" + std::string(text) + "' is neither a time from now such as 30s, nor one with a zone such as " +
          rfc3339(now) + ", nor off";
 }

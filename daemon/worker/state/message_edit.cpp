@@ -60,6 +60,7 @@ std::optional<api::Problem> read_times(const http::RequestHead& head, WallTime n
   const auto delay = http::find(head.fields, "ringside-delay"),
              every = http::find(head.fields, "ringside-every");
   auto due = delay ? parse_alarm(*delay, now) : now;
+  if (!due && delay->starts_with('P')) return bad_call("Ringside-Delay: " + due.error());
   if (!due || *due == WallTime{})
     return bad_call("Ringside-Delay: " + quote(*delay) +
                     " is neither a time from now such as 30s, nor one with a zone such as " + rfc3339(now));

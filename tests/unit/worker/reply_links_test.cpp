@@ -101,6 +101,7 @@ TEST_CASE("an absolute URL at the address where ringside calls the app becomes a
   CHECK(hidden("Location", "http://127.0.0.1:5000/items/?q", "127.0.0.1:5000") == "/items/?q");
   CHECK(hidden("Location", "http://localhost:5000/items/", "127.0.0.1:5000") == "/items/");
   CHECK(hidden("Location", "http://[::1]:5000", "localhost:5000") == "/");
+  CHECK(hidden("Location", "http://localhost:5000//items/", "localhost:5000") == "/.//items/");
   CHECK(hidden("Refresh", "0; url=//10.0.0.7/x", "10.0.0.7:80") == "0; url=/x");
   for (const std::string_view other :
        {"http://127.0.0.1:5001/x", "http://10.0.0.7:5000/x", "http://shop.example:5000/x", "http://:5000/x",
