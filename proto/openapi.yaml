@@ -272,6 +272,7 @@ paths:
     get:
       tags: [state]
       summary: List the alarms of keys
+      description: The parameters `key` and `prefix` get 400. /v1/keys/{key} shows the alarm of one key.
       parameters:
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: as in `next` of a page}
@@ -582,6 +583,7 @@ paths:
     get:
       tags: [streams]
       summary: List the streams
+      description: The parameter `prefix` gets 400.
       parameters:
         - {name: key, in: query, schema: {type: string}, description: "only the streams of this key, as one page"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
@@ -1783,7 +1785,7 @@ components:
         kind:
           type: string
           enum: [request, message, alarm, socket_open, socket_message, socket_close, socket_resume, call]
-          description: "call: a changing call of the API outside a turn, such as a PUT of /v1/state"
+          description: "call: a changing call of the API outside a turn, such as a PUT of /v1/state; also a change of a Dapr actor's state or reminders"
         method: {type: string}
         path: {type: string, description: "the first 72 bytes, without the query"}
         status: {type: integer, nullable: true, description: null if no response came}
@@ -1792,8 +1794,12 @@ components:
         took_ms: {type: number, minimum: 0, description: the whole time at this member}
         waited_ms: {type: number, minimum: 0, description: the part of it in which the request waited for the key's turn or for the app}
         node: {type: string, description: the member that served it}
-        version: {type: string, nullable: true, example: 17-a3f9c1, description: "of the value after the turn; null if it is unknown, or without a value"}
-        changed: {type: boolean, description: the turn has changed the value}
+        version:
+          type: string
+          nullable: true
+          example: 17-a3f9c1
+          description: The one that the turn has set, or else has seen. Numbers can skip. It is null if it is unknown, or without a value.
+        changed: {type: boolean, nullable: true, description: "the turn has changed the value; null if the request ended before the store answered"}
         request_id: {type: string, description: the first 36 bytes}
     KeyActivity:
       type: object
@@ -2068,7 +2074,7 @@ components:
               key_encoding: {type: string, enum: [percent]}
               version: {type: string, example: 17-a3f9c1}
               bytes: {type: integer}
-              changed: {type: string, format: date-time, description: when the value or the alarm was last changed}
+              changed: {type: string, format: date-time, description: "the last write of any part of the key, such as its value, alarm or outbox"}
               value: {type: string, description: "only with `values`, and if the key has one"}
               value_encoding: {type: string, enum: [base64], description: only if the value is not UTF-8}
               type: {type: string, description: the media type of the value}

@@ -2,9 +2,11 @@
 
 With RINGSIDE_SCREENSHOTS=FOLDER one test also writes the picture of the README: config/images.
 """
+import contextlib
 import json
 import os
 import pathlib
+import sqlite3
 import types
 import unittest
 from urllib.parse import quote
@@ -105,6 +107,16 @@ class KeyPage(TwoHosts):
         read, change = page.texts("#turns tbody tr")
         self.assertRegex(read, rf"(?s)\d:\d\d\s+GET /look.*\s200\s.*\sb\s+{version}\s*$")
         self.assertRegex(change, rf"(?s)POST /pay.*\s200\s+[\d.]+ [µm]?s.*\sb\s+{version}\s+changed")
+
+    def test_a_turn_that_ends_before_the_store_answers_has_maybe_changed_the_value(self):
+        self.begin()
+        self.put("k", b"old")
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as file:
+            file.execute("BEGIN IMMEDIATE")
+            self.assertEqual(state(self.host, "k", "PUT", b"new", Ringside_Timeout="1s").status, 504)
+        page = Page(self, self.host, fragment="#key=k")
+        page.shows("#turns", "maybe changed")
+        page.shows("#value-facts", "key last written")
 
     def test_values_are_readable_and_unaltered(self):
         self.begin()

@@ -25,6 +25,11 @@ ROUTES = """routes:
   - {match: "/bearer", key: "user-{header:authorization ~ Bearer (.+)}"}
   - {match: "/socket", key: "user-{cookie:sid}", socket: true}
   - {match: "/api", key: "user-{header:X-Api-Key}"}
+  - {match: "/second", key: "user-{json:/sid}"}
+  - {match: "/json", key: "json-{json:/session_token}"}
+  - {match: "/jwt", key: "jwt-{header:X-JWT-Assertion}"}
+  - {match: "/plan", key: "plan-{header:X-Subscription-Key}"}
+  - {match: "/chat", key: "chat-{json:/session}"}
   - {match: "/tenant", key: "{header:X-Tenant}"}
 """
 
@@ -199,6 +204,17 @@ class KeysInTheLog(SocketSteps, OwnMembers):
                           ("socket_open", client.id, "ingress"), ("socket_message", client.id, None))
         self.assert_lines([line for line in self.final_lines(a) if line["kind"] != "request"], key, "kind socket", ("socket_close", client.id))
 
+    def test_the_line_of_a_handshake_is_written_at_once_and_only_it_has_the_query(self):
+        a, = self.start()
+        client = self.connect(key := self.room(), a, end="ws?token=t")
+        self.wait(lambda: "socket_open" in (self.folder / "a.access").read_text(), "the open socket has its line")
+        client.echo()
+        client.vanish()
+        self.close_of(client)
+        path = f"/rooms/{key}/ws"
+        self.assert_lines([line for line in self.final_lines(a) if line["kind"] != "request"], key, "kind target status",
+                          ("socket_open", f"{path}?token=t", 101), ("socket_message", path, 200), ("socket_close", path, 200))
+
     def test_a_key_that_may_be_a_secret_is_logged_as_its_hash(self):
         a, = self.start()
         headers = {"Cookie": "sid=secret", "Authorization": "Bearer secret", "X-Session": "secret", "X-Api-Key": "secret", "X-Tenant": "acme"}
@@ -218,6 +234,23 @@ class KeysInTheLog(SocketSteps, OwnMembers):
         self.assert_lines(lines, "acme", "target", ("/tenant",))
         self.assert_lines(lines, "mailer", "sender_hash", (hashed,))
         self.assertEqual({line["key_hash"] for line in lines if line["target"] in ("/cookie", "/socket")}, {hashed})
+
+    def test_a_key_is_a_secret_by_the_name_of_its_source_or_by_another_route(self):
+        a, = self.start()
+        headers = {"Content-Type": "application/json", "X-JWT-Assertion": "secret", "X-Subscription-Key": "secret"}
+        body = json.dumps({"sid": "secret", "session_token": "secret", "session": "7"}).encode()
+        hidden = ["/second", "/json", "/jwt", "/plan"]
+        for path in (*hidden, "/chat"):
+            self.assertEqual(fetch(a.ingress, path, method="POST", body=body, headers=headers, timeout=WAIT_SECONDS).status, 200, path)
+        lines = self.final_lines(a)
+        self.assertCountEqual([line["target"] for line in lines if "key_hash" in line], hidden)
+        self.assert_lines(lines, "chat-7", "target", ("/chat",))
+
+    def test_the_target_of_a_call_of_the_api_has_no_secret_key(self):
+        a, = self.start()
+        for target in ("/v1/state/user-secret", "/v1/route/user-secret/cart?of=user-secret"):
+            call(a, "GET", target)
+        self.assertCountEqual([line["target"] for line in self.final_lines(a) if "key_hash" in line], ["/v1/state/-", "/v1/route/-/cart"])
 
     def test_any_bytes_of_a_key_stay_in_their_field(self):
         a, = self.start()

@@ -13,7 +13,7 @@ WAIT_SECONDS = 20  # seconds: a bound, not an expectation
 HOUR = datetime.timedelta(hours=1, microseconds=7)
 FUTURE = ["1h30m0s", "720h0m0s", "3599.999871s", "30d", "1w2d", "1y", "2562047h47m16.854775807s", f"{HOUR.total_seconds()}s",
           str(HOUR), str(30 * HOUR), str(datetime.timedelta.max), "PT15M", "P1DT2H", "P2W"]
-PAST = ["-0.25s", "-1e-05s", str(-HOUR), str(datetime.timedelta.min), "-PT5S", "PT-5S"]
+PAST = ["-0.25s", "-1e-05s", str(-HOUR), str(datetime.timedelta.min), "-PT5S", "PT-5S", "PT-9999999H"]
 TINY = ["1.5\u00b5s", "1e-05s", "PT0.00001S"]
 
 
@@ -66,7 +66,7 @@ class ComputedTimes(ClusterTest):
             self.assertIn("the request's time", late.json()["detail"], value)
 
     def test_a_delay_of_iso_8601_has_its_length_in_a_header_and_in_an_effect(self):
-        for delay, minutes in {"PT15M": 15, "P1DT2H": 26 * 60, "P2W": 14 * 24 * 60}.items():
+        for delay, minutes in {"PT15M": 15, "P1DT2H": 26 * 60, "P2W": 14 * 24 * 60, "P0Y0M1D": 24 * 60}.items():
             expected = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=minutes)
             self.host.get(f"/v1/send/{delay}/in", method="POST", headers={"Ringside-Delay": delay})
             effects = json.dumps([{"send": delay, "path": "/in", "delay": delay}])
@@ -81,6 +81,9 @@ class ComputedTimes(ClusterTest):
             answer = self.host.get("/v1/send/k/in", method="POST", headers={"Ringside-Delay": delay})
             self.assertEqual(answer.status, 400, delay)
             self.assertRegex(answer.body, rb"month.*days")
+
+    def test_huge_parts_of_iso_8601_do_not_cancel_each_other(self):
+        self.assertEqual(run("validate", "--state-ttl=P999999DT-9999999H1M")[0], 2)
 
     def test_the_configuration_takes_the_same_forms_but_no_negative_one(self):
         self.assertEqual(run("validate", "--state-ttl=30d", "--forward-timeout=1m30s", "--drain-timeout=0:01:30")[0], 0)

@@ -99,6 +99,20 @@ class Hosts(ClusterTest):
         host.dapr_port = port
         return host
 
+    def test_the_history_of_an_actor_has_its_saves_and_reminders(self):
+        host, log, actor = self.add("a"), self.folder / "access.log", "/v1.0/actors/counter/x"
+        host.flags += ["--observability-access-log-file", log]
+        self.cluster.start()
+        wait_until(lambda: ask(host.dapr_port, "POST", f"{actor}/method/add")[0] == 200, 10, "the app has the actors", [host.daemon])
+        self.assertEqual(ask(host.dapr_port, "POST", f"{actor}/reminders/r", {"dueTime": "1h"})[0], 204)
+        turns = host.get("/v1/keys?key=dapr/counter/x").json()["turns"]
+        calls = [turn for turn in turns if turn["kind"] == "call"]
+        self.assertEqual([(turn["path"], turn["changed"]) for turn in calls], [(f"{actor}/reminders/r", True), (f"{actor}/state", True)])
+        self.assertEqual(calls[0]["version"], host.get("/v1/state?prefix=dapr/counter/x").json()["keys"][0]["version"])
+        wait_until(lambda: "/reminders/r" in log.read_text(), 10, "the last call has its line", [host.daemon])
+        keys = {line["target"]: line.get("key") for line in map(json.loads, log.read_text().splitlines())}
+        self.assertEqual({keys[f"{actor}/{end}"] for end in ("method/add", "state", "reminders/r")}, {"dapr/counter/x"})
+
     def test_calls_go_on_when_hosts_die(self):
         """Each confirmed call counts, and reminders go on, while the host of an actor is killed again and again."""
         hosts = [self.add(name) for name in "abc"]

@@ -69,9 +69,10 @@ class RecentTurns(HistorySteps, SharedRooms):
         self.turn(key, respond(Ringside_Alarm="1h"))
         self.turn(key, lambda request: request.state("PUT", b"2").status)
         second = self.version(key)
-        self.turn(key, respond(Ringside_State=""))
+        for _ in range(2):
+            self.turn(key, respond(Ringside_State=""))
         self.assert_turns(key, "method changed version", ("POST", False, None), ("POST", True, first), ("GET", False, first),
-                          ("POST", False, first), ("POST", True, second), ("POST", True, None))
+                          ("POST", False, first), ("POST", True, second), ("POST", True, None), ("POST", False, None))
 
     def test_a_changing_call_and_an_alarm_are_turns_and_a_reading_call_is_none(self):
         key = self.key(self.b)
@@ -91,7 +92,14 @@ class RecentTurns(HistorySteps, SharedRooms):
         client = self.connect(key := self.room(), end="ws?token=secret")
         client.echo()
         client.vanish()
-        self.assert_turns(key, "kind path node", *((f"socket_{event}", f"/rooms/{key}/ws", "a") for event in ("open", "message", "close")))
+        self.assert_turns(key, "kind path node status",
+                          *((f"socket_{event}", f"/rooms/{key}/ws", "a", 200) for event in ("open", "message", "close")))
+
+    def test_a_status_205_of_the_app_does_not_close_a_socket(self):
+        """Between members, 205 says that the socket is closed."""
+        client = self.connect(self.room(message=respond({"broadcast": True, "text": "echo"}, status=205)))
+        for _ in range(3):
+            client.echo()
 
     def test_a_failed_handler_has_changed_nothing(self):
         key = self.key(self.b)
@@ -132,7 +140,24 @@ class RecentTurns(HistorySteps, SharedRooms):
         self.assertEqual((ran.status, last["status"]), (504, 200))
         self.assertGreaterEqual(last["took_ms"], 1000)
 
-    def test_an_event_stream_is_no_turn(self):
+    def test_a_change_is_unknown_if_the_request_ends_before_the_store_answers(self):
+        for method, path in (("POST", route), ("PUT", "/v1/state/{}".format)):
+            self.post(key := self.key(self.a), b"v")
+            with self.locked(key):
+                self.assertEqual(call(self.a, method, path(key), b"w", Ringside_Timeout="1s").status, 504)
+                last = self.turns(key, 2)[-1]
+            self.assertEqual((last["method"], last["changed"], last["version"]), (method, None, None))
+            self.assertIn("maybe changed", self.ringside("inspect", key))
+
+    def test_reads_do_not_displace_a_get_or_an_event_stream_that_has_changed_the_value(self):
+        key = self.key(self.a)
+        call(self.a, "GET", route(key, "/get"), b"1")
+        call(self.a, "GET", route(key, "/events"), b"2", Accept="text/event-stream")
+        for _ in range(SHOWN):
+            call(self.a, "GET", route(key, "/read"))
+        self.assert_turns(key, "path changed", ("/get", True), ("/events", True), *[("/read", False)] * SHOWN)
+
+    def test_an_event_stream_that_changes_nothing_is_no_turn(self):
         key = self.key(self.b)
         self.assertEqual(call(self.a, "GET", route(key), Accept="text/event-stream").status, 200)
         self.post(key)
@@ -251,6 +276,19 @@ class Inspect(HistorySteps, SharedRooms):
         pages = self.pages(f"/v1/sockets?key={key}&limit=2", "Sockets")
         self.assertEqual([[each["id"] for each in page["sockets"]] for page in pages], [sorted(ids)[:2], sorted(ids)[2:]])
 
+    def test_a_list_refuses_a_filter_that_it_lacks(self):
+        for target in ("/v1/alarms?key=k", "/v1/alarms?prefix=k", "/v1/streams?prefix=k"):
+            self.assertEqual(outcome(call(self.a, "GET", target)), (400, "bad_request"), target)
+
+    def test_a_message_moves_the_time_of_the_last_write_but_not_the_version(self):
+        state(self.a, key := self.key(), "PUT", b"v")
+        before = self.inspect(key)["state"]
+        self.sent(send(self.a, key, Ringside_Delay="1h"))
+        after = self.inspect(key)["state"]
+        self.assertEqual(after["version"], before["version"])
+        self.assertGreater(after["changed"], before["changed"])
+        self.assertRegex(self.ringside("inspect", key), f"\nwritten +{after['changed']}")
+
     def test_all_parts_of_a_key_are_shown(self):
         client, other = self.connect(key := self.room()), self.key(self.b)
         state(self.a, key, "PUT", b"green tea", Ringside_Alarm="1h")
@@ -268,11 +306,12 @@ class Inspect(HistorySteps, SharedRooms):
         seen = self.inspect(key)
         self.assertEqual((seen["owner"], seen["running"], seen["waiting"], seen["turns"][0]["path"]), ("a", 1, 1, "/ended"))
         self.assertEqual((seen["state"]["value"], seen["incomplete"], seen["errors"]), ("green tea", [], {}))
-        self.assertCountEqual([each["id"] for each in seen["messages"] if each["path"] != "/alarm"], ids)
+        self.assertCountEqual([each["id"] for each in seen["messages"] if "path" in each], ids)
         self.assertEqual(([each["name"] for each in seen["streams"]], [each["id"] for each in seen["sockets"]]), (["ledger"], [client.id]))
         text = self.ringside("inspect", key)
         for part in ("green tea", self.version(key), "/running", "/waiting", "/ended", "/from", "/for", "/own", "ledger", client.id):
             self.assertIn(part, text)
+        self.assertIn("\nrunning and waiting requests:\n", text)
 
     def test_an_unused_key_shows_nothing_of_a_key_that_begins_with_it(self):
         key = self.key() + " &=+%/\u00fc"
