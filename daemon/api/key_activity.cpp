@@ -72,7 +72,7 @@ Json turn_json(const View& view, const KeyInquiry& inquiry, const obs::RecentTur
             {"waited_ms", tenths_of_ms(turn.waited)},
             {"node", view.name},
             {"version", result.version != 0 ? Json(to_string(keys::Version{result.version})) : Json()},
-            {"changed", result.has_changed},
+            {"changed", result.has_changed ? Json(*result.has_changed) : Json()},
             {"request_id", turn.request_id.view()}};
   if (!result.error.empty()) json["error"] = result.error;
   if (result.is_replay) json["replayed"] = true;
@@ -85,7 +85,8 @@ Json newest_turns(std::vector<Json> turns) {
   Json newest = Json::array();
   std::size_t reads = 0, others = 0;
   for (Json& turn : turns) {
-    const bool is_read = text_at(turn, "method") == "GET" || text_at(turn, "method") == "HEAD";
+    const bool is_read = (text_at(turn, "method") == "GET" || text_at(turn, "method") == "HEAD") &&
+                         field_of(turn, "changed") == false;
     if (++(is_read ? reads : others) <= limits::key_turns) newest.push_back(std::move(turn));
   }
   return newest;

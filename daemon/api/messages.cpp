@@ -124,10 +124,12 @@ Result<store::MessageChoice, Problem> message_choice(std::string_view name, std:
 }
 
 Problem no_such_message(const store::MessageChoice& choice, bool must_have_failed) {
-  return {.code = Code::not_found,
-          .detail = "the key has no " + std::string(must_have_failed ? "failing or dead " : "") + "message " +
-                    quote(choice.name),
-          .remedy = "List its messages with `ringside messages KEY`."};
+  return {
+      .code = Code::not_found,
+      .detail = "the key has no " + std::string(must_have_failed ? "failing or dead " : "") + "message " +
+                quote(choice.name),
+      .remedy =
+          "Name the key whose outbox has it, which may be the sender. `ringside inspect KEY` lists both."};
 }
 
 std::string message_page(const store::Page<store::KeyedMessage>& page, const MessageQuery& asked,

@@ -35,7 +35,7 @@ std::vector<std::string_view> Query::all(std::string_view name) const {
 
 bool Query::flag(std::string_view name) const {
   const auto value = get(name);
-  return value && (value->empty() || *value == "1" || *value == "true");
+  return value && (value->empty() || *value == "1" || *value == "true" || *value == "True");
 }
 
 }  // namespace ringside::api

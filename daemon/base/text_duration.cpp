@@ -124,18 +124,24 @@ std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
 }
 
 // Parses what follows the P of ISO 8601: "1DT2H", "T0.5S". Java writes a negative time with a sign in each part.
-// Months and years have no fixed length, so they are refused.
+// Months and years have no fixed length, so they must be zero.
 std::optional<Nanos> read_iso_period(std::string_view text) {
   if (text.empty() || text.ends_with('T')) return std::nullopt;
   Nanos sum = 0;
+  std::optional<Nanos> huge;  // the first part that is clamped, which another must not cancel
   const auto take_part = [&](std::string_view letter, Nanos unit) {
     std::string_view rest = text;
     const int sign = take_prefix(rest, "-") ? -1 : 1;
     const auto number = take_decimal(rest);
     if (!number || !take_prefix(rest, letter)) return;
-    sum += sign * nanos_of(*number, unit);
+    if (unit == 0 && number->digits != 0) return;
+    const Nanos part = nanos_of(*number, unit);
+    if (!huge && part == too_many_nanos) huge = sign * part;
+    sum += sign * part;
     text = rest;
   };
+  take_part("Y", 0);
+  take_part("M", 0);
   take_part("W", 7 * nanos_d);
   take_part("D", nanos_d);
   if (take_prefix(text, "T")) {
@@ -143,7 +149,7 @@ std::optional<Nanos> read_iso_period(std::string_view text) {
     take_part("M", nanos_m);
     take_part("S", nanos_s);
   }
-  return text.empty() ? std::optional(sum) : std::nullopt;
+  return text.empty() ? std::optional(huge.value_or(sum)) : std::nullopt;
 }
 
 // Parses a duration with an optional sign. A huge value is clamped, but still exceeds duration_max.

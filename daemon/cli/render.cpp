@@ -91,9 +91,10 @@ std::string slow_key(const Json& item) {
 
 std::string recent_line(const Json& recent) {
   if (recent.is_null()) return "no requests in the last seconds";
-  return plural(recent.at("requests").get<std::uint64_t>(), "request") + " at " + text_at(recent, "node") +
-         "; mean wait " + duration_at(recent, "waited_ms") + ", app " + duration_at(recent, "app_ms") +
-         ", commit " + duration_at(recent, "commit_ms") + "; longest " + duration_at(recent, "longest_ms");
+  return plural(recent.at("requests").get<std::uint64_t>(), "request") + " in the last seconds at " +
+         text_at(recent, "node") + "; mean wait " + duration_at(recent, "waited_ms") + ", app " +
+         duration_at(recent, "app_ms") + ", commit " + duration_at(recent, "commit_ms") + "; longest " +
+         duration_at(recent, "longest_ms");
 }
 
 Column::Cell time_at(const char* field) {
@@ -116,6 +117,7 @@ std::string render_turns(const Json& turns) {
            (turn.contains("replayed") ? " replayed" : "");
   };
   const auto version = [](const Json& turn) {
+    if (turn.at("changed").is_null()) return std::string("maybe changed");
     return text_or(turn, "version", "-") + (turn.at("changed") == true ? " changed" : "");
   };
   return table_of(turns, {{"TIME", "at"},
@@ -135,8 +137,10 @@ std::string render_key_summary(const Json& json) {
   std::vector<std::vector<std::string>> rows{
       {"key", text_at(json, "key")},
       {"value", errors.contains("state") ? "unknown: " + text_at(errors, "state") : render_value(state)}};
-  for (const char* field : {"version", "type", "changed", "expires"})
+  for (const char* field : {"version", "type", "expires"})
     if (state.contains("value") && state.contains(field)) rows.push_back({field, text_at(state, field)});
+  if (state.contains("changed"))
+    rows.push_back({"written", text_at(state, "changed") + " (any part of the key)"});
   rows.push_back({"owner", text_or(json, "owner", "none")});
   rows.push_back({"holder", text_or(json, "holder", "none")});
   rows.push_back({"alarm", json.contains("alarm_error") ? "unknown: " + text_at(json, "alarm_error")
@@ -258,7 +262,7 @@ std::string render_inspection(const Json& json) {
     if (errors.contains(part)) note = " unknown: " + printable(text_at(errors, part));
     return "\n" + title + ":" + note + "\n" + (items.empty() ? "" : render(items));
   };
-  return render_key_summary(json) + section("requests", "requests", render_requests) +
+  return render_key_summary(json) + section("running and waiting requests", "requests", render_requests) +
          section("recent turns", "turns", render_turns) + section("messages", "messages", render_messages) +
          section("streams", "streams", render_streams) + section("sockets", "sockets", render_sockets);
 }

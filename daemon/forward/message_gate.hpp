@@ -40,6 +40,8 @@ class MessageGate {
     const auto at = lanes_.find(key);
     if (Lane& lane = at->second; !lane.waiting.empty()) {
       admit_first(lane);
+      for (; !lane.waiting.empty() && lane.places < of_key_ && further_ > 0; ++lane.places, --further_)
+        admit_first(lane);
     } else if (--lane.places == 0) {
       lanes_.erase(at);
     } else {
@@ -47,7 +49,10 @@ class MessageGate {
     }
   }
 
-  [[nodiscard]] bool is_crowded(const std::string& key) const { return !lanes_.at(key).waiting.empty(); }
+  [[nodiscard]] bool is_crowded(const std::string& key) const {
+    const Lane& lane = lanes_.at(key);
+    return lane.places == of_key_ && !lane.waiting.empty();
+  }
 
  private:
   struct Lane {

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -48,10 +49,11 @@ class CutText {
 
 struct TurnResult {
   std::string_view error{};  // the code of the error that the client has got from ringside; static text
-  std::int64_t version = 0;  // of the value after the turn; 0: unknown, or there is no value
+  std::int64_t version = 0;  // that the turn has set, or else has seen; 0: unknown, or there is no value
   std::uint16_t status = 0;  // 0: no response has come
-  bool has_changed = false;  // the value
-  bool is_replay = false;    // the response is a stored one, and the app has not run
+  std::optional<bool> has_changed =
+      false;               // the value; nullopt: the store had not answered when the request ended
+  bool is_replay = false;  // the response is a stored one, and the app has not run
 };
 
 struct RecentTurn {
@@ -59,7 +61,7 @@ struct RecentTurn {
   Duration took{}, waited{};
   TurnResult result{};
   RequestKind kind = RequestKind::request;
-  CutText<8> method{};
+  CutText<10> method{};
   CutText<72> path{};  // without the query, which may be a secret
   CutText<36> request_id{};
 };

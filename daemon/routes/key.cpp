@@ -465,15 +465,19 @@ bool Key::reads_similar_header(std::string_view name) const {
   });
 }
 
+// In a body, "session" and "auth" are more often a conversation and an author.
 bool Key::reads_credential() const {
-  return reads(Source::cookie) || std::ranges::any_of(parts_, [](const Part& part) {
-           if (part.source != Source::header) return false;
-           constexpr std::array words{"auth",    "cookie",  "token",   "secret", "password",
-                                      "session", "api-key", "api_key", "apikey"};
-           return std::ranges::any_of(words, [&part](std::string_view word) {
-             return !std::ranges::search(part.text, word, {}, http::lower).empty();
-           });
-         });
+  return std::ranges::any_of(parts_, [](const Part& part) {
+    const auto has_any = [&part](std::initializer_list<std::string_view> words) {
+      return std::ranges::any_of(words, [&part](std::string_view word) {
+        return !std::ranges::search(part.text, word, {}, http::lower).empty();
+      });
+    };
+    if (part.source != Source::header && part.source != Source::json) return part.source == Source::cookie;
+    return has_any(
+               {"token", "secret", "password", "jwt", "api-key", "api_key", "apikey", "subscription-key"}) ||
+           (part.source == Source::header && has_any({"auth", "cookie", "session"}));
+  });
 }
 
 std::string Key::prefix() const {

@@ -60,8 +60,12 @@ class Table {
     return std::ranges::any_of(stay_prefixes_,
                                [key](const std::string& prefix) { return key.starts_with(prefix); });
   }
-  [[nodiscard]] bool may_be_secret(std::string_view key) const {  // by any route
-    return std::ranges::any_of(rules_, [key](const CompiledRule& each) { return each.may_be_secret(key); });
+  // A template without a prefix fits each key, so it does not count for one that another route has `matched`.
+  [[nodiscard]] bool may_be_secret(std::string_view key, const CompiledRule* matched = nullptr) const {
+    if (matched != nullptr && matched->may_be_secret(key)) return true;
+    return std::ranges::any_of(rules_, [&](const CompiledRule& each) {
+      return each.may_be_secret(key) && (matched == nullptr || !each.may_be_secret(""));
+    });
   }
   // The distinct `session` settings of all routes. Browsers send a session's cookie on other routes too.
   [[nodiscard]] const std::vector<Session>& sessions() const { return sessions_; }

@@ -103,7 +103,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] Joining joining() const { return joiner_.results(); }
   [[nodiscard]] const std::string& self() const { return members_.self(); }
   [[nodiscard]] ringpop::Status status() const { return me().status; }  // this node's own status
-  [[nodiscard]] bool left() const { return own_.left; }                 // leave() was called
+  [[nodiscard]] bool left() const { return own_.left; }                 // by leave() or evict_self()
   // If this node left the ring because a live member has its name, returns that member's address; else empty.
   [[nodiscard]] std::string yielded_to() const;
   [[nodiscard]] std::int64_t incarnation() const { return me().incarnation; }
@@ -337,7 +337,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     Instant next_app_change{};
     Instant damped_until = never;
     bool damped = false;   // flap damping keeps this node out of the ring
-    bool left = false;     // leave() was called
+    bool left = false;     // by leave() or evict_self()
     bool gone = false;     // say_goodbye() was called
     bool yielded = false;  // this node left the ring because another member has the same name
   } own_;

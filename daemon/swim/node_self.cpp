@@ -72,6 +72,7 @@ void Node::set_self(Now now, ringpop::Status status, std::int64_t above, Outbox&
 }
 
 void Node::update_self(Now now, Outbox& out) {
+  if (own_.left && me().status == ringpop::Status::faulty) return;  // see evict_self()
   const bool out_of_ring =
       own_.left || own_.yielded || own_.damped || is_kept_out() || cannot_call() || own_.app != App::ready;
   const auto status = out_of_ring ? ringpop::Status::leave : ringpop::Status::alive;

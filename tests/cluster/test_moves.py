@@ -280,9 +280,15 @@ class DuringTheWait(MoveTest):
     def test_the_queue_keeps_its_order(self):
         a, b, c = self.start(names="abc")
         self.begin(c, "first")
-        queued = [self.queue(entry, f"through {entry.name}", at=a) for entry in (c, b, c, a)]
+        queued = []
+        for entry in (c, b, c, a):
+            queued.append(self.queue(entry, f"through {entry.name}", at=a))
+            # Ringside-Age lacks the time on a link, so it can order only requests that are further apart than that.
+            self.wait(lambda: min(each["age_ms"] for each in a.get(f"/v1/keys/{self.key}").json()["requests"]) > 500, "it has an age")
         self.drain(a)
-        self.wait(lambda: metric(b, "ringside_turn_waiting") == len(queued), "the queue has moved")
+        self.wait(lambda: metric(b, "ringside_turn_waiting") == len(queued), "the requests have moved")
+        # That gauge also counts those that wait for the former owner's report, and are not yet in the key's queue.
+        self.wait(lambda: metric(b, "ringside_owner_waiting") == 0, "they are in the queue")
         self.gates["first"].set()
         for count, request in enumerate(queued, start=2):
             self.assert_answer(request, b, count)

@@ -89,7 +89,9 @@ void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
       key_, kind,
       [this, edit](const keys::Seen& seen) {
         fault_.reset();
-        return (this->*edit)(seen);
+        auto change = (this->*edit)(seen);
+        scope_.result->has_changed = change ? std::nullopt : std::optional(false);
+        return change;
       },
       [this](const RowEdit::End& end) { settled(end); }, {.call = call_id(), .trusts_cache = is_host});
 }
@@ -119,6 +121,7 @@ void ActorStorage::settled(const RowEdit::End& end) {
       lose_actor();
   }
   if (!end) return refuse(end.error());
+  if (!scope_.result->has_changed.has_value()) *scope_.result = {.version = end->number, .has_changed = true};
   if (fault_ && !row_.earlier()) return reply_error(*fault_);
   const int status = answer_.empty() ? 204 : 200;
   reply_with(status, std::move(answer_));

@@ -81,6 +81,7 @@ DaprRequest::DaprRequest(Sidecar& sidecar, Downstream& client)
 
 void DaprRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
   from_ = &client;
+  route_.key.clear();
   method_ = head.method;
   to_head_ = head.method == "HEAD";
   body_ended_ = end;
@@ -185,9 +186,10 @@ bool DaprRequest::find_app(const http::RequestHead& head) {
   route_ = {};
   const auto found = routes::header_key(head, route_.key);
   if (found == routes::Found::bad) {
-    fail({.status = 400, .code = malformed, .message = route_.key});
+    fail({.status = 400, .code = malformed, .message = std::exchange(route_.key, {})});
     return false;
   }
+  if (found != routes::Found::yes) route_.key.clear();
   route_.target = is_own ? target_.rest : std::string(head.target);
   if (!is_own) {
     route_.kind = Route::Kind::local;

@@ -28,6 +28,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   [[nodiscard]] bool client_ended() override { return !exchange_->active() || exchange_->client_ended(); }
   void cancel() override;
   void cut(Cut what) override { exchange_->cut(what); }
+  [[nodiscard]] const Route& route() const override { return route_; }
   [[nodiscard]] ExchangeHandle& exchange() override { return exchange_; }
 
   void send_continue() override;

@@ -52,7 +52,7 @@ class DestinationStage final : public Stage {
     if (request_.for_other_app) return send_to_other_app();
     if (!request_.metadata.of_state) return join_chain();
     if (!request_.http().target.starts_with(actors_path)) return Next::go;
-    call_.serve();
+    call_.serve({.result = &turn_stage_.history().result()});
     return Next::stop;
   }
 

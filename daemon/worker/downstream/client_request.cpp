@@ -67,10 +67,8 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
 }
 
 void ClientRequest::log_key(const Route& route) {
-  if (route.kind != Route::Kind::key) return;
-  record_->subject.key = {route.key, route.matched != nullptr
-                                         ? route.matched->may_be_secret(route.key)
-                                         : context_.routes.back().may_be_secret(route.key)};
+  if (route.kind != Route::Kind::key && kind_ != Kind::adapter) return;
+  record_->subject.key = {route.key, context_.routes.back().may_be_secret(route.key, route.matched)};
 }
 
 // The socket exists before its open, because output may arrive before the response.
@@ -357,6 +355,7 @@ void ClientRequest::serve_socket(const api::AcceptedSocket& accepted) {
   kind_ = Kind::socket;
   exchange_.shed();
   socket_->accept(accepted);
+  context_.access_log.end(record_, AccessRecord::End::whole);  // its events have lines of their own
 }
 
 void ClientRequest::refuse(const api::Problem& problem) {
@@ -382,7 +381,9 @@ void ClientRequest::response_began(const http::ResponseHead& head) {
   // No attempt follows, and a slow reader must not keep the memory for keys in bodies.
   if (search_ && kind_ == Kind::exchange) exchange_->request_body().drop();
   search_.reset();
-  if (record_) record_->reply(head);
+  if (!record_) return;
+  if (kind_ == Kind::adapter) log_key(adapter_->route());
+  record_->reply(head);
 }
 
 void ClientRequest::response_sent(std::size_t bytes) {

@@ -96,6 +96,17 @@ void AccessRecord::reply(const http::ResponseHead& head) {
   }
 }
 
+// The API has the key in the third segment of its path, or in its query. The events of a socket would repeat the query
+// of its handshake.
+std::string AccessRecord::shown_target() const {
+  const bool hides_key = subject.key.is_secret && target_.starts_with("/v1/") && listener_ == "api";
+  if (!hides_key && subject.kind <= obs::RequestKind::socket_open) return target_;
+  std::string path = target_.substr(0, target_.find('?'));
+  if (const std::size_t slash = path.find('/', 4); hides_key && slash != path.npos)
+    path.replace(slash + 1, path.find('/', slash + 1) - (slash + 1), "-");
+  return path;
+}
+
 void AccessRecord::write(config::AccessLogFormat format, End end, WallTime time, Instant now,
                          std::string& line) const {
   switch (format) {
@@ -114,7 +125,7 @@ void AccessRecord::write_json(End end, WallTime time, Instant now, std::string& 
   add_text(line, "http", version_);
   add_text(line, "method", method_);
   add_text(line, "host", host_);
-  add_text(line, "target", target_);
+  add_text(line, "target", shown_target());
   add_key(line, "key", subject.key);
   add_key(line, "sender", subject.sender);
   add_text(line, "message_id", subject.message_id);
@@ -146,7 +157,7 @@ void AccessRecord::write_common(WallTime time, std::string& line) const {
   line += "] \"";
   if (!method_.empty()) {
     add_plain(line, method_);
-    add_plain(line += ' ', target_);
+    add_plain(line += ' ', shown_target());
     add_plain(line += " HTTP/", version_);
   } else {
     line += '-';

@@ -13,29 +13,36 @@ class HistoryStage final : public Stage {
 
   // Calls for streams and sockets are left out, because one response of a model would displace all turns.
   [[nodiscard]] static bool records_call(const IncomingRequest& request) {
-    return request.is_changing_call() && request.has_key() &&
-           (request.is_message_call() || request.http().target.starts_with("/v1/state"));
+    return request.is_changing_call() && request.has_key() && !request.is_stream_call() &&
+           !request.is_socket_call() && !request.http().target.starts_with(deliveries_prefix);
   }
 
   [[nodiscard]] obs::TurnResult& result() { return result_; }  // for a call that changes the value
 
   // --- TurnStage calls these, because a turn may outlast its client, and no response then passes this stage.
   void note_commit(const keys::Seen& seen, const std::optional<keys::Change>& change) {
-    edit_ = !change || !change->value ? Edit::none : *change->value ? Edit::sets : Edit::deletes;
-    result_.version = edit_ == Edit::none && seen.value ? seen.version.number : 0;
+    sets_value_ = change && change->value && *change->value;
+    if (sets_value_ || (change && change->value && seen.value))
+      result_.has_changed.reset();
+    else if (seen.value)
+      result_.version = seen.version.number;
   }
-  void note_stored(keys::Version of_row) {
-    result_.has_changed = edit_ != Edit::none;
-    if (edit_ == Edit::sets) result_.version = of_row.number;
+  void note_settled(const keys::Settled& settled) {
+    using enum keys::CommitResult;
+    if (settled.result != stored) result_.version = 0;
+    if (result_.has_changed.has_value() || settled.result == unsure || settled.result == late) return;
+    result_.has_changed = settled.result == stored;
+    if (sets_value_ && settled.result == stored) result_.version = settled.version.number;
   }
   void note_response(const Response& response) {
     result_.status = static_cast<std::uint16_t>(response.head.status);
     result_.is_replay = response.repeat == "replayed";
   }
 
-  // A call that has joined a turn is a part of that turn.
+  // A call that has joined a turn is a part of that turn. An adapter's calls never join one.
   Next on_app() override {
-    is_here_ = !(request_.metadata.of_state ? request_.here_only : request_.metadata.awaits_news);
+    is_here_ =
+        !(request_.metadata.of_state && request_.here_only && request_.http().target.starts_with("/v1/"));
     return Next::go;
   }
 
@@ -53,6 +60,7 @@ class HistoryStage final : public Stage {
     const api::CodeRow* const row = api::find_row(name);
     result_.error = row != nullptr ? row->name : "aborted";
     if (status != 0) result_.status = static_cast<std::uint16_t>(status);
+    if (row != nullptr && row->code == api::Code::state_not_stored) result_.has_changed = false;
     if (row != nullptr && row->code == api::Code::not_owner) is_here_ = false;  // the owner will record it
   }
 
@@ -62,11 +70,11 @@ class HistoryStage final : public Stage {
   }
 
  private:
-  enum class Edit : std::uint8_t { none, sets, deletes };  // what the commit does to the value
-
   void record() {
+    const bool is_unchanged = result_.has_changed == false;
+    if (request_.metadata.awaits_news && is_unchanged) return;
     const std::string_view target = request_.http().target;
-    obs::RecentTurn& turn = context_.load->recent_turns.add(request_.key, request_.is_read());
+    obs::RecentTurn& turn = context_.load->recent_turns.add(request_.key, request_.is_read() && is_unchanged);
     turn.ended = Clock::now();
     turn.took = turn.ended - exchange_.started();
     turn.waited = timing_.waited(turn.ended);
@@ -79,7 +87,7 @@ class HistoryStage final : public Stage {
 
   const TimingStage& timing_;
   bool is_here_ = false;
-  Edit edit_ = Edit::none;
+  bool sets_value_ = false;
   obs::TurnResult result_;
 };
 

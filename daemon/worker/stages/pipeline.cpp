@@ -83,10 +83,10 @@ class Stages {
         &report_,
         &waits_,
         // The stages below act only at the serving member, but that member is not known yet.
+        has_turn || HistoryStage::records_call(request) ? &history_ : nullptr,
         // The exception is before_turn: at any member, it refuses a call if no member hosts the actor.
         is_adapters ? adapter_stages().before_turn.get() : nullptr,
         !metadata.live.empty() ? &live() : nullptr,  // also at the entry
-        (has_turn && !metadata.session) || HistoryStage::records_call(request) ? &history_ : nullptr,
         request.metadata.of_state ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,

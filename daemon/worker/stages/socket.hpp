@@ -196,7 +196,7 @@ class SocketStage final : public Stage {
       changes.emplace_back(keys::SendToSocket{event_.id, api::payload_of(body, type), event_.number});
     }
     turn_.transaction().put_first(std::move(changes));
-    if (is_success) head.status = 204;
+    if (head.status == socket_is_gone) head.status = 204;
     return pass_on(head);
   }
 

@@ -30,6 +30,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
       : Stage(exchange), affinity_(affinity), waits_(waits), timing_(timing), history_(history) {}
 
   [[nodiscard]] const keys::Turn& turn() const { return turn_; }
+  [[nodiscard]] HistoryStage& history() { return history_; }
   void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }    // for a stage above this one
   [[nodiscard]] keys::TurnLease& transaction() { return transaction_; }  // for one below
 
@@ -499,7 +500,8 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     if (needs_turn) lease_.release();
     const keys::Committed committed =
         needs_turn ? keys::Committed::changed : lease_.commit(change ? &*change : nullptr);
-    if (turn_.seen()) history_.note_commit(*turn_.seen(), change);
+    if (turn_.seen() && (committed == keys::Committed::stored || committed == keys::Committed::waits))
+      history_.note_commit(*turn_.seen(), change);
     const End end = turn_.committed(committed);
     switch (end) {
       case End::pass_on: transaction_.confirm(); break;
@@ -517,10 +519,10 @@ class TurnStage final : public Stage, keys::Lease::Listener {
   }
 
   void on_settled(const keys::Settled& settled) override {
+    history_.note_settled(settled);
     const End end = turn_.settled(settled.result);
     if (end == End::run_again) return run_again();
     if (end == End::fail) return exchange_.answer(not_committed(context_, request_.key, settled));
-    history_.note_stored(settled.version);
     transaction_.confirm();
     pass_on();
     exchange_.attempt().more_reply();  // not in pass_on(), which may run inside an Upstream callback

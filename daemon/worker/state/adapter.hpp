@@ -10,6 +10,7 @@ namespace ringside::worker {
 class Delivery;
 class ExchangeHandle;
 class TurnStage;
+struct Route;
 
 // The requests of one connection or stream to the adapter's listener. The functions are as in ClientRequest.
 class AdapterRequest {
@@ -25,6 +26,7 @@ class AdapterRequest {
   [[nodiscard]] virtual bool client_ended() = 0;
   virtual void cancel() = 0;
   virtual void cut(Cut) = 0;
+  [[nodiscard]] virtual const Route& route() const = 0;  // without a key until the request is forwarded
   [[nodiscard]] virtual ExchangeHandle& exchange() = 0;  // idle unless the request is being forwarded
 };
 

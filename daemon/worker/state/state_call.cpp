@@ -150,6 +150,7 @@ bool StateCall::allowed(const keys::Seen& seen) const {
 
 std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   seen_ = seen;
+  scope_.result->has_changed = false;
   differs_ = writes() && !allowed(seen);
   const bool has_any = seen.value != nullptr || seen.has_expired || seen.alarm != WallTime{};
   if (!writes() || differs_) return std::nullopt;
@@ -162,6 +163,7 @@ std::optional<keys::Change> StateCall::edit(const keys::Seen& seen) {
   change.is_conditional = !if_match_.empty() || !if_none_match_.empty();
   change.erases = method_ == Method::erase;
   change.span = span_;
+  if (turn_ == 0) scope_.result->has_changed.reset();
   if (change.erases && context_.adapter != nullptr) context_.adapter->on_erase(key_);
   return change;
 }
@@ -246,6 +248,11 @@ void StateCall::list(std::string_view target) {
   const auto limit = query ? page_limit(*query) : query.error();
   if (!limit) return refuse(limit.error());
   const int most = *limit;
+  if (!target.starts_with("/v1/state") &&
+      (query->get("prefix") || (query->get("key") && !target.starts_with(streams_page))))
+    return refuse({.code = Code::bad_request,
+                   .detail = "this list has no such filter",
+                   .remedy = "Use /v1/state?prefix=, or /v1/keys/{key}."});
   if (target.starts_with(streams_page)) return list_streams(*query, most);
   const std::string after(query->get("after").value_or(""));
   if (target.starts_with("/v1/alarms")) {

@@ -111,6 +111,9 @@ TEST_CASE("slow rooms leave a place for the first message of another") {
   gate.leave("a");
   gate.enter("b", 9);
   CHECK(admitted(gate) == "6");
+  gate.leave("a");
+  gate.leave("b");
+  CHECK(admitted(gate) == "79");
 }
 
 }  // namespace ringside::socket_test

@@ -136,7 +136,7 @@ TEST_CASE("a node that has evicted itself stays out of the ring when its app res
   bench.join_cluster(others(1));
   bench.node.evict_self(bench.now, TicketId{1}, bench.fresh());
   bench.node.set_app_life(bench.now, "2", bench.fresh());
-  CHECK(bench.status(me) != Status::alive);
+  CHECK(bench.status(me) == Status::faulty);
 }
 
 TEST_CASE("a second self-eviction during the first is refused, and a lone node finishes at once") {
