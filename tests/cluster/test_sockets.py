@@ -125,7 +125,7 @@ class Core:
         self.wait(lambda: self.sql(rows) == "0", "the store has no socket of the key")
 
     def test_a_socket_follows_a_json_stream_until_it_is_closed(self):
-        key = self.room(open=respond(Ringside_Stream="log"), message=respond({"append": "log", "json": 3}))
+        key = self.room(open=respond(status=201, Ringside_Stream="log"), message=respond({"append": "log", "json": 3}))
         self.create(key, b'[1,{"a":[2,"],"]}]', name="log", Content_Type=JSON)
         client = self.connect(key)
         client.send("more")

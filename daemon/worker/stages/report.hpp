@@ -85,7 +85,8 @@ class ReportStage final : public Stage {
   }
 
   [[nodiscard]] bool may_name_stream(int status) const {
-    return (status == 200 || status == 204) && request_.is_read() && request_.has_key() &&
+    const bool accepts_socket = status / 100 == 2 && !request_.metadata.socket.empty();
+    return (status == 200 || status == 204 || accepts_socket) && request_.is_read() && request_.has_key() &&
            !request_.for_other_app;
   }
 

@@ -26,7 +26,7 @@ class AdapterRequest {
   [[nodiscard]] virtual bool client_ended() = 0;
   virtual void cancel() = 0;
   virtual void cut(Cut) = 0;
-  [[nodiscard]] virtual const Route& route() const = 0;  // without a key until the request is forwarded
+  [[nodiscard]] virtual const Route& route() const = 0;  // its key is empty until one is found
   [[nodiscard]] virtual ExchangeHandle& exchange() = 0;  // idle unless the request is being forwarded
 };
 

@@ -7,7 +7,7 @@
 namespace ringside::worker {
 
 // The status by which an owner says that a socket is closed, and an entry that it is another process. It is no error,
-// because it has to wait for the store as a response does. Any success of the app has become 204.
+// because it has to wait for the store as a response does. An app's 205 becomes 204.
 inline constexpr int socket_is_gone = 205;
 
 class SocketCall final : public KeyCall {
