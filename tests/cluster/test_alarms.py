@@ -27,6 +27,8 @@ class Recorder:
     def __init__(self, test):
         self.alarms = collections.defaultdict(list)
         self.running, self.most = 0, 0  # alarms at the same time
+        self.answers_alarms = threading.Event()
+        self.answers_alarms.set()
         recorder, lock = self, threading.Lock()
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -49,6 +51,7 @@ class Recorder:
                 headers = json.loads(body) if body else {}
                 if self.path == "/alarm":
                     recorder.alarms[self.headers["Ringside-Key"]].append((time.time(), self.headers["Ringside-Alarm"]))
+                    recorder.answers_alarms.wait(WAIT_SECONDS)
                     headers = {"Ringside-State": int(self.headers.get("Ringside-State", 0)) + 1}
                 self.send_response(204)
                 for name, value in headers.items():
@@ -78,12 +81,14 @@ class Alarms(ClusterTest):
 
     def test_the_app_gets_a_request_with_the_state_when_the_alarm_is_due(self):
         host = self.start()
+        self.app.answers_alarms.clear()  # an alarm is listed until its turn is committed
         began = time.time()
         self.post(host, "k", Ringside_State="5", Ringside_Alarm="300ms")
         [listed] = host.get("/v1/alarms").json()["alarms"]
         self.assertEqual(host.get("/v1/alarms?after=2020-01-02T03:04:05Z").json()["alarms"], [listed])
         self.assertEqual(listed["key"], "k")
         self.assertEqual(run("alarms", "--addr", host.api_address)[1].split()[2:], [listed["due"], "k"])
+        self.app.answers_alarms.set()
         self.wait_state(host, "k", b"6")
         [(came, due)] = self.app.alarms["k"]
         self.assertEqual(due, listed["due"])

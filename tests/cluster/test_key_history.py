@@ -132,7 +132,7 @@ class RecentTurns(HistorySteps, SharedRooms):
         self.assertEqual(self.value(key), None)  # the request need not wait for the store
         ran = self.post(key, b"v", Ringside_Timeout="1s")
         hold.arrived()
-        waited = self.post(key, b"w", Ringside_Timeout="100ms")
+        waited = self.post(key, Ringside_Timeout="100ms")  # the wait for a body would use up a part of that time
         self.assertGreaterEqual(self.turns(key, 1)[0]["waited_ms"], 50)
         hold.release()
         self.assert_turns(key, "error changed", (waited["Ringside-Error"], False), (ran["Ringside-Error"], True))
@@ -148,6 +148,7 @@ class RecentTurns(HistorySteps, SharedRooms):
                 last = self.turns(key, 2)[-1]
             self.assertEqual((last["method"], last["changed"], last["version"]), (method, None, None))
             self.assertIn("maybe changed", self.ringside("inspect", key))
+            self.wait_value(key, b"w")  # changes are refused until the late write has ended
 
     def test_reads_do_not_displace_a_get_or_an_event_stream_that_has_changed_the_value(self):
         key = self.key(self.a)
