@@ -7,6 +7,7 @@ import json
 import re
 import socket
 import sqlite3
+import threading
 import time
 
 import pytest
@@ -51,6 +52,8 @@ class WithOldMember(ReleaseTest):
         super().setUp()
         self.restart(self.member("new"))
         self.heard, self.expected = [], {}
+        self.answering, self.has_ended = threading.Lock(), False
+        self.addCleanup(self.end_answers)
         self.load(listen(self, lambda connection, is_http2: Link(connection, is_http2, self.answer, has_dialled=False).serve()))
         for name in "init", "settings", "join", "ping", "ping-req", "held keys":
             self.expect(name)
@@ -77,7 +80,16 @@ class WithOldMember(ReleaseTest):
         push["body"] = re.sub(r"^((?:\w+ ){4})\w+", rf"\g<1>{int(process):x}", push["body"])
         self.lease = str(old_process), address, self.recorded["held keys from old"]["request"]["arg3"].split()[0]
 
+    def end_answers(self):
+        """The threads of the links outlive the test. They must not open the store while its folder is removed."""
+        with self.answering:
+            self.has_ended = True
+
     def answer(self, request):
+        with self.answering:
+            return None if self.has_ended else self.answer_as_old(request)
+
+    def answer_as_old(self, request):
         self.heard.append(request)
         if subject(request) == "/protocol/ping":  # the daemon closes the sockets of a member whose lease stands still
             self.in_store("INSERT INTO ringside_members (id, cluster, name, address, role, ring, settled, doubts, beat) "
