@@ -17,10 +17,11 @@ std::vector<ProcessId> ProcessWatch::judge(Instant now, const Round& round) {
     Watched& each = watched_[sign.process] =
         before.try_emplace(sign.process, Watched{sign.beat, now, now}).first->second;
     if (std::exchange(each.beat, sign.beat) != sign.beat) each.beat_since = now;
-    if (sign.is_heard) each.heard_at = now;
+    // A member that was cut off itself needs up to swim::Config::left_ping_pause to hear a gateway again.
+    if (sign.is_heard || round.has_suspects) each.heard_at = now;
     const bool lacks_lease =
         now - each.beat_since >= (sign.beat ? limits::socket_lease_time : limits::socket_sweep);
-    const bool is_cut_off = now - each.heard_at >= limits::socket_silence_time && !round.has_suspects;
+    const bool is_cut_off = now - each.heard_at >= limits::socket_silence_time;
     if (lacks_lease || is_cut_off) dead.push_back(sign.process);
   }
   return dead;

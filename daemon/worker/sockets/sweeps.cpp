@@ -14,10 +14,15 @@ bool OrphanSweep::is_in_charge() const {
                               [&](const auto& server) { return server.name < view.name; });
 }
 
+// An outvoted member has heard nobody, so it must not keep its times for its return.
 void OrphanSweep::on_members() {
   has_news_ = true;
-  if (!is_in_charge()) reports_.drop_waiting();
-  if (is_in_charge() && !is_running_ && !timer_.pending()) timer_.after(limits::socket_pause_max);
+  if (!is_in_charge()) {
+    reports_.drop_waiting();
+    watch_ = {};
+  } else if (!is_running_ && !timer_.pending()) {
+    timer_.after(limits::socket_pause_max);
+  }
 }
 
 // Each step of the search skips all rows of one process.
@@ -46,6 +51,7 @@ void OrphanSweep::begin() {
 // An open may be committed after the death of its entry. So the sweep goes on if a route has sockets, even without any.
 void OrphanSweep::judge(const Census& census) {
   const api::View& view = *context_.view;
+  if (!is_in_charge()) return end(true);
   if (census.processes.empty())
     return end(has_news_ || (view.routes && std::ranges::any_of(*view.routes, &routes::Rule::socket)));
   const auto sign_of = [&](keys::ProcessId process) -> keys::ProcessWatch::Sign {
