@@ -534,7 +534,7 @@ inline constexpr int socket_attempts = 3;                  // of a message that 
 inline constexpr auto socket_pause = 20ms,
                       socket_pause_max = 500ms;  // before a message or a push is repeated
 inline constexpr std::size_t socket_batch = 8;   // replies in a crowded room that leave together,
-inline constexpr auto socket_batch_time = 5ms;   // unless that takes longer
+inline constexpr auto socket_batch_time = 4ms;   // unless that takes longer; also the period of its commits
 inline constexpr auto socket_ping_time = 40s, socket_pong_time = 10s;  // many proxies allow 60 s of silence
 inline constexpr auto socket_close_time = 2s;         // longest wait for the owner to confirm a close
 inline constexpr auto socket_linger_time = 30s;       // for a client to read up to its Close

@@ -54,20 +54,25 @@ bool OutputRouter::has_loss(const std::string& key) {
   return std::ranges::any_of(losses_, [&key](const auto& each) { return each.second.contains(key); });
 }
 
-void OutputRouter::to_sockets(Output output) {
-  const std::vector<std::uint64_t> all = std::move(output.sockets);
+// The sockets of a worker lie next to each other. An output for one worker, such as a reply, is not copied.
+void OutputRouter::to_sockets(Output&& output) {
+  std::vector<std::uint64_t> all = std::move(output.sockets);
   for (auto begin = all.begin(), end = begin; begin != all.end(); begin = end) {
     const std::size_t worker = *begin >> SocketId::worker_shift;
     end = std::find_if(begin, all.end(),
                        [worker](auto number) { return number >> SocketId::worker_shift != worker; });
+    if (begin == all.begin() && end == all.end()) {
+      output.sockets = std::move(all);
+      return put(worker, std::move(output));
+    }
     output.sockets.assign(begin, end);
-    if (worker < inboxes_.size()) put(worker, output);
+    put(worker, Output(output));
   }
 }
 
-void OutputRouter::put(std::size_t worker, Output output) {
+void OutputRouter::put(std::size_t worker, Output&& output) {
+  if (worker >= inboxes_.size() || !inboxes_[worker].wake) return;
   Inbox& inbox = inboxes_[worker];
-  if (!inbox.wake) return;
   inbox.outputs.push_back(std::move(output));
   if (inbox.outputs.size() == 1) inbox.wake();
 }

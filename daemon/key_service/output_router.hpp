@@ -44,8 +44,8 @@ class OutputRouter {
     Instant heard_at{};
   };
 
-  void to_sockets(Output);
-  void put(std::size_t worker, Output);
+  void to_sockets(Output&&);
+  void put(std::size_t worker, Output&&);
 
   std::mutex mutex_;  // guards the rest
   std::vector<Inbox> inboxes_;

@@ -401,7 +401,7 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch
   // The replies in a crowded room leave in batches anyway.
   const bool is_one_room =
       batch.writes.size() == 1 && batch.writes.front().row.sockets && batch.queued >= limits::socket_batch;
-  const Instant next = begun + (is_one_room ? limits::socket_batch_time / 2 : limits::commit_period);
+  const Instant next = begun + (is_one_room ? limits::socket_batch_time : limits::commit_period);
   if (Clock::now() < next && expects_changes(batch, had_more)) std::this_thread::sleep_until(next);
   return {};
 }

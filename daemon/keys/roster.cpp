@@ -123,13 +123,17 @@ std::string to_string(const SocketEvent& event) {
   return text;
 }
 
-SocketEvent parse_socket_event(std::string_view text) {
+SocketEvent::Kind kind_of_socket_event(std::string_view text) {
   const auto word =
       std::find(socket_event_words.begin(), socket_event_words.end() - 1, take_until(text, ' '));
+  return static_cast<SocketEvent::Kind>(word - socket_event_words.begin());
+}
+
+SocketEvent parse_socket_event(std::string_view text) {
+  const auto kind = kind_of_socket_event(take_until(text, ' '));
   const auto id = parse_socket_id(take_until(text, ' '));
   const auto number = parse_integer(take_until(text, ' '));
-  return {static_cast<SocketEvent::Kind>(word - socket_event_words.begin()), id.value_or(SocketId()),
-          number ? *number : 0, take_until(text, '\n'), text};
+  return {kind, id.value_or(SocketId()), number ? *number : 0, take_until(text, '\n'), text};
 }
 
 // --- changes

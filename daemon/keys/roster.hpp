@@ -62,6 +62,7 @@ struct SocketEvent {
 };
 [[nodiscard]] std::string to_string(const SocketEvent&);
 [[nodiscard]] SocketEvent parse_socket_event(std::string_view);  // the result points into the text
+[[nodiscard]] SocketEvent::Kind kind_of_socket_event(std::string_view);
 
 // --- changes. One for a socket that is not in the roster has no effect.
 

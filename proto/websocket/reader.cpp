@@ -61,9 +61,12 @@ void FrameReader::take_payload(Head& head, std::string_view& input, std::string&
   input.remove_prefix(piece.size());
   into += piece;
   char* const bytes = into.data() + into.size() - piece.size();
-  const Head before = head;  // a copy, which the stores below cannot alias
-  for (std::size_t i = 0; i < piece.size(); ++i)
-    bytes[i] = static_cast<char>(bytes[i] ^ before.mask[(before.taken + i) % mask_bytes]);
+  std::array<char, 4 * mask_bytes> mask{};  // as long as a vector register, and aligned with the piece
+  for (std::size_t i = 0; i < mask.size(); ++i) mask[i] = head.mask[(head.taken + i) % mask_bytes];
+  std::size_t at = 0;
+  for (; at + mask.size() <= piece.size(); at += mask.size())
+    for (std::size_t i = 0; i < mask.size(); ++i) bytes[at + i] ^= mask[i];
+  for (; at < piece.size(); ++at) bytes[at] ^= mask[at % mask.size()];
   head.taken += piece.size();
 }
 

@@ -179,7 +179,7 @@ obs::RequestKind IncomingRequest::kind() const {
   if (metadata.of_state) return call;
   if (!metadata.socket.empty()) {
     constexpr std::array events{socket_open, socket_message, socket_close, socket_resume};
-    return events[static_cast<std::size_t>(keys::parse_socket_event(metadata.socket).kind)];
+    return events[static_cast<std::size_t>(keys::kind_of_socket_event(metadata.socket))];
   }
   if (!is_delivery()) return request;
   return http::find(http().fields, http::Name::ringside_alarm) ? alarm : message;
