@@ -17,7 +17,7 @@ std::vector<ProcessId> ProcessWatch::judge(Instant now, const Round& round) {
     Watched& each = watched_[sign.process] =
         before.try_emplace(sign.process, Watched{sign.beat, now, now}).first->second;
     if (std::exchange(each.beat, sign.beat) != sign.beat) each.beat_since = now;
-    // A member that was cut off itself needs up to swim::Config::left_ping_pause to hear a gateway again.
+    // A member that was cut off itself hears a gateway only some time after its return.
     if (sign.is_heard || round.has_suspects) each.heard_at = now;
     const bool lacks_lease =
         now - each.beat_since >= (sign.beat ? limits::socket_lease_time : limits::socket_sweep);

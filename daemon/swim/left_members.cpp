@@ -92,6 +92,13 @@ void LeftMembers::doubt_all(Instant now) {
   for (const auto& [address, left] : left_) doubt(now, address);
 }
 
+// Its request does not end the silence, because the link may work in only one direction.
+void LeftMembers::heard_from(Instant now, std::string_view address) {
+  const auto at = left_.find(address);
+  if (at == left_.end() || at->second.kind != Kind::gossips || at->second.next_ping == never) return;
+  at->second.next_ping = std::min(at->second.next_ping, now);
+}
+
 bool LeftMembers::silent(std::string_view address) const {
   const auto at = left_.find(address);
   return at != left_.end() && at->second.silent_since.has_value();

@@ -39,6 +39,8 @@ class LeftMembers {
   // Call when a connection to the member has failed. The member may have exited, so it is pinged soon.
   void doubt(Instant now, std::string_view address);
   void doubt_all(Instant now);
+  // Call when the member has sent a request. If it is silent, a split may have ended, so it is pinged at once.
+  void heard_from(Instant now, std::string_view address);
 
   // Whether the member has said goodbye or has missed its last ping. It then serves nothing.
   [[nodiscard]] bool silent(std::string_view address) const;

@@ -29,6 +29,7 @@ void Node::serve(Now now, ReplyId id, const ringpop::Join& join, Outbox& out) {
                   "A node tried joining a different app cluster. The expected app (" + config_.app +
                       ") did not match the actual app (" + join.app + ").",
                   out);
+  left_members_.heard_from(now.steady, join.source);
   const Member* known = members_.find(join.source);
   const int score = known == nullptr || !config_.damping.enabled
                         ? 0
@@ -44,6 +45,7 @@ void Node::serve(Now now, ReplyId id, const ringpop::Ping& ping, Outbox& out) {
     return reject_not_ready(id, Stat::not_ready_ping, out);
   }
   if (!ping.app.empty() && ping.app != config_.app) return reject(id, "error", other_cluster_message, out);
+  left_members_.heard_from(now.steady, ping.source);
   apply(now, ping.changes, Learned::by_gossip, ping.source, out);
   auto batch = answer_to(now, ping.source, ping.source_incarnation, ping.checksum, out);
   out.replies.push_back(

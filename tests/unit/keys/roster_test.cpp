@@ -170,8 +170,8 @@ TEST_CASE("a process is dead without its lease or without gossip, while the watc
   CHECK(death([](int now) { return Round{{{gateway, 0, true}}, now}; }) == 8);
   CHECK(death([](int now) { return Round{{{gateway, now, false}}, now}; }) == 12);
   CHECK(death([](int now) { return Round{{{gateway, now, false}}, now, true}; }) == -1);
-  // The watcher is cut off for 20 s. Its next ping of a silent gateway may come 10 s later.
-  CHECK(death([](int now) { return Round{{{gateway, now, now >= 30}}, now, now < 20}; }) == -1);
+  // The watcher is cut off for 20 s, and hears the gateway 4 s after its return.
+  CHECK(death([](int now) { return Round{{{gateway, now, now >= 24}}, now, now < 20}; }) == -1);
   CHECK(death([](int now) { return Round{{{gateway, now, false}}, now, now < 20}; }) == 30);
   // The store takes no renewals for 30 s, and the watcher's comes first.
   CHECK(death([](int now) { return Round{{{gateway, std::max(now, 34), true}}, std::max(now, 30)}; }) == -1);

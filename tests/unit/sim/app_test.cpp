@@ -168,6 +168,29 @@ TEST_CASE("a member that dies while its app is down is forgotten after the time 
   }
 }
 
+// Its silence would close its sockets (keys/process_watch.hpp).
+TEST_CASE("a member without an app is heard again soon after a split has healed", "[sim]") {
+  const std::size_t owners = GENERATE(1U, 2U, 4U);
+  for (std::chrono::seconds length = 12s; length <= 25s; ++length) {
+    INFO(owners << " owners, " << length.count() << " s");
+    Watched w(static_cast<std::uint64_t>(length.count()));
+    const auto hosts = start(w.world, owners + 1, App::ready);
+    REQUIRE(w.come_to({hosts.begin(), hosts.end()}, 10s));
+    w.world.set_app(hosts.back(), App::down);
+    REQUIRE(w.come_to(without(hosts, hosts.back()), 2s));
+    const auto is_heard = [&] {
+      const auto rows = w.world.node(hosts.front()).members();
+      return !std::ranges::find(rows, w.world.address(hosts.back()), &swim::MemberRow::address)->silent;
+    };
+    w.world.cut(std::span(hosts).first(1), std::span(hosts).subspan(1));
+    w.world.run_for(length);
+    REQUIRE(!is_heard());
+    w.world.network().mend_all();
+    REQUIRE(w.come_to(without(hosts, hosts.back()), 60s));
+    CHECK(w.world.run_until(is_heard, 4s, 50ms));
+  }
+}
+
 TEST_CASE("a member that left and then died is forgotten, and its app is not shown as down", "[sim]") {
   Watched w(6);
   swim::Config config;
