@@ -74,6 +74,12 @@ class RecentTurns(HistorySteps, SharedRooms):
         self.assert_turns(key, "method changed version", ("POST", False, None), ("POST", True, first), ("GET", False, first),
                           ("POST", False, first), ("POST", True, second), ("POST", True, None), ("POST", False, None))
 
+    def test_a_negative_lifetime_is_a_deletion(self):
+        self.post(key := self.key(self.b), b"v")
+        first = self.version(key)
+        self.turn(key, respond(Ringside_State_TTL="-1s"))
+        self.assert_turns(key, "changed version", (True, first), (True, None))
+
     def test_a_changing_call_and_an_alarm_are_turns_and_a_reading_call_is_none(self):
         key = self.key(self.b)
         state(self.a, key)
@@ -148,7 +154,7 @@ class RecentTurns(HistorySteps, SharedRooms):
                 last = self.turns(key, 2)[-1]
             self.assertEqual((last["method"], last["changed"], last["version"]), (method, None, None))
             self.assertIn("maybe changed", self.ringside("inspect", key))
-            self.wait_value(key, b"w")  # changes are refused until the late write has ended
+            self.wait(lambda: state(self.a, key).status == 200, "the late write has ended")  # until then changes are refused
 
     def test_reads_do_not_displace_a_get_or_an_event_stream_that_has_changed_the_value(self):
         key = self.key(self.a)

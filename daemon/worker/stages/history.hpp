@@ -22,7 +22,8 @@ class HistoryStage final : public Stage {
   // --- TurnStage calls these, because a turn may outlast its client, and no response then passes this stage.
   void note_commit(const keys::Seen& seen, const std::optional<keys::Change>& change) {
     sets_value_ = change && change->value && *change->value;
-    if (sets_value_ || (change && change->value && seen.value))
+    const bool expires_now = change && change->lifetime == Millis(1);  // parse_ttl() of a negative time
+    if (sets_value_ || (change && (change->value || expires_now) && seen.value))
       result_.has_changed.reset();
     else if (seen.value)
       result_.version = seen.version.number;
