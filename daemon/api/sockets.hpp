@@ -31,6 +31,7 @@ struct SocketOrder {
 struct AcceptedSocket {
   Response head;
   std::optional<Result<StreamRead, Problem>> feed{};  // an error closes the socket, whose open is committed
+  bool feed_awaits_body = false;                      // the body of the open is on its way as output
 };
 
 }  // namespace ringside::api

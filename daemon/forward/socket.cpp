@@ -90,9 +90,9 @@ void Socket::shed(Instant now, End why) {
 }
 
 // The owner's code is the one that the app gets.
-void Socket::unlisted(Instant now, End why) {
+void Socket::unlisted(Instant close_at, End why) {
   if (ending_ && ending_->end.code == why.code) why.cause = ending_->end.cause;
-  ending_ = {std::move(why), never, now};
+  ending_ = {std::move(why), never, close_at};
   drop_message();
 }
 

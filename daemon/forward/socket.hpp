@@ -51,9 +51,10 @@ class Socket {
   void client_left(Instant now);  // its input is still read for a moment. Call end() after the last
   void add_message(Instant now, Millis timeout);  // requires takes_frames(), and no other message
   void attempt_ended(Instant now, Attempt, Rng&);
-  void end(End);                    // has no effect if there is one
-  void shed(Instant now, End);      // ends at once, without the waiting output and message
-  void unlisted(Instant now, End);  // the key's roster no longer has the socket
+  void end(End);                // has no effect if there is one
+  void shed(Instant now, End);  // ends at once, without the waiting output and message
+  // The key's roster no longer has the socket. Its client gets output until `close_at`, which a further call replaces.
+  void unlisted(Instant close_at, End);
 
   [[nodiscard]] Step poll(Instant now);
   [[nodiscard]] Instant wake_at() const;  // after Step::none

@@ -388,6 +388,28 @@ class Streams(SharedRooms):
         self.turn(self.fed, respond({"append": "", "json": 1}))
         client.expect("1")
 
+    def test_the_body_of_the_open_comes_before_the_stream(self):
+        """The two take different ways from the owner, and a large body is the slower one."""
+        greeting = "h" * MIB
+        key = self.room(open=respond(body=greeting.encode(), Ringside_Stream="/"))
+        self.create(key, b"[1]", Content_Type=JSON)
+        for _ in range(10):
+            client = self.connect(key)
+            self.assertEqual([len(client.next()) for _ in range(2)], [len(greeting), len("1")])
+            client.vanish()
+
+    def test_a_socket_that_the_app_closes_first_gets_what_its_stream_has(self):
+        endings = {4000: lambda client: respond({"append": "", "json": 2}, {"disconnect": client.id, "code": 4000}),
+                   1008: lambda _: respond({"append": "", "json": 2}, status=403)}
+        for code, ending in [*endings.items()] * 10:
+            key = self.room(open=respond(Ringside_Stream="/"), message=lambda request: ending(client)(request))
+            self.create(key, b"[1]", Content_Type=JSON)
+            client = self.connect(key)
+            client.expect("1")
+            client.send("last")
+            client.expect("2")
+            self.assert_closed(client, code)
+
     def test_a_long_stream_arrives_at_the_pace_of_its_client(self):
         data = self.fill(self.fed, 8 * MIB, Content_Type=BYTES)
         client, quick = self.connect(self.fed), self.connect(self.fed)

@@ -26,7 +26,7 @@ void HeldSocket::accept(const api::AcceptedSocket& accepted) {
   else
     head.framing.kind = http::BodyKind::chunked;
   client_->send_reply(head, false);
-  if (accepted.feed) follow(*accepted.feed);
+  if (accepted.feed) follow(*accepted.feed, accepted.feed_awaits_body);
   is_blocked_ = true;  // frames may have come with the handshake
   schedule();
 }
@@ -68,6 +68,12 @@ void HeldSocket::client_left() {
 
 void HeldSocket::end(forward::Socket::End why) {
   core_.end(std::move(why));
+  schedule();
+}
+
+void HeldSocket::closed_by_owner(forward::Socket::End why) {
+  const bool waits = why.cause == Cause::app && feed_ && takes_feed() && feed_->catch_up();
+  core_.unlisted(Clock::now() + (waits ? Duration(limits::socket_close_time) : Duration()), std::move(why));
   schedule();
 }
 
@@ -226,7 +232,7 @@ void HeldSocket::send_message(Instant now) {
 
 void HeldSocket::pass_output(Instant now) {
   if (core_.is_opening()) return;
-  if (!core_.takes_frames()) feed_.reset();
+  if (feed_ && !takes_feed()) feed_.reset();
   if (client_ == nullptr) return void(output_ = {});
   output_.send(*client_);
   core_.set_backlog(now, output_.backlog());
@@ -244,7 +250,7 @@ void HeldSocket::count_memory() {
 
 // --- the stream
 
-void HeldSocket::follow(const Result<api::StreamRead, api::Problem>& read) {
+void HeldSocket::follow(const Result<api::StreamRead, api::Problem>& read, bool awaits_body) {
   if (!read) {
     const api::CodeRow& error = api::row(read.error().code);
     const std::string name(error.name);
@@ -255,25 +261,57 @@ void HeldSocket::follow(const Result<api::StreamRead, api::Problem>& read) {
   }
   if (read->offset == api::last_event)
     return end({Cause::app, websocket::normal_closure, "the stream is closed"});
-  feed_ = std::make_unique<Feed>(*this, *read);
+  feed_ = std::make_unique<Feed>(*this, *read, awaits_body);
+}
+
+// Requires an accepted socket.
+bool HeldSocket::takes_feed() const {
+  return core_.takes_frames() || (core_.takes_output() && core_.ending().cause == Cause::app);
+}
+
+HeldSocket::Feed::Feed(HeldSocket& socket, api::StreamRead read, bool awaits_body)
+    : socket_(socket), read_(std::move(read)) {
+  awaits_body ? body_timer_.after(limits::socket_close_time) : begin();
+}
+
+void HeldSocket::Feed::begin() {
+  body_timer_.cancel();
+  api::StreamRead read = std::get<api::StreamRead>(std::move(read_));
+  read_.emplace<StreamReader>(socket_.context_, static_cast<Downstream&>(*this), std::move(read));
+}
+
+void HeldSocket::Feed::drained() {
+  if (auto* const reader = std::get_if<StreamReader>(&read_)) return reader->drained();
+  if (socket_.has_owners_output_) begin();
+}
+
+// The close follows the body in the owner's output, so the body is not awaited any more.
+bool HeldSocket::Feed::catch_up() {
+  if (std::holds_alternative<api::StreamRead>(read_)) begin();
+  return catches_up_ = std::get<StreamReader>(read_).catch_up();
+}
+
+void HeldSocket::Feed::end(forward::Socket::End why) {
+  if (std::exchange(catches_up_, false)) socket_.core_.unlisted(Clock::now(), socket_.core_.ending());
+  socket_.end(std::move(why));
 }
 
 void HeldSocket::Feed::send_reply(const http::ResponseHead& head, bool) {
   if (head.status != 200)
-    socket_.end({Cause::invalid, websocket::policy_violation,
-                 std::string(http::find(head.fields, "ringside-error").value_or(""))});
+    end({Cause::invalid, websocket::policy_violation,
+         std::string(http::find(head.fields, "ringside-error").value_or(""))});
 }
 
 void HeldSocket::Feed::send_reply_body(std::string_view data) {
-  if (socket_.core_.takes_frames()) socket_.send({.bytes = keys::Value::make(data), .is_paced = true});
+  if (socket_.takes_feed()) socket_.send({.bytes = keys::Value::make(data), .is_paced = true});
 }
 
 void HeldSocket::Feed::send_reply_end(const http::Trailers&) {
-  socket_.end({Cause::app, websocket::normal_closure, "the stream is closed"});
+  end({Cause::app, websocket::normal_closure, "the stream is closed"});
 }
 
 void HeldSocket::Feed::abort_reply() {
-  socket_.end({Cause::invalid, websocket::policy_violation, "the stream cannot be read from this offset on"});
+  end({Cause::invalid, websocket::policy_violation, "the stream cannot be read from this offset on"});
 }
 
 }  // namespace ringside::worker

@@ -43,14 +43,17 @@ class HeldSocket {
   friend class HeldSockets;
   using Cause = forward::Socket::Cause;
 
-  // Follows the stream that the app has named.
+  // Follows the stream that the app has named. Its pages do not travel with the owner's output, so it begins after the
+  // body of the open, and catches up before the app's close.
   class Feed final : Downstream {
    public:
-    Feed(HeldSocket& socket, const api::StreamRead& read)
-        : socket_(socket), reader_(socket.context_, *this, read) {}
-    void drained() { reader_.drained(); }
+    Feed(HeldSocket&, api::StreamRead, bool awaits_body);
+    void drained();
+    [[nodiscard]] bool catch_up();  // false: there is nothing to wait for
 
    private:
+    void begin();
+    void end(forward::Socket::End);
     void send_reply(const http::ResponseHead&, bool end) override;
     void send_reply_body(std::string_view) override;
     void send_reply_end(const http::Trailers&) override;
@@ -59,10 +62,15 @@ class HeldSocket {
     [[nodiscard]] std::size_t reply_room() const override { return socket_.output_.empty() ? SIZE_MAX : 0; }
 
     HeldSocket& socket_;
-    StreamReader reader_;
+    std::variant<api::StreamRead, StreamReader> read_;  // before and after begin()
+    bool catches_up_ = false;
+    net::Timer body_timer_{socket_.context_.timers,
+                           [this] { begin(); }};  // a crash of the owner may lose the body
   };
 
-  void follow(const Result<api::StreamRead, api::Problem>&);
+  void follow(const Result<api::StreamRead, api::Problem>&, bool awaits_body);
+  [[nodiscard]] bool takes_feed() const;
+  void closed_by_owner(forward::Socket::End);
   void schedule();
   void end(forward::Socket::End);
   void send(ClientOutput::Item);
@@ -85,6 +93,7 @@ class HeldSocket {
   forward::Socket core_;
   Instant accepted_at_ = never;
   bool is_scheduled_ = false, has_input_ended_ = false, is_blocked_ = false;
+  bool has_owners_output_ = false;  // any has arrived
 
   std::string input_;  // what has not been parsed
   websocket::FrameReader frames_{limits::socket_message_bytes};

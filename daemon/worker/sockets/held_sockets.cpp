@@ -160,13 +160,13 @@ void HeldSockets::deliver(const keys::Output& output) {
     if (payload.kind == keys::Payload::Kind::close) {
       const auto cause =
           payload.code == websocket::abnormal_closure ? unlisted().cause : HeldSocket::Cause::app;
-      socket.core_.unlisted(Clock::now(), {cause, payload.code, std::string(payload.data->bytes())});
-      socket.schedule();
+      socket.closed_by_owner({cause, payload.code, std::string(payload.data->bytes())});
       continue;
     }
     keys::ValuePtr& bytes = encoded[socket.handshake.is_websocket];
     if (!bytes) bytes = keys::Value::make(api::encode_for_client(payload, socket.handshake.is_websocket));
     context_.metrics.socket_messages_out.add();
+    socket.has_owners_output_ = true;
     socket.send({bytes, output.sockets.size()});
   }
 }

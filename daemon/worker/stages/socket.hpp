@@ -10,6 +10,9 @@
 
 namespace ringside::worker {
 
+// The owner appends this to Ringside-Stream if the response to the open had a body, which leaves as output.
+inline constexpr std::string_view after_body = "; after-body";
+
 // At the entry: gives the client to its HeldSocket when the open is committed.
 class HandshakeStage final : public Stage {
  public:
@@ -21,7 +24,10 @@ class HandshakeStage final : public Stage {
     api::AcceptedSocket accepted{accepting_response(request_.http(), response.head)};
     if (response.notes.stream) {
       using enum api::StreamRead::Frames;
-      auto& read = accepted.feed.emplace(stream_.read_named_by_app(*response.notes.stream));
+      std::string_view stream = *response.notes.stream;
+      accepted.feed_awaits_body = stream.ends_with(after_body);
+      if (accepted.feed_awaits_body) stream.remove_suffix(after_body.size());
+      auto& read = accepted.feed.emplace(stream_.read_named_by_app(stream));
       if (read) read->mode = api::StreamRead::Mode::events;
       if (read && accepted.head.status == 101)
         read->frames = query_of(request_.http().target)->flag("control") ? with_control : data;
@@ -44,6 +50,7 @@ class SocketStage final : public Stage {
   void on_source(RequestSource) override {
     event_ = keys::parse_socket_event(request_.metadata.socket);
     was_forwarded_ = false;
+    streams_.clear();
   }
 
   Next on_app() override {
@@ -186,6 +193,9 @@ class SocketStage final : public Stage {
           event_.id,          request_.metadata.from,           std::string(request_.http().target),
           state.value_or(""), context_.key_service->now().wall, client_};
       changes.emplace_back(keys::OpenSocket{std::make_shared<const keys::Socket>(std::move(socket))});
+      for (http::Field& field : head.fields)
+        if (!body.empty() && http::equals_ignore_case(field.name, "ringside-stream"))
+          field.value = streams_.emplace_front(field.value).append(after_body);
     } else {
       changes.emplace_back(
           keys::HandleMessage{event_.id, event_.number, std::move(state),
@@ -224,6 +234,7 @@ class SocketStage final : public Stage {
   std::string client_;  // of an open: keys::Socket::client
   bool was_forwarded_ = false;
   std::string id_, code_;  // memory for the values of added fields
+  LinkStore streams_;      // and of Ringside-Stream
 };
 
 }  // namespace ringside::worker

@@ -27,6 +27,7 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   was_missing_ = page->stream.id == 0;
   page_ = std::move(page);
   moved_at_ = Clock::now();
+  if (catches_up_ && !caught_up_at_) caught_up_at_ = page_->stream.length;
   const bool is_first = !until_;
   if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
     timer_.after(std::min<Millis>(limits::stream_poll_time, read_.timeout));
@@ -79,9 +80,22 @@ void StreamReader::drained() {
   if (read_.mode == Mode::events && read_.frames == Frames::none)
     send(api::control_event(*page, read_.cursor));
   if (read_.frames == Frames::with_control) send(api::control_frame(*page));
-  if (read_.mode == Mode::events ? page->is_last() || context_.draining : page->end() >= *until_)
+  const bool has_caught_up = caught_up_at_ && page->end() >= *caught_up_at_;
+  if (read_.mode == Mode::events ? page->is_last() || has_caught_up || context_.draining
+                                 : page->end() >= *until_)
     return finish();
-  context_.readers->fetch(*this, api::to_string({page->stream.id, page->end()}), false);
+  read_.offset = api::to_string({page->stream.id, page->end()});
+  read_.last.reset();
+  context_.readers->fetch(*this, read_.offset, catches_up_ && !caught_up_at_);
+}
+
+// A request in flight could miss the last append, so the next page is asked for like a first one.
+bool StreamReader::catch_up() {
+  if (!in_worker_.is_linked()) return false;
+  catches_up_ = true;
+  in_fetch_.unlink();
+  if (!page_) context_.readers->fetch(*this, read_.offset, true);
+  return true;
 }
 
 void StreamReader::send(std::string_view piece) {
