@@ -410,6 +410,16 @@ class Streams(SharedRooms):
             client.expect("2")
             self.assert_closed(client, code)
 
+    def test_an_open_that_closes_its_socket_still_sends_the_stream(self):
+        def greet(request):
+            return respond({"disconnect": request.headers["Ringside-Socket"]}, body=b"hello", Ringside_Stream="/")(request)
+
+        self.create(key := self.room(open=greet), b"[1,2]", Content_Type=JSON)
+        for entry in (self.a, self.entry) * 5:
+            client = self.connect(key, entry)
+            client.expect("hello", "1", "2")
+            self.assert_closed(client, 1000)
+
     def test_a_long_stream_arrives_at_the_pace_of_its_client(self):
         data = self.fill(self.fed, 8 * MIB, Content_Type=BYTES)
         client, quick = self.connect(self.fed), self.connect(self.fed)

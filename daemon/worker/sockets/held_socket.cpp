@@ -26,7 +26,10 @@ void HeldSocket::accept(const api::AcceptedSocket& accepted) {
   else
     head.framing.kind = http::BodyKind::chunked;
   client_->send_reply(head, false);
+  const bool is_closed =
+      !core_.takes_frames() && core_.ending().cause == Cause::app;  // that output was faster
   if (accepted.feed) follow(*accepted.feed, accepted.feed_awaits_body);
+  if (is_closed) closed_by_owner(core_.ending());
   is_blocked_ = true;  // frames may have come with the handshake
   schedule();
 }
@@ -264,31 +267,32 @@ void HeldSocket::follow(const Result<api::StreamRead, api::Problem>& read, bool 
   feed_ = std::make_unique<Feed>(*this, *read, awaits_body);
 }
 
-// Requires an accepted socket.
+// Requires an accepted socket. One that is not listed may still get the app's close.
 bool HeldSocket::takes_feed() const {
-  return core_.takes_frames() || (core_.takes_output() && core_.ending().cause == Cause::app);
+  if (core_.takes_frames()) return true;
+  return core_.takes_output() &&
+         (core_.ending().cause == Cause::app || core_.ending().cause == Cause::unlisted);
 }
 
+// The reader begins at once, because an append after the handshake belongs to `offset=now`.
 HeldSocket::Feed::Feed(HeldSocket& socket, api::StreamRead read, bool awaits_body)
-    : socket_(socket), read_(std::move(read)) {
-  awaits_body ? body_timer_.after(limits::socket_close_time) : begin();
+    : socket_(socket), reader_(socket.context_, *this, std::move(read)) {
+  reader_.set_paused(awaits_body);
+  if (awaits_body) body_timer_.after(limits::socket_close_time);
 }
 
-void HeldSocket::Feed::begin() {
+void HeldSocket::Feed::resume() {
   body_timer_.cancel();
-  api::StreamRead read = std::get<api::StreamRead>(std::move(read_));
-  read_.emplace<StreamReader>(socket_.context_, static_cast<Downstream&>(*this), std::move(read));
+  reader_.set_paused(false);
+  reader_.drained();
 }
 
 void HeldSocket::Feed::drained() {
-  if (auto* const reader = std::get_if<StreamReader>(&read_)) return reader->drained();
-  if (socket_.has_owners_output_) begin();
+  socket_.has_owners_output_ ? resume() : reader_.drained();
 }
 
-// The close follows the body in the owner's output, so the body is not awaited any more.
 bool HeldSocket::Feed::catch_up() {
-  if (std::holds_alternative<api::StreamRead>(read_)) begin();
-  return catches_up_ = std::get<StreamReader>(read_).catch_up();
+  return catches_up_ = reader_.catch_up();
 }
 
 void HeldSocket::Feed::end(forward::Socket::End why) {

@@ -52,7 +52,7 @@ class HeldSocket {
     [[nodiscard]] bool catch_up();  // false: there is nothing to wait for
 
    private:
-    void begin();
+    void resume();
     void end(forward::Socket::End);
     void send_reply(const http::ResponseHead&, bool end) override;
     void send_reply_body(std::string_view) override;
@@ -62,10 +62,10 @@ class HeldSocket {
     [[nodiscard]] std::size_t reply_room() const override { return socket_.output_.empty() ? SIZE_MAX : 0; }
 
     HeldSocket& socket_;
-    std::variant<api::StreamRead, StreamReader> read_;  // before and after begin()
+    StreamReader reader_;
     bool catches_up_ = false;
-    net::Timer body_timer_{socket_.context_.timers,
-                           [this] { begin(); }};  // a crash of the owner may lose the body
+    // Is pending while the body is awaited. A crash of the owner may lose it.
+    net::Timer body_timer_{socket_.context_.timers, [this] { resume(); }};
   };
 
   void follow(const Result<api::StreamRead, api::Problem>&, bool awaits_body);

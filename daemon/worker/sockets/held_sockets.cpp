@@ -157,6 +157,7 @@ void HeldSockets::deliver(const keys::Output& output) {
     const auto verdict = socket.filter_.judge(output);
     if (verdict == lost) reports_.add(socket.handshake.key, "loss");
     if (verdict != passes) continue;
+    socket.has_owners_output_ = true;
     if (payload.kind == keys::Payload::Kind::close) {
       const auto cause =
           payload.code == websocket::abnormal_closure ? unlisted().cause : HeldSocket::Cause::app;
@@ -166,7 +167,6 @@ void HeldSockets::deliver(const keys::Output& output) {
     keys::ValuePtr& bytes = encoded[socket.handshake.is_websocket];
     if (!bytes) bytes = keys::Value::make(api::encode_for_client(payload, socket.handshake.is_websocket));
     context_.metrics.socket_messages_out.add();
-    socket.has_owners_output_ = true;
     socket.send({bytes, output.sockets.size()});
   }
 }

@@ -27,7 +27,7 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   was_missing_ = page->stream.id == 0;
   page_ = std::move(page);
   moved_at_ = Clock::now();
-  if (catches_up_ && !caught_up_at_) caught_up_at_ = page_->stream.length;
+  if (catch_up_ == CatchUp::asked && !caught_up_at_) caught_up_at_ = page_->stream.length;
   const bool is_first = !until_;
   if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
     timer_.after(std::min<Millis>(limits::stream_poll_time, read_.timeout));
@@ -67,7 +67,7 @@ void StreamReader::begin_response() {
 
 // The next page is fetched only when this one has been passed on, so a slow client costs one page.
 void StreamReader::drained() {
-  if (!page_ || !until_) return;
+  if (!page_ || !until_ || is_paused_) return;
   while (!unsent_.empty()) {
     const std::string_view piece = unsent_.substr(0, client_.reply_room());
     if (piece.empty()) return;
@@ -86,15 +86,25 @@ void StreamReader::drained() {
     return finish();
   read_.offset = api::to_string({page->stream.id, page->end()});
   read_.last.reset();
-  context_.readers->fetch(*this, read_.offset, catches_up_ && !caught_up_at_);
+  fetch_next();
 }
 
-// A request in flight could miss the last append, so the next page is asked for like a first one.
+// A request in flight could miss the last append, so the stream's length is asked for like a first page.
+void StreamReader::fetch_next() {
+  const bool asks_for_length = catch_up_ == CatchUp::wanted;
+  if (asks_for_length) catch_up_ = CatchUp::asked;
+  context_.readers->fetch(*this, read_.offset, asks_for_length);
+}
+
+// The request for the first page is kept, because it fixes where `now` and `last` begin.
 bool StreamReader::catch_up() {
   if (!in_worker_.is_linked()) return false;
-  catches_up_ = true;
-  in_fetch_.unlink();
-  if (!page_) context_.readers->fetch(*this, read_.offset, true);
+  if (catch_up_ != CatchUp::no) return true;
+  catch_up_ = CatchUp::wanted;
+  if (until_ && !page_) {
+    in_fetch_.unlink();
+    fetch_next();
+  }
   return true;
 }
 
