@@ -134,10 +134,8 @@ void Takeover::want_report(Instant now, const std::string& address, bool is_byst
     return;
   }
   member.is_bystander = is_bystander;
-  if (!member.is_asked()) {
-    member.silent_since = now;
-    member.failures = 0;
-  }
+  if (!member.is_asked()) member.silent_since = now;
+  if (now - member.failed_at > cluster_.patience) member.way = 0;
   member.report = Member::Report::wanted;
   member.after.clear();
   member.others.clear();
@@ -157,13 +155,19 @@ void Takeover::end_round() {
 
 // --- answers
 
-// Returns the member if the answer counts.
+// Returns the member if the answer counts. The failure of a dropped question ends the one in flight on the same way,
+// because rounds may follow each other faster than a question fails.
 Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool has_answer, bool is_valid) {
   const auto at = members_.find(call.to);
-  if (at == members_.end() || at->second.call != call.number) return nullptr;
+  if (at == members_.end()) return nullptr;
   Member& member = at->second;
+  if (member.call != call.number && (has_answer || member.call == 0 || member.way != call.way))
+    return nullptr;
   member.call = 0;
-  if (!has_answer) ++member.failures;
+  if (!has_answer) {
+    member.way = call.way + 1;
+    member.failed_at = now;
+  }
   if (!is_valid) {
     member.ask_at = now + (member.is_overdue ? Duration(limits::handover_hold) : limits::holders_ask_pause);
     return nullptr;
@@ -263,8 +267,8 @@ std::string Takeover::relay_to(const std::string& address, std::size_t attempt) 
 
 // Each failure switches between the direct way and a relay.
 void Takeover::ask(const std::string& address, Member& member) {
-  Call call{address, member.call = ++last_call_};
-  if (member.failures % 2 == 1) call.via = relay_to(address, member.failures / 2);
+  Call call{.to = address, .number = member.call = ++last_call_, .way = member.way};
+  if (member.way % 2 == 1) call.via = relay_to(address, member.way / 2);
   if (member.report != Member::Report::wanted)
     return void(actions_.emplace_back(AskForReleases{call, member.received}));
   const bool is_known = !awaited_.former.empty() && awaited_.former.front().ring;

@@ -51,6 +51,7 @@ class Takeover {
     std::string to;  // an address
     std::uint64_t number = 0;
     std::string via{};  // the member that relays it, because the link may be broken; empty: none
+    std::size_t way = 0;
   };
   struct AskForReport {
     Call call;
@@ -105,7 +106,10 @@ class Takeover {
     std::set<std::string> keys{};         // those that it has yet to release
     std::vector<std::string> received{};  // releases that it still keeps for this node
     std::uint64_t call = 0;               // the question in flight; 0: none
-    std::size_t failures = 0;             // of its questions in this handover; they select Call::via
+    // Selects Call::via, and grows with each way that fails. It outlasts a round, because a broken link causes
+    // suspicions, and each refutation begins a round.
+    std::size_t way = 0;
+    Instant failed_at{};
     Instant ask_at{};
     Instant silent_since{};
     bool is_overdue = false;

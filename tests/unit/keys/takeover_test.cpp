@@ -168,6 +168,33 @@ TEST_CASE("a question that fails is asked through other members in turn") {
   CHECK(a.calls.at("b").via == "d");
 }
 
+// The broken link itself causes the suspicions, if no other member passes pings on.
+TEST_CASE("a question is asked through another member although each refutation drops it before it fails") {
+  Owner a("abc");
+  a.change("ac");
+  const auto refute = [&a] {
+    a.now += 2s;
+    ++a.cluster.refutations;
+    a.update();
+    return a.calls.at("b");
+  };
+  const Takeover::Call first = a.calls.at("b"), second = refute();
+  a.core.on_report(a.now, first, std::nullopt);
+  CHECK(a.wait() == "ask b");
+  CHECK(a.calls.at("b").via == "c");
+  a.core.on_report(a.now, second, std::nullopt);  // it says nothing about the way through c
+  CHECK(a.actions().empty());
+  CHECK(refute().via == "c");
+  a.report("b");
+  a.report("c");
+  CHECK(refute().via == "c");
+
+  a.report("b");
+  a.report("c");
+  a.now += a.cluster.patience;
+  CHECK(refute().via.empty());  // the link may work again
+}
+
 TEST_CASE("in an empty ring the first member that has not reported stands in for the later ones") {
   Owner c("abc");
   c.cluster.self = "cc";
