@@ -1,5 +1,6 @@
 #include "daemon/keys/process_watch.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/base/limits.hpp"
@@ -10,15 +11,17 @@ std::vector<ProcessId> ProcessWatch::judge(Instant now, const Round& round) {
   // Time counts only while this member watches, and while the store takes renewals.
   if (std::exchange(own_beat_, round.own_beat) == round.own_beat) return {};
   auto before = std::exchange(watched_, {});
-  if (now - std::exchange(judged_at_, now) >= 3 * limits::socket_sweep) before.clear();
+  const Duration elapsed = now - std::exchange(judged_at_, now);
+  if (elapsed >= 3 * limits::socket_sweep) before.clear();
 
   std::vector<ProcessId> dead;
   for (const Sign& sign : round.others) {
     Watched& each = watched_[sign.process] =
         before.try_emplace(sign.process, Watched{sign.beat, now, now}).first->second;
     if (std::exchange(each.beat, sign.beat) != sign.beat) each.beat_since = now;
-    // A member that was cut off itself hears a gateway only some time after its return.
-    if (sign.is_heard || round.has_suspects) each.heard_at = now;
+    // The time of a suspicion does not count. It must not restart the count, because suspicions may keep coming.
+    if (round.has_suspects) each.heard_at = std::min(now, each.heard_at + elapsed);
+    if (sign.is_heard) each.heard_at = now;
     const bool lacks_lease =
         now - each.beat_since >= (sign.beat ? limits::socket_lease_time : limits::socket_sweep);
     const bool is_cut_off = now - each.heard_at >= limits::socket_silence_time;

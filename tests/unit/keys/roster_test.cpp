@@ -173,6 +173,8 @@ TEST_CASE("a process is dead without its lease or without gossip, while the watc
   // The watcher is cut off for 20 s, and hears the gateway 4 s after its return.
   CHECK(death([](int now) { return Round{{{gateway, now, now >= 24}}, now, now < 20}; }) == -1);
   CHECK(death([](int now) { return Round{{{gateway, now, false}}, now, now < 20}; }) == 30);
+  // A broken link between two other members causes a suspicion every few seconds.
+  CHECK(death([](int now) { return Round{{{gateway, now, false}}, now, now % 6 == 0}; }) == 16);
   // The store takes no renewals for 30 s, and the watcher's comes first.
   CHECK(death([](int now) { return Round{{{gateway, std::max(now, 34), true}}, std::max(now, 30)}; }) == -1);
 }
