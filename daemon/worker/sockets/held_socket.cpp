@@ -75,7 +75,7 @@ void HeldSocket::end(forward::Socket::End why) {
 }
 
 void HeldSocket::closed_by_owner(forward::Socket::End why) {
-  const bool waits = why.cause == Cause::app && feed_ && takes_feed() && feed_->catch_up();
+  const bool waits = why.cause == Cause::app && feed_ && takes_feed() && feed_->end_at_tail();
   core_.unlisted(Clock::now() + (waits ? Duration(limits::socket_close_time) : Duration()), std::move(why));
   schedule();
 }
@@ -291,12 +291,12 @@ void HeldSocket::Feed::drained() {
   socket_.has_owners_output_ ? resume() : reader_.drained();
 }
 
-bool HeldSocket::Feed::catch_up() {
-  return catches_up_ = reader_.catch_up();
+bool HeldSocket::Feed::end_at_tail() {
+  return ends_at_tail_ = reader_.end_at_tail();
 }
 
 void HeldSocket::Feed::end(forward::Socket::End why) {
-  if (std::exchange(catches_up_, false)) socket_.core_.unlisted(Clock::now(), socket_.core_.ending());
+  if (std::exchange(ends_at_tail_, false)) socket_.core_.unlisted(Clock::now(), socket_.core_.ending());
   socket_.end(std::move(why));
 }
 

@@ -44,12 +44,12 @@ class HeldSocket {
   using Cause = forward::Socket::Cause;
 
   // Follows the stream that the app has named. Its pages do not travel with the owner's output, so it begins after the
-  // body of the open, and catches up before the app's close.
+  // body of the open, and is sent up to its tail before the app's close.
   class Feed final : Downstream {
    public:
     Feed(HeldSocket&, api::StreamRead, bool awaits_body);
     void drained();
-    [[nodiscard]] bool catch_up();  // false: there is nothing to wait for
+    [[nodiscard]] bool end_at_tail();  // false: there is nothing to wait for
 
    private:
     void resume();
@@ -63,7 +63,7 @@ class HeldSocket {
 
     HeldSocket& socket_;
     StreamReader reader_;
-    bool catches_up_ = false;
+    bool ends_at_tail_ = false;
     // Is pending while the body is awaited. A crash of the owner may lose it.
     net::Timer body_timer_{socket_.context_.timers, [this] { resume(); }};
   };

@@ -27,7 +27,7 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   was_missing_ = page->stream.id == 0;
   page_ = std::move(page);
   moved_at_ = Clock::now();
-  if (catch_up_ == CatchUp::asked && !caught_up_at_) caught_up_at_ = page_->stream.length;
+  if (tail_ == Tail::asked && !tail_at_) tail_at_ = page_->stream.length;
   const bool is_first = !until_;
   if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
     timer_.after(std::min<Millis>(limits::stream_poll_time, read_.timeout));
@@ -80,8 +80,8 @@ void StreamReader::drained() {
   if (read_.mode == Mode::events && read_.frames == Frames::none)
     send(api::control_event(*page, read_.cursor));
   if (read_.frames == Frames::with_control) send(api::control_frame(*page));
-  const bool has_caught_up = caught_up_at_ && page->end() >= *caught_up_at_;
-  if (read_.mode == Mode::events ? page->is_last() || has_caught_up || context_.draining
+  const bool is_at_tail = tail_at_ && page->end() >= *tail_at_;
+  if (read_.mode == Mode::events ? page->is_last() || is_at_tail || context_.draining
                                  : page->end() >= *until_)
     return finish();
   read_.offset = api::to_string({page->stream.id, page->end()});
@@ -91,16 +91,16 @@ void StreamReader::drained() {
 
 // A request in flight could miss the last append, so the stream's length is asked for like a first page.
 void StreamReader::fetch_next() {
-  const bool asks_for_length = catch_up_ == CatchUp::wanted;
-  if (asks_for_length) catch_up_ = CatchUp::asked;
+  const bool asks_for_length = tail_ == Tail::wanted;
+  if (asks_for_length) tail_ = Tail::asked;
   context_.readers->fetch(*this, read_.offset, asks_for_length);
 }
 
 // The request for the first page is kept, because it fixes where `now` and `last` begin.
-bool StreamReader::catch_up() {
+bool StreamReader::end_at_tail() {
   if (!in_worker_.is_linked()) return false;
-  if (catch_up_ != CatchUp::no) return true;
-  catch_up_ = CatchUp::wanted;
+  if (tail_ != Tail::not_needed) return true;
+  tail_ = Tail::wanted;
   if (until_ && !page_) {
     in_fetch_.unlink();
     fetch_next();

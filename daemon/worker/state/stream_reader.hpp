@@ -27,11 +27,10 @@ class StreamReader {
   void drained();  // it has room for more of the response
   void cancel();   // the client is gone
   void abort(bool is_slow = false);
-  void set_paused(bool is_paused) {
-    is_paused_ = is_paused;
-  }  // the next page waits until drained() follows `false`
+  // The next page waits until drained() follows `false`.
+  void set_paused(bool is_paused) { is_paused_ = is_paused; }
   // Lets a read of events end after the data that is stored by now. Returns false if it has ended already.
-  [[nodiscard]] bool catch_up();
+  [[nodiscard]] bool end_at_tail();
   [[nodiscard]] bool is_live() const { return read_.mode == Mode::long_poll || read_.mode == Mode::events; }
 
  private:
@@ -61,12 +60,10 @@ class StreamReader {
   std::string_view unsent_;           // of part_, or of the page's event
   std::optional<std::int64_t> until_;  // where a response without events ends; nullopt: the head is not sent
   std::size_t sent_ = 0, taken_ = 0;   // bytes of the body; the client had read `taken_` at `moved_at_`
-  enum class CatchUp : std::uint8_t {
-    no,
-    wanted,
-    asked
-  } catch_up_ = CatchUp::no;                  // asked: for the stream's length
-  std::optional<std::int64_t> caught_up_at_;  // that length
+  // The steps of end_at_tail(). The tail is the stream's length in the answer.
+  enum class Tail : std::uint8_t { not_needed, wanted, asked };
+  Tail tail_ = Tail::not_needed;
+  std::optional<std::int64_t> tail_at_;
   bool is_paused_ = false;
   bool was_missing_ = false;  // the stream did not exist at the last page
   Instant moved_at_ = Clock::now();
