@@ -10,8 +10,6 @@ namespace ringside::api {
 namespace {
 
 constexpr std::array<std::string_view, 5> message_states{"waiting", "running", "paused", "failing", "dead"};
-constexpr std::array<std::string_view, 10> message_parameters{
-    "limit", "failing", "state", "key", "prefix", "receiver", "receiver_prefix", "path", "cause", "after"};
 
 // The id of an alarm is only its time, which other keys may share.
 std::string_view state_of(const keys::Message& message, const MessageStates& states) {
@@ -52,19 +50,22 @@ Json message_json(const store::KeyedMessage& keyed, const MessageStates& states)
 }  // namespace
 
 // A misspelt filter would select all messages, and a command may go on to cancel them.
-std::optional<Problem> refuse_other_parameters(const Query& query, std::span<const std::string_view> known) {
+std::optional<Problem> refuse_other_parameters(const Query& query, const std::vector<std::string_view>& known,
+                                               const std::vector<std::string_view>& may_be_empty) {
   for (const auto& [name, value] : query.parts()) {
     if (std::ranges::count(known, name) == 0)
       return Problem{Code::bad_request,
                      "the parameter " + quote(name) + " is not one of " + joined(known, ", ")};
-    if (query.all(name).size() > 1 || (value.empty() && name != "failing" && name != "reason"))
+    if (query.all(name).size() > 1 || (value.empty() && std::ranges::count(may_be_empty, name) == 0))
       return Problem{Code::bad_request, "the parameter " + name + " must be there once, with a value"};
   }
   return std::nullopt;
 }
 
 Result<MessageQuery, Problem> read_message_query(const Query& query, int most) {
-  if (auto problem = refuse_other_parameters(query, message_parameters)) return std::move(*problem);
+  const std::vector<std::string_view> known{"limit",    "failing",         "state", "key",   "prefix",
+                                            "receiver", "receiver_prefix", "path",  "cause", "after"};
+  if (auto problem = refuse_other_parameters(query, known, {"failing"})) return std::move(*problem);
   const auto text = [&query](std::string_view name) { return std::string(query.get(name).value_or("")); };
   const std::string state = text("state"), receiver = text("receiver"), receivers = text("receiver_prefix"),
                     path = text("path"), cause = text("cause");
@@ -98,8 +99,7 @@ Result<store::MessageChoice, Problem> read_message_choice(std::string_view targe
   std::string_view path = take_until(target, '?');
   const auto query = Query::parse(target);
   if (!query) return Problem{Code::bad_request, query.error()};
-  if (auto problem = refuse_other_parameters(*query, std::array{std::string_view("receiver")}))
-    return std::move(*problem);
+  if (auto problem = refuse_other_parameters(*query, {"receiver"})) return std::move(*problem);
   path.remove_suffix(suffix.size());
   take_prefix(path, "/v1/messages/");
   take_until(path, '/');

@@ -31,9 +31,10 @@ struct MessageQuery {
                                                                    std::string_view receiver);
 [[nodiscard]] Problem no_such_message(const store::MessageChoice&, bool must_have_failed);
 
-// Each parameter must be among `known`, and be there once. Only `failing` and `reason` may be empty.
-[[nodiscard]] std::optional<Problem> refuse_other_parameters(const Query&,
-                                                             std::span<const std::string_view> known);
+// Each parameter must be among `known`, and be there once. It needs a value unless it is among `may_be_empty`.
+[[nodiscard]] std::optional<Problem> refuse_other_parameters(
+    const Query&, const std::vector<std::string_view>& known,
+    const std::vector<std::string_view>& may_be_empty = {});
 
 [[nodiscard]] std::string message_page(const store::Page<store::KeyedMessage>&, const MessageQuery&,
                                        const MessageStates&);

@@ -73,8 +73,7 @@ void SocketCall::take_report(const api::Query& query) {
 // --- calls of apps
 
 void SocketCall::list(const api::Query& query, std::string_view path) {
-  if (auto refusal =
-          api::refuse_other_parameters(query, std::array<std::string_view, 3>{"key", "limit", "after"}))
+  if (auto refusal = api::refuse_other_parameters(query, {"key", "limit", "after"}))
     return refuse(std::move(*refusal));
   const auto limit = page_limit(query);
   if (!limit) return refuse(limit.error());
@@ -110,8 +109,7 @@ void SocketCall::list(const api::Query& query, std::string_view path) {
 
 void SocketCall::send(const api::Query& query, std::string_view id) {
   const http::RequestHead& head = request().http();
-  if (auto refusal =
-          api::refuse_other_parameters(query, std::array<std::string_view, 3>{"except", "code", "reason"}))
+  if (auto refusal = api::refuse_other_parameters(query, {"except", "code", "reason"}, {"reason"}))
     return refuse(std::move(*refusal));
   const bool closes = head.method == "DELETE", is_repeat = call_id().is_repeat;
   auto wanted = api::socket_change({closes, id.empty() ? std::nullopt : std::optional(id),

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/api/messages.hpp"
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
@@ -248,14 +249,15 @@ void StateCall::list(std::string_view target) {
   const auto limit = query ? page_limit(*query) : query.error();
   if (!limit) return refuse(limit.error());
   const int most = *limit;
-  if (!target.starts_with("/v1/state") &&
-      (query->get("prefix") || (query->get("key") && !target.starts_with(streams_page))))
-    return refuse({.code = Code::bad_request,
-                   .detail = "this list has no such filter",
-                   .remedy = "Use /v1/state?prefix=, or /v1/keys/{key}."});
-  if (target.starts_with(streams_page)) return list_streams(*query, most);
+  const bool of_streams = target.starts_with(streams_page), of_alarms = target.starts_with("/v1/alarms");
+  using Names = std::vector<std::string_view>;
+  const Names known = of_streams  ? Names{"key", "limit", "after", "after_name"}
+                      : of_alarms ? Names{"limit", "after"}
+                                  : Names{"prefix", "limit", "after", "values", "expired", "answered"};
+  if (auto refusal = api::refuse_other_parameters(*query, known, known)) return refuse(std::move(*refusal));
+  if (of_streams) return list_streams(*query, most);
   const std::string after(query->get("after").value_or(""));
-  if (target.starts_with("/v1/alarms")) {
+  if (of_alarms) {
     const auto last = after.empty() ? std::optional(keys::Alarm{}) : api::parse_after(after);
     if (!last)
       return refuse(
