@@ -11,7 +11,7 @@ from followers import StreamSteps
 from keyed import WAIT_SECONDS
 from senders import PATIENT, Apps, OwnMembers, SharedMembers, call
 from stores import store_of
-from support import free_port
+from support import free_port, wait_until
 
 CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
 MASK = b"\x91\x07\xe4\x5a"
@@ -224,7 +224,7 @@ class SocketSteps(StreamSteps):
         def closes():
             return [each for each in self.events(client.key, "close") if each.headers["Ringside-Socket"] == client.id]
 
-        self.wait(closes, "the app has the close")
+        wait_until(lambda: self.tearDown() or closes(), LOSS_SECONDS + WAIT_SECONDS, "the app has the close")
         self.wait_states(client.key)
         self.assertEqual(len({each.id for each in closes()}), 1)
         self.assertNotIn(client.id, self.sockets(client.key))

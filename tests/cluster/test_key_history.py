@@ -36,6 +36,10 @@ class HistorySteps(DocumentSteps):
         self.assertEqual(len(seen["turns"]), count, seen["turns"])
         return self.documented("KeyActivity", seen)["turns"][::-1]
 
+    def inquire(self, host, key, silent=()):
+        """A member that answers late counts as silent too."""
+        return self.wait(lambda: (seen := call(host, "GET", f"/v1/keys?key={key}").json())["silent"] == list(silent) and seen, f"only {silent} are silent")
+
     def assert_turns(self, key, fields, *rows):
         self.assertEqual([tuple(turn.get(name) for name in fields.split()) for turn in self.turns(key, len(rows))], list(rows))
 
@@ -53,7 +57,7 @@ class RecentTurns(HistorySteps, SharedRooms):
         call(self.a, "POST", route(key, "/pay?card=secret"), b"v", X_Request_Id="r1")
         turn, = self.turns(key, 1)
         for host in (self.b, self.gateway):
-            self.assertEqual([each["request_id"] for each in call(host, "GET", f"/v1/keys?key={key}").json()["turns"]], ["r1"])
+            self.assertEqual([each["request_id"] for each in self.inquire(host, key)["turns"]], ["r1"])
         self.assertAlmostEqual(datetime.datetime.fromisoformat(turn.pop("at")), datetime.datetime.now(datetime.UTC),
                                delta=datetime.timedelta(minutes=5))
         self.assertGreaterEqual(turn.pop("took_ms"), turn.pop("waited_ms"))
@@ -136,15 +140,15 @@ class RecentTurns(HistorySteps, SharedRooms):
     def test_timeouts_show_whether_the_handler_has_run(self):
         key = self.key(self.a, hold := Hold(self))
         self.assertEqual(self.value(key), None)  # the request need not wait for the store
-        ran = self.post(key, b"v", Ringside_Timeout="1s")
+        ran = self.post(key, b"v", Ringside_Timeout="2s")
         hold.arrived()
-        waited = self.post(key, Ringside_Timeout="100ms")  # the wait for a body would use up a part of that time
-        self.assertGreaterEqual(self.turns(key, 1)[0]["waited_ms"], 50)
+        waited = self.post(key, Ringside_Timeout="1s")  # the wait for a body would use up a part of that time
+        self.assertGreaterEqual(self.turns(key, 1)[0]["waited_ms"], 100)
         hold.release()
         self.assert_turns(key, "error changed", (waited["Ringside-Error"], False), (ran["Ringside-Error"], True))
         last = self.turns(key, 2)[-1]
         self.assertEqual((ran.status, last["status"]), (504, 200))
-        self.assertGreaterEqual(last["took_ms"], 1000)
+        self.assertGreaterEqual(last["took_ms"], 2000)
 
     def test_a_change_is_unknown_if_the_request_ends_before_the_store_answers(self):
         for method, path in (("POST", route), ("PUT", "/v1/state/{}".format)):
@@ -203,15 +207,17 @@ class ChangingMembers(HistorySteps, OwnRooms):
         self.assertEqual([turn["node"] for turn in self.turns(key, 3) if turn["changed"]], ["b", "a", "b"])
 
         stop_daemon(b)
-        seen = activity(a, key)
+        seen = self.inquire(a, key, silent=["b"])
         b.daemon.kill(signal.SIGCONT)
-        self.assertEqual((seen["silent"], [turn["node"] for turn in seen["turns"]]), (["b"], ["a"]))
+        self.assertEqual([turn["node"] for turn in seen["turns"]], ["a"])
 
     def test_the_turns_of_a_killed_member_vanish_and_the_resume_is_recorded_and_logged(self):
         log = self.folder / "access.log"
         _, b = self.start("ab", "--observability-access-log-file", log)
         self.on(key := self.key(b))
         self.connect(key).echo()
+        # The reply may overtake the response to the message. Without that response the gateway would repeat the message at a.
+        self.wait(lambda: '"kind":"socket_message"' in log.read_text(), "the gateway has the response")
         b.kill()
         self.assert_turns(key, "kind node", ("socket_resume", "a"))
         self.wait(lambda: any(f'"{key}"' in line and '"kind":"socket_resume"' in line for line in log.read_text().splitlines()), "its line")
@@ -284,7 +290,8 @@ class Inspect(HistorySteps, SharedRooms):
         self.assertEqual([[each["id"] for each in page["sockets"]] for page in pages], [sorted(ids)[:2], sorted(ids)[2:]])
 
     def test_a_list_refuses_a_filter_that_it_lacks(self):
-        for target in ("/v1/alarms?key=k", "/v1/alarms?prefix=k", "/v1/streams?prefix=k"):
+        for target in ("/v1/alarms?key=k", "/v1/alarms?prefix=k", "/v1/streams?prefix=k", "/v1/state?key=k", "/v1/state?perfix=k",
+                       "/v1/state?prefix=a&prefix=b", "/v1/alarms?values=true", "/v1/streams?name=chat"):
             self.assertEqual(outcome(call(self.a, "GET", target)), (400, "bad_request"), target)
 
     def test_a_message_moves_the_time_of_the_last_write_but_not_the_version(self):

@@ -63,6 +63,7 @@ class WithOldMember(ReleaseTest):
 
     def in_store(self, statement, *values):
         with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS, isolation_level=None)) as store:
+            store.execute("PRAGMA synchronous=OFF")  # a ping waits for this write, and the stand-in cannot refute a suspicion
             return store.execute(statement, values).fetchone()
 
     def load(self, address):

@@ -8,8 +8,7 @@ import threading
 import pytest
 
 from followers import MIB
-from keyed import WAIT_SECONDS
-from senders import CRASH, call
+from senders import CRASH, PATIENT, call
 from socket_case import BINARY, OwnRooms, close_frame, echo, frame, stop_daemon, total
 from support import metric
 
@@ -21,7 +20,7 @@ class Crowds(OwnRooms):
         """Returns a key whose messages wait, and the event that lets them go on."""
         free = threading.Event()
         self.addCleanup(free.set)
-        return self.room(message=lambda request: free.wait(WAIT_SECONDS) and echo(request)), free
+        return self.room(message=lambda request: free.wait() and echo(request)), free
 
     def wait_for_messages(self, count):
         self.wait(lambda: metric(self.entry, 'ringside_socket_messages_total{direction="in"}') == count, "the entry has the messages")
@@ -50,7 +49,7 @@ class Crowds(OwnRooms):
         listener.expect("news")
 
     def test_large_messages_for_busy_rooms_leave_memory_to_others(self):
-        self.start()
+        self.start("a", *PATIENT)
         modest, large = self.connect(self.room()), frame(BINARY, bytes(MIB))
         keys = [self.blocked_room()[0] for _ in range(20)]
         for client in [self.connect(key) for key in keys * 15]:

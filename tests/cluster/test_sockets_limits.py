@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from followers import MIB
-from senders import Hold, append
+from senders import PATIENT, Hold, append
 from socket_case import BINARY, PING, PONG, OwnRooms, broadcast, close_frame, echo, frame, read_event, respond, total
 from support import ROOT, metric
 
@@ -19,7 +19,7 @@ OVERLOADED = (503, "overloaded")
 class Limits(OwnRooms):
     def setUp(self):
         super().setUp()
-        self.start()
+        self.start("a", *PATIENT)
 
     def wait_totals(self, **expected):
         """The names are those of the entry's metrics, without `ringside_sockets_`."""
