@@ -98,6 +98,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
         --stores file --keys 10 --speed 10)
   check(benchmark_handover benchmarks 120 python3 tests/bench/handover.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.2
         --keys 500 --turns 20 --members 2)
+  check(pgo_keys benchmarks 120 python3 scripts/lib/pgo_keys.py $<TARGET_FILE:ringside>)
   check(benchmark_ring benchmarks 120 python3 tests/bench/ring.py --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.01)
   check(overload benchmarks 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
   check(demo demo 600 ${CMAKE_SOURCE_DIR}/scripts/demo)

@@ -62,7 +62,7 @@ if(RINGSIDE_PGO STREQUAL "generate")
 elseif(RINGSIDE_PGO STREQUAL "use")
   # Threads count without locks, so counts need correction. Code that the training has not run is optimised as usual.
   set(RINGSIDE_FOR_SPEED -O3 -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -flto)
-  add_link_options(-flto=auto)
+  add_link_options(-flto=auto -Wno-stringop-overread -Wno-stringop-overflow) # false alarms of GCC 12 on std::string
 endif()
 if(RINGSIDE_PGO)
   set(RINGSIDE_FOR_CODECS ${RINGSIDE_FOR_SPEED})

@@ -1,8 +1,9 @@
 """Builds ringside with profile-guided optimisation: `scripts/dev build pgo`.
 
-The first build counts which branches it takes. It runs under the loads of the benchmarks, on the loopback. The second build
-is optimised for those counts. usage: pgo.py FOLDER
+The first build counts which branches it takes. It runs under the loads of the benchmarks and of pgo_keys.py, on the loopback.
+The second build is optimised for those counts. usage: pgo.py FOLDER
 """
+import asyncio
 import pathlib
 import signal
 import subprocess
@@ -14,12 +15,14 @@ sys.path.insert(0, str(ROOT / "tests" / "bench"))
 import dapr  # noqa: E402
 import forward  # noqa: E402
 import measure  # noqa: E402
+import pgo_keys  # noqa: E402
 from processes import wait_until  # noqa: E402
 from proxies import KEYS, Scenario  # noqa: E402
 from tchannel import TchannelBench  # noqa: E402
 
 TOOLS = ["bench_app", "bench_actor_app", "bench_load", "bench_open_load", "bench_relay", "bench_tchannel_app", "bench_tchannel_load"]
 TIMES = [0, 0.5]  # seconds of each load: warm-up, measurement
+KEY_STEPS = 150  # the compiler takes code for cold if it has run much less often than that of forwarding
 
 
 def build(folder, step):
@@ -50,13 +53,17 @@ def train_forwarding(folder, scratch):
         write_counts({daemon for scenario in http + calls for daemon in scenario.daemons})
 
 
-def train_state(folder, scratch):
+def train_actors(folder, scratch):
     with dapr.Stands(folder, scratch) as stands:
         port, daemons = stands.ringside()
         wait_until(lambda: dapr.count(port, "first"), 60, "the app has the actors", daemons)
         for actors in (KEYS, KEYS, KEYS[:1]):
             measure.measure(Scenario("actors", port, actors, daemons), [folder / "bench_load", port, 64, *TIMES, "POST", dapr.PATH])
         write_counts(daemons)
+
+
+def train_keys(folder, scratch):
+    asyncio.run(pgo_keys.train(folder / "ringside", pathlib.Path(scratch), KEY_STEPS, write_counts))
 
 
 def main():
@@ -66,7 +73,7 @@ def main():
     for counts in folder.rglob("*.gcda"):
         counts.unlink()
     print("pgo: running it under load", flush=True)
-    for train in (train_forwarding, train_state):
+    for train in (train_forwarding, train_actors, train_keys):
         with tempfile.TemporaryDirectory(prefix="ringside-pgo-") as scratch:
             train(folder, scratch)
     print(f"pgo: building {folder / 'ringside'}", flush=True)

@@ -48,7 +48,7 @@ GROUPS = {
     "cron": Group("daemon/calendar/ tests/interop/cron_ tests/interop/frameworks/packages/cronsim", "interop/test_cron"),
     "stopped agent": Group("daemon/key_service/delivery_ daemon/worker/stages/delivery daemon/worker/exchange/http_exchange "
                            "tests/apps/pydantic_ tests/interop/frameworks/packages/pydantic_", "interop/test_stopped_agent"),
-    "benchmarks": Group(BUILD + "tests/bench/ daemon/forward/ daemon/net/"),
+    "benchmarks": Group(BUILD + "tests/bench/ scripts/lib/pgo daemon/forward/ daemon/net/"),
     "epoll": Group("daemon/net/ daemon/worker/downstream/ daemon/worker/upstream/ tests/unit/net/"),
     "both builds": Group(BUILD + "proto/ daemon/net/ daemon/worker/ tests/cluster/ tests/monkey/"),
     "fuzzing": Group(BUILD + "proto/ daemon/api/ daemon/config/ daemon/routes/ daemon/worker/request/ scripts/lib/fuzz tests/fuzz/"),
