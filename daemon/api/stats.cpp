@@ -103,7 +103,7 @@ Response stats_page(const Call& call) {
 }
 
 std::string report(const Context& context, const Stats& stats) {
-  return dump({{"self", Json::parse(self_answer(context).body)},
+  return dump({{"self", parse_json(self_answer(context).body)},
                {"traffic", traffic_json(context.metrics)},
                {"hot_keys", keys_json(context.view, stats)},
                {"requests_sampled", stats.counted},

@@ -136,7 +136,8 @@ JsonValue find_json(std::string_view text, const JsonPointer& pointer) {
   if (mended) text = *mended;
   // A text that ends within a number would give a part of that number. An object or array never ends so.
   const std::string_view safe = text.substr(0, text.find_last_not_of("0123456789+-.eE") + 1);
-  found.is_valid = nlohmann::json::sax_parse(safe.begin(), safe.end(), &search) && safe.size() == text.size();
+  found.is_valid =
+      nlohmann::ordered_json::sax_parse(safe.begin(), safe.end(), &search) && safe.size() == text.size();
   // The value itself must have none, because parsers decode it in different ways.
   return mended && found.text.find("\uFFFD") != text.npos ? JsonValue() : found;
 }

@@ -92,16 +92,16 @@ function(ringside_joined)
   else()
     # The folders of a part use the same headers and templates (decision 0111).
     ringside_part(codecs "proto/(http|websocket|proxy_protocol|tchannel)" ${RINGSIDE_FOR_CODECS})
-    ringside_part(worker "daemon/worker/" ${RINGSIDE_FOR_WORKER})
+    # The other files of dapr/ run seldom, and would bring the templates of nlohmann/json.
+    set(dapr_requests "dapr/(service/|(actor_name|actors|bodies|document|request|rpc|schedule)[.])")
+    ringside_part(worker "daemon/(worker/|${dapr_requests})" ${RINGSIDE_FOR_WORKER})
     set(seldom_in_store "store/(citus|copy|lists|members|schema|postgres_(check|endpoint|session|tables)|sqlite_tables)[.]")
     set(seldom_in_keys "keys/(handover|releases|takeover|witness)[.]|key_service/store_(health|threads)[.]")
     set(seldom_in_net "net/(file_watch|host_watch|local_server|resolve|tchannel_peers|whole_file)[.]")
     ringside_part(control "daemon/(api/|control/|app/|swim/|sim/|${seldom_in_keys}|${seldom_in_net}|${seldom_in_store})" ${RINGSIDE_FOR_SIZE})
     ringside_part(keys_and_io "daemon/(base|json|ring|forward|routes|keys|store|net|key_service)/" ${RINGSIDE_FOR_SPEED})
-    # Most daemons never run this part, so its pages stay out of memory together.
-    ringside_part(dapr "daemon/dapr/(service/|[^/]*$)" ${RINGSIDE_FOR_SPEED})
-    list(POP_BACK files dapr keys_and_io control)
-    list(APPEND files ${keys_and_io} ${dapr} ${control}) # the order of linking
+    list(POP_BACK files keys_and_io control)
+    list(APPEND files ${keys_and_io} ${control}) # the order of linking
     ringside_part(commands "proto/|daemon/" ${RINGSIDE_FOR_SIZE}) # with the configuration, the log and all else
   endif()
   add_library(ringside_joined STATIC ${files})
