@@ -253,7 +253,7 @@ paths:
     get:
       tags: [state]
       summary: List the keys that have state
-      description: An unknown parameter gets 400.
+      description: An unknown or repeated parameter gets 400.
       parameters:
         - {name: prefix, in: query, schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
@@ -273,7 +273,7 @@ paths:
     get:
       tags: [state]
       summary: List the alarms of keys
-      description: An unknown parameter gets 400. /v1/keys/{key} shows the alarm of one key.
+      description: An unknown or repeated parameter gets 400. /v1/keys/{key} shows the alarm of one key.
       parameters:
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: as in `next` of a page}
@@ -584,7 +584,7 @@ paths:
     get:
       tags: [streams]
       summary: List the streams
-      description: An unknown parameter gets 400.
+      description: An unknown or repeated parameter gets 400.
       parameters:
         - {name: key, in: query, schema: {type: string}, description: "only the streams of this key, as one page"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}

@@ -61,6 +61,8 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
 }
 
 void Takeover::note_change(Instant now, Layout before) {
+  for (auto& [address, member] : members_)
+    if (!member.is_asked()) member.way = 0;  // the link may work again, and the relay may be leaving
   if (past_.size() == limits::past_rings) {
     past_.pop_front();
     past_.front() = {Layout(), past_.front().replaced, false};
@@ -135,7 +137,6 @@ void Takeover::want_report(Instant now, const std::string& address, bool is_byst
   }
   member.is_bystander = is_bystander;
   if (!member.is_asked()) member.silent_since = now;
-  if (now - member.failed_at > cluster_.patience) member.way = 0;
   member.report = Member::Report::wanted;
   member.after.clear();
   member.others.clear();
@@ -164,10 +165,7 @@ Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool has_
   if (member.call != call.number && (has_answer || member.call == 0 || member.way != call.way))
     return nullptr;
   member.call = 0;
-  if (!has_answer) {
-    member.way = call.way + 1;
-    member.failed_at = now;
-  }
+  if (!has_answer) ++member.way;
   if (!is_valid) {
     member.ask_at = now + (member.is_overdue ? Duration(limits::handover_hold) : limits::holders_ask_pause);
     return nullptr;

@@ -106,10 +106,9 @@ class Takeover {
     std::set<std::string> keys{};         // those that it has yet to release
     std::vector<std::string> received{};  // releases that it still keeps for this node
     std::uint64_t call = 0;               // the question in flight; 0: none
-    // Selects Call::via, and grows with each way that fails. It outlasts a round, because a broken link causes
-    // suspicions, and each refutation begins a round.
+    // Selects Call::via, and grows with each way that fails. Only a new layout returns it to the direct way,
+    // because a broken link causes suspicions, and each refutation begins a round.
     std::size_t way = 0;
-    Instant failed_at{};
     Instant ask_at{};
     Instant silent_since{};
     bool is_overdue = false;

@@ -92,7 +92,7 @@ function(ringside_joined)
   else()
     # The folders of a part use the same headers and templates (decision 0111).
     ringside_part(codecs "proto/(http|websocket|proxy_protocol|tchannel)" ${RINGSIDE_FOR_CODECS})
-    # The other files of dapr/ run seldom, and would bring the templates of nlohmann/json.
+    # Only these files of dapr/ serve requests. The others would bring the templates of nlohmann/json into this part.
     set(dapr_requests "dapr/(service/|(actor_name|actors|bodies|document|request|rpc|schedule)[.])")
     ringside_part(worker "daemon/(worker/|${dapr_requests})" ${RINGSIDE_FOR_WORKER})
     set(seldom_in_store "store/(citus|copy|lists|members|schema|postgres_(check|endpoint|session|tables)|sqlite_tables)[.]")

@@ -52,7 +52,7 @@ class Connection:
 
 
 async def serve_app(host, *streams):
-    """Echoes the body, and counts the requests of each key. /echo/ counts nothing, and /transfer also sends a message."""
+    """Echoes the body, and counts the requests of each key. /echo/ and /read count nothing. /transfer also sends a message."""
     caller, ringside = Connection(*streams), None
     try:
         while True:

@@ -224,7 +224,7 @@ class SocketSteps(StreamSteps):
         def closes():
             return [each for each in self.events(client.key, "close") if each.headers["Ringside-Socket"] == client.id]
 
-        wait_until(lambda: self.tearDown() or closes(), LOSS_SECONDS + WAIT_SECONDS, "the app has the close")
+        wait_until(lambda: self.tearDown() or closes(), LOSS_SECONDS, "the app has the close")
         self.wait_states(client.key)
         self.assertEqual(len({each.id for each in closes()}), 1)
         self.assertNotIn(client.id, self.sockets(client.key))

@@ -143,7 +143,7 @@ class RecentTurns(HistorySteps, SharedRooms):
         ran = self.post(key, b"v", Ringside_Timeout="2s")
         hold.arrived()
         waited = self.post(key, Ringside_Timeout="1s")  # the wait for a body would use up a part of that time
-        self.assertGreaterEqual(self.turns(key, 1)[0]["waited_ms"], 100)
+        self.assertGreaterEqual(self.turns(key, 1)[0]["waited_ms"], 500)
         hold.release()
         self.assert_turns(key, "error changed", (waited["Ringside-Error"], False), (ran["Ringside-Error"], True))
         last = self.turns(key, 2)[-1]

@@ -171,10 +171,12 @@ TEST_CASE("a question that fails is asked through other members in turn") {
 // The broken link itself causes the suspicions, if no other member passes pings on.
 TEST_CASE("a question is asked through another member although each refutation drops it before it fails") {
   Owner a("abc");
+  a.cluster.has_stays = true;  // so each round asks b
   a.change("ac");
   const auto refute = [&a] {
     a.now += 2s;
     ++a.cluster.refutations;
+    a.calls.clear();
     a.update();
     return a.calls.at("b");
   };
@@ -186,13 +188,11 @@ TEST_CASE("a question is asked through another member although each refutation d
   CHECK(a.actions().empty());
   CHECK(refute().via == "c");
   a.report("b");
-  a.report("c");
   CHECK(refute().via == "c");
 
   a.report("b");
-  a.report("c");
-  a.now += a.cluster.patience;
-  CHECK(refute().via.empty());  // the link may work again
+  a.change("abc");
+  CHECK(a.calls.at("b").via.empty());
 }
 
 TEST_CASE("in an empty ring the first member that has not reported stands in for the later ones") {
