@@ -12,7 +12,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 # The tests that take their store from tests/cluster/stores.py.
 OF_STATE = ("state", "state_faults", "state_grpc", "state_rolling", "state_rows", "alarms", "repeats", "stored_responses", "turns", "shared_turns",
             "response_fields", "computed_times", "stay", "dapr", "dapr_faults", "sends", "transactions", "stream_calls", "stream_faults",
-            "stream_stores", "moves", "jobs", "job_tools")
+            "stream_stores", "moves", "jobs", "job_tools", "sockets")
 
 
 @dataclass

@@ -204,6 +204,7 @@ class Handshakes(SharedRooms):
     def test_the_101_follows_the_commit_and_a_client_that_leaves_before_it_gets_its_close(self):
         hold = Hold(self, after=respond(Ringside_State="joined"))
         key = self.room(open=hold)
+        call(self.a, "PUT", f"/v1/state/{key}", b"empty")  # PostgreSQL can only lock a row that exists
         client = self.dial(key)
         hold.arrived()
         with self.locked(key):

@@ -35,6 +35,9 @@ class Stored(StreamSteps):
         code, _, said = run("state", "copy", *arguments, timeout=WAIT_SECONDS)
         self.assertEqual(code, 0, said)
 
+    def back_up(self, backup):
+        self.copy(self.store, backup)
+
     def test_after_a_restart_each_offset_of_a_stream_of_many_pages_is_valid(self):
         self.begin()
         key, name = "k/'%", "ü/'%"
@@ -111,7 +114,7 @@ class Stored(StreamSteps):
     def test_a_restored_backup_replaces_the_streams_and_makes_later_offsets_invalid(self):
         self.begin()
         data, backup = self.fill("k", 600_000), f"file:{self.folder}/backup.db"
-        self.copy(self.store, backup)
+        self.back_up(backup)
         offset = self.append("k", noise(2000))
         self.fill("k", 2000, name="later")
         self.a.kill()
@@ -179,6 +182,12 @@ class Citus(Server):
     def setUpClass(cls):
         cls.server = cls.enterClassContext(citus.Citus(fsync=False, settings={"autovacuum": "off", "log_statement": "all", "log_parameter_max_length": 0}))
         cls.nodes = cls.server.nodes
+
+    def back_up(self, backup):
+        """Citus has no snapshot across its workers, so no member may run."""
+        self.a.kill()
+        super().back_up(backup)
+        self.restart(self.a)
 
     def test_no_commit_has_two_phases(self):
         def prepared():

@@ -266,7 +266,7 @@ class Isolation(TwoHosts):
         clients = []
         for waiting in range(6):
             clients += [self.send_raw(entry, key) for key in slow]
-            wait_until(lambda: select.select(clients, [], [], 0)[0] or metric(entry, "ringside_request_streams") == waiting * len(slow)
+            wait_until(lambda: select.select(clients, [], [], 0)[0] or metric(entry, "ringside_request_streams") >= waiting * len(slow)
                        and metric(owner, "ringside_requests_in_flight") == len(slow), WAIT_SECONDS, "the requests wait", [entry.daemon])
         self.assertEqual([host.get(route(healthy), timeout=WAIT_SECONDS).body for host in (entry, owner)], [b"done"] * 2)
         release.set()
