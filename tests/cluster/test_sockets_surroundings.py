@@ -102,6 +102,14 @@ class Features(OwnRooms):
 
 
 class Changes(OwnRooms):
+    def test_output_takes_a_detour_if_the_link_between_owner_and_gateway_is_broken(self):
+        _, b = self.start("ab", "--dev", "--forward-breaker-failures", "2")  # five take 7 s, and output is given up after 10 s
+        self.on(key := self.key(b))
+        client = self.connect(key)
+        for sender, receiver in ((b, self.entry), (self.entry, b)):
+            self.assertEqual(sender.get(f"/v1/faults/{receiver.peer}", method="PUT", body=b'{"drop": true}').status, 200)
+        client.echo()
+
     def test_the_crash_of_an_owner_causes_one_resume_and_a_planned_move_none(self):
         a, b, c = self.start("abc")
         clients = [self.connect(self.key(owner)) for owner in (b, c)]

@@ -37,15 +37,15 @@ Breakers::Answer Breakers::ask_troubled(std::string_view address, bool may_go_ro
   return {record->breaker.ask(Clock::now(), policy_, !other.empty()), other};
 }
 
-bool Breakers::may_finish_turns(const api::MemberView& member) const {
-  return context_.view->has_turns && member.status == ringpop::Status::leave && api::may_use_keys(member);
+bool Breakers::works_outside_ring(const api::MemberView& member) const {
+  return context_.view->has_turns && member.status == ringpop::Status::leave && api::is_running_peer(member);
 }
 
 // Picks a member to relay a request to the owner at `address`; empty if there is none. The choice is random,
 // since any one relay may be cut off too. A suspect owner gets no relay, as it may soon leave the ring.
 std::string_view Breakers::way_round(std::string_view address) {
   const api::MemberView* owner = api::member_at(*context_.view, address);
-  if (owner == nullptr || (owner->status != ringpop::Status::alive && !may_finish_turns(*owner))) return {};
+  if (owner == nullptr || (owner->status != ringpop::Status::alive && !works_outside_ring(*owner))) return {};
   std::vector<std::string_view> others;
   for (const api::MemberView& member : context_.view->members) {
     const bool passes_on =
@@ -101,7 +101,7 @@ void Breakers::forget_absent() {
 // This node can dial itself after taking over a member's address. The result is then 0, so it has no breaker.
 std::int64_t Breakers::incarnation_of(std::string_view address) const {
   const api::MemberView* member = api::member_at(*context_.view, address);
-  return member != nullptr && !member->self && (reachable(member->status) || may_finish_turns(*member))
+  return member != nullptr && !member->self && (reachable(member->status) || works_outside_ring(*member))
              ? member->incarnation
              : 0;
 }

@@ -44,7 +44,8 @@ class Breakers {
     forward::Breaker breaker;
   };
   [[nodiscard]] Answer ask_troubled(std::string_view address, bool may_go_round);
-  [[nodiscard]] bool may_finish_turns(const api::MemberView&) const;   // although it has left the ring
+  // It may finish turns, or hold sockets that get output.
+  [[nodiscard]] bool works_outside_ring(const api::MemberView&) const;
   [[nodiscard]] std::string_view way_round(std::string_view address);  // a relay's address; empty: none
   [[nodiscard]] Record* find(std::string_view address);
   void remove(std::string_view address);
