@@ -96,6 +96,12 @@ void Socket::unlisted(Instant close_at, End why) {
   drop_message();
 }
 
+void Socket::missing(Instant now, End why) {
+  end(std::move(why));
+  ending_->close_at = std::min(ending_->close_at, now + limits::socket_close_time);
+  drop_message();
+}
+
 void Socket::drop_message() {
   if (message_ && message_->due == never)
     message_->deadline = {};

@@ -55,6 +55,9 @@ class Socket {
   void shed(Instant now, End);  // ends at once, without the waiting output and message
   // The key's roster no longer has the socket. Its client gets output until `close_at`, which a further call replaces.
   void unlisted(Instant close_at, End);
+  // The store lacks the socket, and its owner has not said why. The client waits a moment for that, but not for the
+  // message in flight, whose owner may be out of reach.
+  void missing(Instant now, End);
 
   [[nodiscard]] Step poll(Instant now);
   [[nodiscard]] Instant wake_at() const;  // after Step::none

@@ -198,8 +198,10 @@ void HeldSockets::compare(const RosterScan::Found& listed, Instant read_at) {
       report_close(key, id, {HeldSocket::Cause::vanished, websocket::abnormal_closure});
   for (auto& [number, socket] : sockets_)
     if (socket.accepted_at_ < read_at &&
-        !std::ranges::binary_search(listed, socket.handshake.id, {}, &RosterScan::Found::value_type::first))
-      socket.end(unlisted());
+        !std::ranges::binary_search(listed, socket.handshake.id, {}, &RosterScan::Found::value_type::first)) {
+      socket.core_.missing(Clock::now(), unlisted());
+      socket.schedule();
+    }
 }
 
 // --- this member leaves

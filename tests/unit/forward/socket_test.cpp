@@ -42,6 +42,18 @@ TEST_CASE("the end of a socket is reported after its last message, and its clien
   CHECK(socket.next() == Socket::Step::remove);
 }
 
+TEST_CASE("the client of a socket that the store lacks does not wait for a message in flight") {
+  Held socket;
+  socket.add_message(socket.now, 30s);
+  CHECK(socket.next() == send_message);
+  socket.missing(socket.now, {Socket::Cause::unlisted, 1001});
+  CHECK(socket.next() == close_client);
+  CHECK(socket.now - socket.start == 2s);
+  socket.attempt_ended(socket.now, Socket::Attempt::postponed, socket.rng);
+  CHECK(socket.next() == report_end);
+  CHECK(socket.ending().code == 1001);
+}
+
 TEST_CASE("a socket's message is repeated until its time ends, or until it has ended three apps") {
   const auto attempt = GENERATE(Socket::Attempt::app_lost, Socket::Attempt::postponed);
   Held socket;
