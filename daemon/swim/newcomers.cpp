@@ -129,7 +129,7 @@ bool UntrustedReporters::must_soften(Instant now, const Membership& members,
   if (accused == nullptr || !reachable(accused->status)) return false;
   const Member* member = change.source == members.self() ? nullptr : members.find(change.source);
   if (member == nullptr) return false;
-  if (member->status != Status::alive && member->status != Status::leave) return true;
+  if (member->status != Status::alive) return true;
   const auto at = until_.find(change.source);
   return at != until_.end() && now < at->second;
 }

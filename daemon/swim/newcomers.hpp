@@ -88,7 +88,8 @@ class Unverified {
 // Members whose death reports only cause suspicion (decision 0027). A member that was cut off considers all
 // others dead. When a partition heals, such reports would remove healthy members from rings. So if the
 // reporter is suspect or faulty, or has returned lately, the accused member only becomes suspect and has time
-// to refute.
+// to refute. The same holds for a reporter outside the ring, such as a gateway: it never becomes suspect, so its
+// status does not show that it was cut off.
 class UntrustedReporters {
  public:
   explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}  // `lasts`: distrust after returned()

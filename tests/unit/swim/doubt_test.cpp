@@ -104,10 +104,11 @@ TEST_CASE("a member that has refuted remains untrusted for a while") {
   }
 }
 
-TEST_CASE("a faulty member that returns only to leave is untrusted too") {
+TEST_CASE("a member outside the ring is untrusted, because nobody suspects it while it is cut off") {
   Doubting bench(with_doubt());
-  bench.ping({say(doubtful, Status::faulty, today_ms - 1000)});
   bench.ping({say(doubtful, Status::leave, today_ms)});
+  bench.pass(10s);
+  if (GENERATE(false, true)) bench.ping({say(doubtful, Status::alive, today_ms + 1)});  // its app returns
   bench.ping({{accused, Status::faulty, today_ms - 1000, doubtful, today_ms, {}}});
   CHECK(bench.status(accused) == Status::suspect);
 }
