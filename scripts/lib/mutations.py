@@ -228,7 +228,7 @@ SOCKET_MUTATIONS = [
     ("an entry delivers a repeated push again", "../key_service/output_router.cpp", "if (serial != 0 && serial <= sender.serial) continue;", ""),
     ("the sockets of a dead entry stay listed", "roster.cpp", "socket->id.process == dead.process", "socket->id.number == dead.process"),
     ("an entry that renews its lease counts as dead", "process_watch.cpp", "each.beat_since = now;", "each.heard_at = now;"),
-    ("the audit leaves a socket open that is not listed", "../worker/sockets/held_sockets.cpp", "socket.end(unlisted());", "socket.schedule();"),
+    ("the audit leaves a socket open that is not listed", "../worker/sockets/held_sockets.cpp", "socket.core_.missing(Clock::now(), unlisted());", ""),
     ("the audit leaves a socket listed that is gone", "../worker/sockets/held_sockets.cpp", "if (!sockets_.contains(id.number))", "if (false)"),
 ]
 
