@@ -109,10 +109,12 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
   }
   if (update.returned) flaps_.returned(now.steady, name);
   // A member that was suspect or dead may have been cut off, so its death reports are distrusted for a while.
-  // So may one that was outside the ring.
-  const bool was_distrusted = update.before && update.before != ringpop::Status::alive;
-  if (update.returned || (was_distrusted && change.status == ringpop::Status::alive))
-    reporters_.returned(now.steady, change.address);
+  // Outside the ring only its silence shows that.
+  const bool was_doubted = update.before == ringpop::Status::leave
+                               ? left_members_.silent(change.address)
+                               : update.before && update.before != ringpop::Status::alive;
+  const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
+  if (update.returned || (was_doubted && is_cleared)) reporters_.returned(now.steady, change.address);
   const bool left_ring = update.before && reachable(*update.before) && !reachable(change.status);
   const bool said_goodbye =
       update.before && change.status == ringpop::Status::leave && is_gone(change.labels);

@@ -31,23 +31,23 @@ struct Doubting : Bench {
     while (status(accused) != Status::faulty) {
       REQUIRE(now.steady - start < 60s);
       tick();
-      answer_all(dead);
+      answer_all(accused, dead);
     }
     return now.steady - start;
   }
 
- private:
-  void answer_all(Errc dead) {
+  // Only the member at `lost` fails.
+  void answer_all(const std::string& lost, Errc dead) {
     for (std::vector<Send> sends = out.sends; !sends.empty();) {
       std::vector<Send> more;
       for (const Send& send : sends) {
-        if (send.to == accused)
+        if (send.to == lost)
           fail(send, dead);
         else if (const auto* asked = std::get_if<ringpop::PingReq>(&send.body))
-          answer(send, ringpop::PingReqResponse{{},
-                                                asked->target != accused,
-                                                asked->target,
-                                                asked->target == accused && dead == Errc::refused});
+          answer(
+              send,
+              ringpop::PingReqResponse{
+                  {}, asked->target != lost, asked->target, asked->target == lost && dead == Errc::refused});
         else
           answer(send, ringpop::PingResponse{{}, node.checksum(), send.to, 1});
         more.insert(more.end(), out.sends.begin(), out.sends.end());
@@ -108,9 +108,34 @@ TEST_CASE("a member outside the ring is untrusted, because nobody suspects it wh
   Doubting bench(with_doubt());
   bench.ping({say(doubtful, Status::leave, today_ms)});
   bench.pass(10s);
-  if (GENERATE(false, true)) bench.ping({say(doubtful, Status::alive, today_ms + 1)});  // its app returns
   bench.ping({{accused, Status::faulty, today_ms - 1000, doubtful, today_ms, {}}});
   CHECK(bench.status(accused) == Status::suspect);
+  bench.ping(
+      {{accused, Status::tombstone, today_ms - 1000, doubtful, today_ms, {}}});  // an operator's eviction
+  CHECK(bench.status(accused) == Status::tombstone);
+}
+
+TEST_CASE("a member that enters the ring is trusted at once, unless it was silent") {
+  const bool was_silent = GENERATE(false, true);
+  Doubting bench(with_doubt());
+  bench.ping({say(doubtful, Status::leave, today_ms)});
+  for (const Instant end = bench.now.steady + 30s; bench.now.steady < end;) {
+    bench.tick();
+    bench.answer_all(was_silent ? doubtful : "", Errc::timed_out);
+  }
+  bench.ping({say(doubtful, Status::alive, today_ms + 1)});
+  bench.ping({{accused, Status::faulty, today_ms - 1000, doubtful, today_ms + 1, {}}});
+  CHECK(bench.status(accused) == (was_silent ? Status::suspect : Status::faulty));
+}
+
+TEST_CASE("an untrusted member is believed about itself and about its previous process") {
+  const ringpop::Labels name{{std::string(ringpop::identity_label), "a"}};
+  const std::string dead = GENERATE(doubtful, accused);
+  Doubting bench(with_doubt());
+  bench.ping(
+      {say(accused, Status::alive, today_ms - 900, name), say(doubtful, Status::suspect, today_ms, name)});
+  bench.ping({{dead, Status::faulty, today_ms, doubtful, today_ms, name}});
+  CHECK(bench.status(dead) == Status::faulty);
 }
 
 }  // namespace doubt_test
