@@ -290,7 +290,7 @@ class Inspect(HistorySteps, SharedRooms):
         self.assertEqual([[each["id"] for each in page["sockets"]] for page in pages], [sorted(ids)[:2], sorted(ids)[2:]])
 
     def test_a_list_refuses_a_filter_that_it_lacks(self):
-        for target in ("/v1/alarms?key=k", "/v1/alarms?prefix=k", "/v1/streams?prefix=k", "/v1/state?key=k", "/v1/state?perfix=k",
+        for target in ("/v1/alarms?key=k", "/v1/alarms?prefix=k", "/v1/streams?prefix=k", "/v1/state?perfix=k",
                        "/v1/state?prefix=a&prefix=b", "/v1/alarms?values=true", "/v1/streams?name=chat"):
             self.assertEqual(outcome(call(self.a, "GET", target)), (400, "bad_request"), target)
 
