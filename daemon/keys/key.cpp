@@ -126,6 +126,8 @@ void Key::give_turns(Now now, KeyContext& context) {
   TurnQueue::Count turns = traffic->queue.turns();
   bool queued = false;
   std::erase_if(traffic->queue.waiting, [&](TurnQueue::Waiting& next) {
+    const bool is_next = !queued || context.settings.concurrency == 0;
+    if (!is_next && next.takes_turn && !next.repeat) return false;  // most of a long queue
     bool ready = traffic->cache.is_done(next.read);
     if (ready && next.repeat) {
       if (!next.response) next.response = traffic->repeats.response_to(next.repeat);
@@ -143,7 +145,6 @@ void Key::give_turns(Now now, KeyContext& context) {
       ready = next.response || (is_new && !traffic->queue.is_running(next.repeat));
       if (awaits_sizes && !next.response) ready = false;
     }
-    const bool is_next = !queued || context.settings.concurrency == 0;
     const bool free =
         !next.takes_turn || (is_next && turns.have_room(shares(next), next.is_exclusive, context.settings));
     if (!ready || !free) {

@@ -1,6 +1,7 @@
 #include "daemon/keys/roster.hpp"
 
 #include <algorithm>
+#include <bit>
 
 #include "daemon/base/text.hpp"
 #include "proto/websocket/codes.hpp"
@@ -8,12 +9,17 @@
 namespace ringside::keys {
 namespace {
 
-constexpr std::size_t page_sockets = 32;  // a page is split at twice as many
+constexpr std::size_t closes_at_once = 32;
 constexpr std::array<std::string_view, 4> socket_event_words{"open", "message", "close", "resume"};
 
 std::size_t socket_bytes(const Socket& socket) {
   return sizeof(Socket) + 2 * sizeof(SocketPtr) + socket.entry.size() + socket.target.size() +
          socket.state.size() + socket.client.size();
+}
+
+// The usual length of a page, about the square root of the number of sockets. A change copies one page and the list of pages.
+std::size_t page_sockets(std::size_t sockets) {
+  return std::max<std::size_t>(4, std::size_t{1} << (std::bit_width(sockets) / 2));
 }
 
 // The only page in which the id may be. There must be a page.
@@ -47,7 +53,7 @@ RosterPtr Roster::make(std::span<const SocketPtr> ascending) {
     roster->bytes += socket_bytes(*socket);
   }
   while (!ascending.empty()) {
-    const auto part = ascending.first(std::min(page_sockets, ascending.size()));
+    const auto part = ascending.first(std::min(page_sockets(roster->sockets), ascending.size()));
     roster->pages.push_back(std::make_shared<const Page>(part.begin(), part.end()));
     ascending = ascending.subspan(part.size());
   }
@@ -74,10 +80,10 @@ RosterPtr Roster::with(const RosterPtr& before, SocketId id, SocketPtr socket) {
     roster->bytes += socket_bytes(*socket);
     page.insert(at, std::move(socket));
   }
-  if (page.size() == 2 * page_sockets) {
-    place =
-        roster->pages.insert(place, std::make_shared<const Page>(page.begin() + page_sockets, page.end()));
-    page.resize(page_sockets);
+  if (page.size() >= 2 * page_sockets(roster->sockets)) {
+    const auto middle = page.begin() + std::ssize(page) / 2;
+    place = roster->pages.insert(place, std::make_shared<const Page>(middle, page.end()));
+    page.erase(middle, page.end());
   }
   if (!page.empty()) roster->pages.insert(place, std::make_shared<const Page>(std::move(page)));
   return roster->sockets == 0 ? nullptr : roster.release();
@@ -102,9 +108,14 @@ std::vector<SocketPtr> only_in(const RosterPtr& some, const RosterPtr& others) {
   std::vector<SocketPtr> found;
   if (!some) return found;
   for (const auto& page : some->pages) {
-    if (others && *page_for(others->pages, page->front()->id) == page) continue;
-    for (const SocketPtr& socket : *page)
-      if (find_socket(others, socket->id) != socket) found.push_back(socket);
+    const Roster::Page* const other = others ? page_for(others->pages, page->front()->id)->get() : nullptr;
+    if (other == page.get()) continue;
+    for (std::size_t i = 0; i < page->size(); ++i) {
+      const SocketPtr& socket = (*page)[i];
+      const bool is_in_place =
+          other != nullptr && i < other->size() && (*other)[i] == socket;  // spares a search
+      if (!is_in_place && find_socket(others, socket->id) != socket) found.push_back(socket);
+    }
   }
   return found;
 }
@@ -116,8 +127,13 @@ std::string_view SocketEvent::word() const {
 }
 
 std::string to_string(const SocketEvent& event) {
-  std::string text =
-      std::string(event.word()) + " " + to_string(event.id) + " " + std::to_string(event.number);
+  std::string text;
+  text.reserve(64);
+  text.append(event.word())
+      .append(" ")
+      .append(to_string(event.id))
+      .append(" ")
+      .append(std::to_string(event.number));
   if (event.kind > SocketEvent::Kind::message)
     text.append(" ").append(event.state).append("\n").append(event.client);
   return text;
@@ -211,16 +227,16 @@ void RosterEdit::store_closes(const OutboxPtr& outbox) {
   const auto is_untried = [](const MessagePtr& each) {
     return !each->options().socket.empty() && each->failures == 0;
   };
-  if (std::cmp_greater_equal(std::ranges::count_if(messages_of(outbox), is_untried), page_sockets)) return;
+  if (std::cmp_greater_equal(std::ranges::count_if(messages_of(outbox), is_untried), closes_at_once)) return;
   for (const RosterPtr before = roster; const auto& page : before->pages) {
     for (const SocketPtr& socket : *page) {
       if (!socket->close) continue;
+      if (messages.size() >= closes_at_once) return;
       put(socket->id, nullptr);
       add_message(*socket,
                   {SocketEvent::Kind::close, socket->id, socket->close->code, socket->state, socket->client},
                   {}, socket->close->data->bytes());
     }
-    if (messages.size() >= page_sockets) return;
   }
 }
 

@@ -19,6 +19,14 @@ std::string update_sql(bool sets_next_message) {
          (sets_next_message ? "" : " AND next_message = ?11");
 }
 
+// The same for streams and sockets, with the parameters of their INSERT. The plus keeps SQLite from compiling the
+// statement again for each value, which it does to see whether a partial index applies.
+constexpr std::string_view update_stream = R"(UPDATE OR FAIL ringside_streams
+    SET version = ?4, type = ?5, length = ?6, closed = ?7, lifetime = ?8, producers = ?10, tail = ?11, retention = ?12
+    WHERE key = ?1 AND slice = ?2 AND name = ?3 AND +expires = ?9)";
+constexpr std::string_view update_socket = R"(UPDATE OR FAIL ringside_sockets
+    SET state = ?6, handled = ?9, reason = ?11 WHERE key = ?1 AND slice = ?2 AND id = ?3 AND +code = ?10)";
+
 std::string insert_one(const InsertSql& insert) {
   std::string sql = "INSERT OR FAIL " + insert.head + "VALUES (?";
   for (std::size_t column = 1; column < insert.width; ++column) sql += ", ?";
@@ -68,11 +76,20 @@ bool SqliteWriter::write_parts(const PartRows& parts) {
   if (!execute_all(parts.removals)) return false;
   for (const keys::RepeatId id : parts.removed_messages)
     if (!execute(cached("DELETE FROM ringside_messages WHERE id = ?1"), {to_string(id)})) return false;
-  for (const NewRows* rows : parts.inserts()) {
-    if (rows->cells.empty()) continue;
-    const Statement& insert = cached(insert_one(rows->sql));
-    for (std::size_t row = 0; row < rows->size(); ++row)
-      if (!execute(insert, rows->row(row))) return false;
+  return std::ranges::all_of(parts.inserts(), [&](const NewRows* rows) {
+    return write_rows(*rows, rows == &parts.streams   ? update_stream
+                             : rows == &parts.sockets ? update_socket
+                                                      : "");
+  });
+}
+
+bool SqliteWriter::write_rows(const NewRows& rows, std::string_view update) {
+  const Statement* insert = nullptr;
+  for (std::size_t row = 0; row < rows.size(); ++row) {
+    if (!update.empty() && !execute(cached(update), rows.row(row))) return false;
+    if (!update.empty() && sqlite()->sqlite3_changes(db()) > 0) continue;
+    if (insert == nullptr) insert = &cached(insert_one(rows.sql));
+    if (!execute(*insert, rows.row(row))) return false;
   }
   return true;
 }

@@ -18,6 +18,8 @@ class SqliteWriter : protected SqliteConnection {
 
  private:
   [[nodiscard]] bool write_large_value(const keys::Write&, const std::string& key);
+  [[nodiscard]] bool write_rows(const NewRows&,
+                                std::string_view update);  // tries `update` first, unless it is empty
 };
 
 }  // namespace ringside::store

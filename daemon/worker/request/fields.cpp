@@ -244,11 +244,9 @@ void OwnedHead::assign(const http::RequestHead& head) {
 OwnedReply::OwnedReply(const http::ResponseHead& head) : head_(head) {
   std::size_t size = head.reason.size() + head.upgrade.size();
   for (const auto& field : head.fields) size += field.name.size() + field.value.size();
-  bytes_.reserve(size);  // prevents reallocation, which would invalidate the views taken below
-  const auto keep = [this](std::string_view& text) {
-    const std::size_t start = bytes_.size();
-    bytes_.insert(bytes_.end(), text.begin(), text.end());
-    text = {bytes_.data() + start, text.size()};
+  bytes_ = std::make_unique_for_overwrite<char[]>(size);
+  auto keep = [to = bytes_.get()](std::string_view& text) mutable {
+    text = {std::exchange(to, std::copy_n(text.data(), text.size(), to)), text.size()};
   };
   keep(head_.reason);
   keep(head_.upgrade);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -193,7 +194,7 @@ class OwnedReply {
   [[nodiscard]] http::ResponseHead& get() { return head_; }
 
  private:
-  std::vector<char> bytes_;  // storage for head_'s views; a vector, so that a move keeps them valid
+  std::unique_ptr<char[]> bytes_;  // storage for head_'s views; a move keeps them valid
   http::ResponseHead head_;
 };
 
