@@ -131,9 +131,7 @@ bool UntrustedReporters::must_soften(Instant now, const Membership& members,
   if (member == nullptr) return false;
   // A member knows of its own end, and of that of its previous process.
   if (name_of(change.source, member->labels) == name_of(change.address, accused->labels)) return false;
-  // A tombstone from outside the ring is an operator's eviction.
-  const bool evicts = member->status == Status::leave && change.status == Status::tombstone;
-  if (member->status != Status::alive && !evicts) return true;
+  if (member->status != Status::alive) return true;
   const auto at = until_.find(change.source);
   return at != until_.end() && now < at->second;
 }

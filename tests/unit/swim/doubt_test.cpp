@@ -108,11 +108,10 @@ TEST_CASE("a member outside the ring is untrusted, because nobody suspects it wh
   Doubting bench(with_doubt());
   bench.ping({say(doubtful, Status::leave, today_ms)});
   bench.pass(10s);
-  bench.ping({{accused, Status::faulty, today_ms - 1000, doubtful, today_ms, {}}});
-  CHECK(bench.status(accused) == Status::suspect);
+  // After a long split it has made tombstones of the faulty members.
   bench.ping(
-      {{accused, Status::tombstone, today_ms - 1000, doubtful, today_ms, {}}});  // an operator's eviction
-  CHECK(bench.status(accused) == Status::tombstone);
+      {{accused, GENERATE(Status::faulty, Status::tombstone), today_ms - 1000, doubtful, today_ms, {}}});
+  CHECK(bench.status(accused) == Status::suspect);
 }
 
 TEST_CASE("a member that enters the ring is trusted at once, unless it was silent") {
