@@ -401,7 +401,8 @@ class Streams(SharedRooms):
 
     def test_a_socket_that_the_app_closes_first_gets_what_its_stream_has(self):
         endings = {4000: lambda client: respond({"append": "", "json": 2}, {"disconnect": client.id, "code": 4000}),
-                   1008: lambda _: respond({"append": "", "json": 2}, status=403)}
+                   1008: lambda _: respond({"append": "", "json": 2}, status=403),
+                   1011: lambda _: respond({"append": "", "json": 2}, status=303, Location="/")}
         for code, ending in [*endings.items()] * 10:
             key = self.room(open=respond(Ringside_Stream="/"), message=lambda request: ending(client)(request))
             self.create(key, b"[1]", Content_Type=JSON)

@@ -134,6 +134,7 @@ void HeldSocket::take_answer(Instant now, MessageRequest::Answer answer) {
                       context_.rng);
   if (answer.status == socket_is_gone) return core_.end(HeldSockets::unlisted());
   if (!is_final || answer.status / 100 == 2) return;
+  if (answer.status / 100 == 3) return core_.end({Cause::app, websocket::internal_error});
   if (answer.status / 100 == 4 && !answer.error) return core_.end({Cause::app, websocket::policy_violation});
   core_.end({Cause::failed, websocket::internal_error, "the app has failed on a message"});
 }
