@@ -162,8 +162,8 @@ Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool has_
   const auto at = members_.find(call.to);
   if (at == members_.end()) return nullptr;
   Member& member = at->second;
-  if (member.call != call.number && (has_answer || member.call == 0 || member.way != call.way))
-    return nullptr;
+  const bool shows_broken_way = !has_answer && member.call != 0 && member.way == call.way;
+  if (member.call != call.number && !shows_broken_way) return nullptr;
   member.call = 0;
   if (!has_answer) ++member.way;
   if (!is_valid) {
@@ -255,11 +255,16 @@ void Takeover::on_time(Instant now) {
   awaited_.stand_in_address = stands_in ? first->first : "";
 }
 
-// Returns another member, a different one for each `attempt`; empty: there is none.
+// Returns another member, a different one for each `attempt`; empty: there is none. Those to which a direct question
+// has failed come last, because each failure costs seconds.
 std::string Takeover::relay_to(const std::string& address, std::size_t attempt) const {
   std::vector<std::string> others;
-  for (const auto& [other, peer] : cluster_.peers)
-    if (other != address) others.push_back(other);
+  for (const bool has_failed : {false, true})
+    for (const auto& [other, peer] : cluster_.peers) {
+      const auto known = members_.find(other);
+      if (other != address && has_failed == (known != members_.end() && known->second.way > 0))
+        others.push_back(other);
+    }
   return others.empty() ? std::string() : others[attempt % others.size()];
 }
 

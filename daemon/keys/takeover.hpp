@@ -50,8 +50,8 @@ class Takeover {
   struct Call {
     std::string to;  // an address
     std::uint64_t number = 0;
-    std::string via{};  // the member that relays it, because the link may be broken; empty: none
-    std::size_t way = 0;
+    std::string via{};    // the member that relays it, because the link may be broken; empty: none
+    std::size_t way = 0;  // Member::way when it was asked
   };
   struct AskForReport {
     Call call;

@@ -168,6 +168,17 @@ TEST_CASE("a question that fails is asked through other members in turn") {
   CHECK(a.calls.at("b").via == "d");
 }
 
+TEST_CASE("the first relay is a member that has answered") {
+  Owner a("abcd");
+  ++a.cluster.refutations;
+  REQUIRE(a.update() == "ask b, ask c, ask d");
+  a.report("d");
+  for (const std::string silent : {"b", "c"}) a.core.on_report(a.now, a.calls.at(silent), std::nullopt);
+  CHECK(a.wait() == "ask b, ask c");
+  CHECK(a.calls.at("b").via == "d");
+  CHECK(a.calls.at("c").via == "d");
+}
+
 // The broken link itself causes the suspicions, if no other member passes pings on.
 TEST_CASE("a question is asked through another member although each refutation drops it before it fails") {
   Owner a("abc");
