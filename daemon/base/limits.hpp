@@ -71,11 +71,12 @@ inline constexpr auto left_silence = 5s;
 inline constexpr auto pulse_time = 500ms;  // interval of liveness checks on a connection to a member
 // Requests go via another member once an owner has been unreachable this long while gossip says it is alive.
 inline constexpr auto detour_time = 2s;
-inline constexpr auto greeting_time = 2s;     // longest wait for a member's first bytes on a new link
-inline constexpr auto owned_lately = 10s;     // a key's former owner may serve it this long after a move
-inline constexpr std::size_t past_rings = 8;  // earlier rings that are kept for owned_lately and handovers
-inline constexpr auto heap_trim_pause = 5s;   // free memory goes back to the kernel this often
-inline constexpr auto idle_buffer_time = 1s;  // an idle HTTP/1 connection keeps large buffers this long
+inline constexpr auto breaker_idle_time = 30s;  // a breaker without requests is then forgotten
+inline constexpr auto greeting_time = 2s;       // longest wait for a member's first bytes on a new link
+inline constexpr auto owned_lately = 10s;       // a key's former owner may serve it this long after a move
+inline constexpr std::size_t past_rings = 8;    // earlier rings that are kept for owned_lately and handovers
+inline constexpr auto heap_trim_pause = 5s;     // free memory goes back to the kernel this often
+inline constexpr auto idle_buffer_time = 1s;    // an idle HTTP/1 connection keeps large buffers this long
 // A ring::Tenure records when each piece of a hash range was gained. About this many splits force a merge.
 inline constexpr std::size_t tenures = 16 * 1024;
 inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one stream, each way

@@ -6,6 +6,7 @@
 // give its keys to new owners. After BreakerPolicy::hold, they are refused at once.
 //
 // The breaker has no half-open state. If a probe's result is lost, another probe is sent after the pause.
+// A breaker that no request needs is stale, because nothing would show that the member answers again.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +21,7 @@ struct BreakerPolicy {
   // `detour` and `hold` are measured from the first failure.
   Duration detour{};  // after this time, requests go through another member
   Duration hold{};    // after this time, requests without a detour are refused
+  Duration idle{};    // without a request for this long, the breaker is stale
 };
 
 class Breaker {
@@ -29,6 +31,7 @@ class Breaker {
   // Decides about one request. `way_round`: a third member can relay the request. If an open breaker returns
   // `send`, the request is the probe.
   [[nodiscard]] Verdict ask(Instant now, const BreakerPolicy& policy, bool way_round) noexcept {
+    used_at_ = now;
     if (!open_) return Verdict::send;
     if (now >= probe_at_) {
       probe_at_ = now + policy.open;
@@ -41,6 +44,7 @@ class Breaker {
   // Records a failure, and returns true if that opened the breaker. Failures while the breaker is open, such
   // as those of requests that were already in flight, have no effect.
   bool fail(Instant now, const BreakerPolicy& policy) noexcept {
+    used_at_ = now;
     if (failures_ == 0) failed_at_ = now;
     if (open_ || policy.failures == 0 || ++failures_ < policy.failures) return false;
     open_ = true;
@@ -48,6 +52,11 @@ class Breaker {
     return true;
   }
 
+  void end_pause() noexcept { probe_at_ = {}; }  // the next request is a probe
+
+  [[nodiscard]] Instant stale_at(const BreakerPolicy& policy) const noexcept {
+    return used_at_ + policy.idle;
+  }
   [[nodiscard]] bool open() const noexcept { return open_; }
   [[nodiscard]] Instant probe_at() const noexcept { return probe_at_; }  // next probe's time, if open()
 
@@ -56,6 +65,7 @@ class Breaker {
   int failures_ = 0;
   Instant failed_at_{};  // time of the first of the consecutive failures
   Instant probe_at_{};
+  Instant used_at_{};
 };
 
 }  // namespace ringside::forward

@@ -142,7 +142,7 @@ using Step = std::variant<SendToPeer, SendToApp, Wait, GiveUp>;
 // The result of an attempt that ended without a response head.
 enum class Outcome : std::uint8_t {
   not_sent,        // the shell knows that the owner does not answer at present, and has sent nothing
-  declined,        // a member has refused an offer, and the shell has placed the request anew
+  declined,        // a member has refused an offer or a detour, and the shell has placed the request anew
   not_executed,    // connect refused, REFUSED_STREAM, stream id above a GOAWAY's, 503 with executed: no
   ring_differs,    // refused by a ringside whose ring names another owner, or that has not joined yet
   maybe_executed,  // any failure after the request was sent

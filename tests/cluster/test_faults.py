@@ -60,6 +60,18 @@ class Faults(ClusterTest):
             self.assertGreater(metric(entry, "ringside_request_detours_total"), 0)
             self.assertEqual(self.status(entry, owner), "alive")
 
+    def test_a_detour_finds_the_only_member_that_reaches_the_owner(self):
+        # Gossip has its default settings, with which a relay could keep a request for 37 s.
+        a, *cut_off, _ = self.start(4, ["--dev", "--workers", "1", "--forward-breaker-failures", "1"])
+        for host in cut_off:
+            self.put(host, "a", drop=True)
+            self.put(a, host.name, drop=True)
+        key = next(k for k in map("k{}".format, range(1000)) if a.owner(k) == "a")
+        for entry in cut_off * 4:
+            answer = entry.get(route(key), method="POST", body=b"x", headers={"Ringside-Timeout": "25s"}, timeout=30)
+            self.assertEqual((answer.status, answer["Ringside-Served-By"]), (200, "a"), answer.body)
+        self.assertEqual([metric(host, 'ringside_errors_total{executed="no"}') for host in cut_off], [0, 0])
+
     def test_a_member_that_is_cut_off_from_all_is_removed_and_returns(self):
         a, b, c = self.start(3, DEV)
         self.assertEqual(self.put(a, "*", drop=True).status, 200)

@@ -332,9 +332,12 @@ void Cluster::order_drain(const Member& member, const std::string& method) {
 // Clients and the store reach both sides.
 void Cluster::change_links(const Member& member, const Fault& fault,
                            void (Network::*change)(const Host&, const Host&)) {
+  const bool loses_two = plan_.members > 3 && member.index % 2 == 1;  // so that a relay may be cut off too
   for (const Member& other : members_) {
     if (fault.members[other.index]) continue;
-    if (fault.kind == Fault::Kind::broken_link && other.index != (member.index + 1) % plan_.members) continue;
+    const bool is_next = other.index == (member.index + 1) % plan_.members ||
+                         (loses_two && other.index == (member.index + 2) % plan_.members);
+    if (fault.kind == Fault::Kind::broken_link && !is_next) continue;
     (Network::get().*change)(member.host, other.host);
     if (fault.kind != Fault::Kind::one_way_cut) (Network::get().*change)(other.host, member.host);
   }

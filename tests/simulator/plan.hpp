@@ -28,7 +28,7 @@ struct Fault {
     // The members live, but others do not hear them
     pause,
     split,
-    broken_link,  // between a member and the next one; both reach all others
+    broken_link,  // between a member and the next one or two; all other links work
     one_way_cut,
     // The members' connections to the store
     slow_store,

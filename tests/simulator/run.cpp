@@ -27,10 +27,10 @@ constexpr rlim_t processor_seconds = 300;  // a run that needs more is in an end
 
 // These gauges are 0 in an idle member.
 constexpr std::array idle_gauges = {
-    "requests_in_flight", "request_streams",  "app_requests_open", "app_streams",
-    "app_queue",          "app_waiting",      "turn_waiting",      "owner_waiting",
-    "state_unstored",     "stream_readers",   "keys_held",         "keys_placed",
-    "messages_due",       "messages_failing", "sockets_open",      "sockets_bytes"};
+    "requests_in_flight", "request_streams", "app_requests_open", "app_streams",      "app_queue",
+    "app_waiting",        "turn_waiting",    "owner_waiting",     "state_unstored",   "stream_readers",
+    "keys_held",          "keys_placed",     "messages_due",      "messages_failing", "sockets_open",
+    "sockets_bytes",      "breakers_open"};
 
 class Director {
  public:

@@ -110,6 +110,7 @@ class Dispatcher {
   virtual void to_member(HttpExchange&, std::string_view owner_address) = 0;
   virtual void after_delay(HttpExchange&, bool lost) = 0;  // a delay injected by /v1/faults is over
   virtual void answered(HttpExchange&) = 0;                // the response head is about to go to the client
+  virtual void detour_failed(HttpExchange&) = 0;           // the relay cannot reach the owner either
   [[nodiscard]] virtual bool is_oldest_at_app(const HttpExchange&) const = 0;
 
  protected:

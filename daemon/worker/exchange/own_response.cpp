@@ -81,9 +81,10 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
 
   auto& metrics = context.metrics;
-  // The refusal of an offer and the name of a holder are usual steps of placement.
-  const bool is_step =
-      problem.code == Code::not_owner && (request.metadata.offer || http::find(fields, "ringside-holder"));
+  // The refusal of an offer or a detour and the name of a holder are usual steps of placement.
+  const bool is_step = problem.code == Code::not_owner
+                           ? request.metadata.offer || http::find(fields, "ringside-holder")
+                           : problem.code == Code::circuit_open && request.metadata.came_as_detour;
   if (!is_step && !request.asks_for_page())
     (problem.executed_maybe() ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),

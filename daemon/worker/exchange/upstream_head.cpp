@@ -92,6 +92,7 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
   if (metadata.learns) add("Ringside-Learn", "1");
   if (metadata.direct != Direct::no && !detour && !state.routing().executed_maybe())
     add("Ringside-Direct", metadata.direct == Direct::wanted ? "wanted" : "possible");
+  if (detour) add("Ringside-Detour", "1");
   if (detour && state.routing().to_holder()) add("Ringside-Holder", state.routing().owner());
   // This request is a visit: it goes to the holder without prolonging the stay.
   if (!request.stays() && to_holder) add("Ringside-Stay", "visit");

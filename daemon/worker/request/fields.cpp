@@ -155,6 +155,8 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
     metadata.aborts = true;
   } else if (http::equals_ignore_case(name, "ringside-socket")) {
     metadata.socket = value;
+  } else if (http::equals_ignore_case(name, "ringside-detour")) {
+    metadata.came_as_detour = true;
   }
 }
 
@@ -299,7 +301,8 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  awaits_news = stays = to_holder = learns = of_state = has_retention = has_send_fields = false;
+  awaits_news = stays = to_holder = learns = came_as_detour = of_state = has_retention = has_send_fields =
+      false;
   stay_time = limits::stay_idle;
   offer.reset();
   direct = Direct::no;

@@ -82,6 +82,8 @@ struct Metadata {
   bool stays = false;        // the key stays on the member that uses it, even if the ring changes
   bool to_holder = false;    // the sender believes that this member is the key's holder (keys/stay.hpp)
   bool learns = false;       // the route has `learn`: only a response begins a stay
+  bool came_as_detour =
+      false;  // the sender cannot reach the member that serves the request, and may try others
   Direct direct = Direct::no;
   std::string holder;  // the key's holder, as another member has named it for this request; empty: none
   Millis stay_time = limits::stay_idle;  // how long the key stays while it is unused

@@ -366,10 +366,14 @@ class AffinityStage final : public Stage {
     };
     const bool has_stopped = has_stopped_serving(code);
 
+    if (is_detour && code == Code::circuit_open) {
+      context_.dispatcher->detour_failed(exchange_);
+      return retry(forward::Outcome::declined);
+    }
     // The error comes from the member that was to relay the request, not from the session's host. The host
     // may still serve the session, so the request is retried.
     if (is_detour && of_session && notes.served_by != request_.node &&
-        (has_stopped || code == Code::peer_unreachable || code == Code::circuit_open))
+        (has_stopped || code == Code::peer_unreachable))
       return retry(forward::Outcome::not_executed);
     // A holder that answers app_down still has its keys.
     if (of_session ? has_stopped : denies_key(code) && request_.node.empty()) {

@@ -1,6 +1,7 @@
 #include "daemon/worker/upstream/breakers.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
@@ -23,7 +24,8 @@ Breakers::Breakers(Context& context)
       policy_{.failures = context.config.forward.breaker.failures,
               .open = context.config.forward.breaker.open,
               .detour = limits::detour_time,
-              .hold = death_time(context.config)} {}
+              .hold = death_time(context.config),
+              .idle = limits::breaker_idle_time} {}
 
 Breakers::Record* Breakers::find(std::string_view address) {
   const auto found = std::ranges::find(troubled_, address, &Record::address);
@@ -33,24 +35,40 @@ Breakers::Record* Breakers::find(std::string_view address) {
 Breakers::Answer Breakers::ask_troubled(std::string_view address, bool may_go_round) {
   Record* record = find(address);
   if (record == nullptr) return {};
-  const std::string_view other = may_go_round ? way_round(address) : std::string_view();
-  return {record->breaker.ask(Clock::now(), policy_, !other.empty()), other};
+  const std::string_view other = may_go_round ? way_round(*record) : std::string_view();
+  const Verdict verdict = record->breaker.ask(Clock::now(), policy_, !other.empty());
+  if (verdict == Verdict::send && may_go_round && other.empty()) record->avoided.clear();
+  // A suspicion soon ends with another owner, or with a refutation that allows the detour again.
+  return {verdict == Verdict::refuse && is_suspect(address) ? Verdict::hold : verdict, other, true};
+}
+
+void Breakers::avoid_relay(std::string_view address, std::string_view relay) {
+  Record* const record = find(address);
+  if (record != nullptr && std::ranges::count(record->avoided, relay) == 0)
+    record->avoided.emplace_back(relay);
+}
+
+bool Breakers::is_suspect(std::string_view address) const {
+  const api::MemberView* const member = api::member_at(*context_.view, address);
+  return member != nullptr && member->status == ringpop::Status::suspect;
 }
 
 bool Breakers::works_outside_ring(const api::MemberView& member) const {
   return context_.view->has_turns && member.status == ringpop::Status::leave && api::is_running_peer(member);
 }
 
-// Picks a member to relay a request to the owner at `address`; empty if there is none. The choice is random,
-// since any one relay may be cut off too. A suspect owner gets no relay, as it may soon leave the ring.
-std::string_view Breakers::way_round(std::string_view address) {
-  const api::MemberView* owner = api::member_at(*context_.view, address);
+// Picks a member to relay a request to the record's member; empty if there is none. The choice is random, to
+// spread the load. A suspect owner gets no relay, as it may soon leave the ring.
+std::string_view Breakers::way_round(const Record& record) {
+  const api::MemberView* owner = api::member_at(*context_.view, record.address);
   if (owner == nullptr || (owner->status != ringpop::Status::alive && !works_outside_ring(*owner))) return {};
   std::vector<std::string_view> others;
   for (const api::MemberView& member : context_.view->members) {
     const bool passes_on =
         !member.self && member.status == ringpop::Status::alive && member.kind == PeerKind::ringside;
-    if (passes_on && find(member.address) == nullptr) others.push_back(member.address);
+    if (passes_on && find(member.address) == nullptr &&
+        std::ranges::count(record.avoided, member.address) == 0)
+      others.push_back(member.address);
   }
   return others.empty() ? std::string_view() : others[context_.rng.below(others.size())];
 }
@@ -67,7 +85,8 @@ void Breakers::failed(std::string_view address, std::string_view why) {
   if (record == nullptr) {
     const std::int64_t incarnation = incarnation_of(address);
     if (incarnation == 0) return;
-    record = &troubled_.emplace_back(Record{std::string(address), incarnation, {}});
+    record = &troubled_.emplace_back(Record{std::string(address), incarnation});
+    if (!review_timer_.pending()) review_timer_.after(policy_.idle);
   }
   if (!record->breaker.fail(Clock::now(), policy_)) return;
   context_.metrics.breakers_opened.add();
@@ -89,13 +108,21 @@ void Breakers::remove(std::string_view address) {
   troubled_.erase(found);
 }
 
-void Breakers::forget_absent() {
+// A new incarnation may be a new process, so it is probed at once. It keeps its breaker, because a broken link also
+// causes suspicions and their refutations. Its requests would wait for the detour again after each.
+void Breakers::review() {
+  Instant next = never;
   for (std::size_t i = troubled_.size(); i-- > 0;) {
-    const Record& record = troubled_[i];
-    if (incarnation_of(record.address) == record.incarnation) continue;
-    const std::string address = record.address;  // copied, because the record is removed
-    remove(address);
+    Record& record = troubled_[i];
+    const std::int64_t incarnation = incarnation_of(record.address);
+    if (incarnation == 0 || record.breaker.stale_at(policy_) <= Clock::now()) {
+      remove(std::string(record.address));  // a copy, because the record is destroyed
+      continue;
+    }
+    if (std::exchange(record.incarnation, incarnation) != incarnation) record.breaker.end_pause();
+    next = std::min(next, record.breaker.stale_at(policy_));
   }
+  if (next != never) review_timer_.at(next);
 }
 
 // This node can dial itself after taking over a member's address. The result is then 0, so it has no breaker.

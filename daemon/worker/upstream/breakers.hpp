@@ -20,6 +20,7 @@ class Breakers {
   struct Answer {
     Verdict verdict = Verdict::send;
     std::string_view by_way_of{};  // for Verdict::detour: the relay's address; valid until the next view
+    bool has_failed = false;       // the last connection to the member
   };
 
   explicit Breakers(Context&);
@@ -34,19 +35,24 @@ class Breakers {
     if (!troubled_.empty()) remove(address);
   }
   void failed(std::string_view address, std::string_view why);
-  // Call after a new view: drops the breakers of members that are dead, have left or have a new incarnation.
-  void forget_absent();
+  // Call if `relay` cannot reach `address` either. The relay gets no further detour to that member,
+  // until a probe finds that no other relay is left.
+  void avoid_relay(std::string_view address, std::string_view relay);
+  // Call after a new view. Drops the breakers that are stale, and those of members that are dead or have left.
+  void review();
 
  private:
   struct Record {
     std::string address;
-    std::int64_t incarnation;  // the member's incarnation at its first failure
-    forward::Breaker breaker;
+    std::int64_t incarnation;  // the member's, at the last review()
+    forward::Breaker breaker{};
+    std::vector<std::string> avoided{};  // the addresses of avoid_relay()
   };
   [[nodiscard]] Answer ask_troubled(std::string_view address, bool may_go_round);
+  [[nodiscard]] bool is_suspect(std::string_view address) const;
   // It may finish turns, or hold sockets that get output.
   [[nodiscard]] bool works_outside_ring(const api::MemberView&) const;
-  [[nodiscard]] std::string_view way_round(std::string_view address);  // a relay's address; empty: none
+  [[nodiscard]] std::string_view way_round(const Record&);  // a relay's address; empty: none
   [[nodiscard]] Record* find(std::string_view address);
   void remove(std::string_view address);
   [[nodiscard]] std::int64_t incarnation_of(std::string_view address) const;  // 0 if not reachable
@@ -54,6 +60,7 @@ class Breakers {
   Context& context_;
   forward::BreakerPolicy policy_;
   std::vector<Record> troubled_;
+  net::Timer review_timer_{context_.timers, [this] { review(); }};  // is pending while there are records
 };
 
 }  // namespace ringside::worker

@@ -17,7 +17,7 @@ Connections::Connections(Context& context, std::shared_ptr<AppRoom> room, std::s
       ringpop_(context) {}
 
 void Connections::on_view() {
-  breakers.forget_absent();
+  breakers.review();
   peers.on_view();
   app.on_view();
   ringpop_.on_view();
@@ -67,18 +67,22 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   attempt.address = attempt.is_detour ? way.by_way_of : owner_address;
   if (attempt.is_detour) context_.metrics.detours.add();
 
-  if (way.verdict != Breakers::Verdict::send && !attempt.is_detour) {
-    const std::string why = receiver_of(request, exchange.forwarding().routing()) + " has failed " +
+  // A detour gets one attempt here. It then waits at its sender, which may find another relay. One that may have
+  // run would fail there instead.
+  const forward::Routing& routing = exchange.forwarding().routing();
+  const bool prefers_sender = request.metadata.came_as_detour && !routing.executed_maybe();
+  const bool has_had_attempt = prefers_sender && way.has_failed && routing.attempts() > 1;
+  if ((way.verdict != Breakers::Verdict::send || has_had_attempt) && !attempt.is_detour) {
+    const std::string why = receiver_of(request, routing) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
     // The entry, or the key's owner, may reach a member that this node cannot (stages/affinity.hpp).
-    const forward::Routing& routing = exchange.forwarding().routing();
     const bool to_holder = routing.to_holder();
     const bool is_in_handover = request.has_turns(context_) && (to_holder || routing.rerouted()) &&
                                 !routing.executed_maybe() && exchange.can_resend_body();
     const bool may_return = is_in_handover || (to_holder && request.metadata.direct != Direct::no);
     const bool has_other_way =
         (request.from_member && may_return) || (to_holder && !request.metadata.holder.empty());
-    if (way.verdict == Breakers::Verdict::hold || is_offer || has_other_way)
+    if ((way.verdict == Breakers::Verdict::hold && !prefers_sender) || is_offer || has_other_way)
       return exchange.failed(Outcome::not_sent, why);
     return exchange.answer(
         {.code = Code::circuit_open, .detail = why, .retry_after_s = breakers.retry_after_s(owner_address)});
@@ -128,6 +132,10 @@ void Connections::answered(HttpExchange& exchange) {
   const forward::Routing& routing = exchange.forwarding().routing();
   if (routing.rerouted()) context_.metrics.reroutes.add();
   if (!routing.local() && !exchange.attempt().is_detour) breakers.answered(routing.owner_address());
+}
+
+void Connections::detour_failed(HttpExchange& exchange) {
+  breakers.avoid_relay(exchange.forwarding().routing().owner_address(), exchange.attempt().address);
 }
 
 }  // namespace ringside::worker

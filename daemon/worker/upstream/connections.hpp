@@ -20,6 +20,7 @@ class Connections final : public Dispatcher {
   void to_member(HttpExchange&, std::string_view owner_address) override;
   void after_delay(HttpExchange&, bool lost) override;
   void answered(HttpExchange&) override;
+  void detour_failed(HttpExchange&) override;
   [[nodiscard]] bool is_oldest_at_app(const HttpExchange& exchange) const override {
     return app.first_exchange() == &exchange;
   }

@@ -50,6 +50,15 @@ TEST_CASE("an open breaker holds requests until the hold time is over, and refus
   CHECK(breaker.ask(start_of_time + 30s, policy, false) == Verdict::refuse);
 }
 
+TEST_CASE("a breaker is stale some time after its last request") {
+  const BreakerPolicy forgetful{.failures = 1, .idle = 30s};
+  Breaker breaker;
+  (void)breaker.fail(start_of_time, forgetful);
+  CHECK(breaker.stale_at(forgetful) == start_of_time + 30s);
+  CHECK(breaker.ask(start_of_time + 10ms, forgetful, false) == Verdict::refuse);
+  CHECK(breaker.stale_at(forgetful) == start_of_time + 30s + 10ms);
+}
+
 TEST_CASE("an open breaker detours requests through another member, if there is one, after a delay") {
   Breaker breaker;
   for (int i = 0; i < 3; ++i) (void)breaker.fail(start_of_time + i * 400ms, policy);

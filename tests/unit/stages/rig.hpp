@@ -406,6 +406,7 @@ class Rig : worker::Dispatcher, worker::Control {
   }
   void after_delay(worker::HttpExchange&, bool) override {}
   void answered(worker::HttpExchange&) override {}
+  void detour_failed(worker::HttpExchange&) override {}
   [[nodiscard]] bool is_oldest_at_app(const worker::HttpExchange&) const override { return false; }
 
   void run(api::Command, api::Reply) override {}

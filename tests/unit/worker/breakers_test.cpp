@@ -58,11 +58,6 @@ TEST_CASE("a member that only this node cannot reach is tried a few times, then 
   CHECK(entry.a.counters().breakers_open.value() == 1);
   CHECK(entry.a.counters().breakers_opened.value() == 1);
 
-  SECTION("a new incarnation of the member resets the breaker") {
-    auto view = std::make_shared<api::View>(*entry.a.view({entry.b}));
-    view->members.front().incarnation = 2;
-    entry.a.set_view(view);
-  }
   SECTION("a member that leaves and returns resets the breaker") {
     entry.a.set_ring({});
     entry.a.set_ring({entry.b});
@@ -73,6 +68,28 @@ TEST_CASE("a member that only this node cannot reach is tried a few times, then 
   }
   CHECK_THAT(entry.ask(brief), Contains("Ringside-Error: peer_unreachable"));
   CHECK(entry.a.counters().breakers_open.value() == 0);
+}
+
+TEST_CASE("a new incarnation is probed at once, and keeps its breaker until it answers") {
+  Entry entry(nobody(), 2, minute, Gossip::done);
+  for (int i = 0; i < 2; ++i) (void)entry.ask(brief);
+  const auto sent = entry.a.counters().requests_forwarded.value();
+  auto view = std::make_shared<api::View>(*entry.a.view({entry.b}));
+  view->members.front().incarnation = 2;
+  entry.a.set_view(view);
+  CHECK_THAT(entry.ask(), Contains("Ringside-Error: circuit_open"));
+  CHECK(entry.a.counters().requests_forwarded.value() == sent + 1);
+  CHECK(entry.a.counters().breakers_opened.value() == 1);
+}
+
+TEST_CASE("requests for a suspect wait for the verdict, however long its breaker has been open") {
+  Entry entry(nobody(), 1, minute, Gossip::done);
+  (void)entry.ask(brief);
+  CHECK_THAT(entry.ask(), Contains("Ringside-Error: circuit_open"));
+  auto view = std::make_shared<api::View>(*entry.a.view({entry.b}));
+  view->members.front().status = ringpop::Status::suspect;
+  entry.a.set_view(view);
+  CHECK_THAT(entry.ask(brief), Contains("Ringside-Error: peer_unreachable"));
 }
 
 TEST_CASE("the breaker of an address is removed when this node takes that address") {
