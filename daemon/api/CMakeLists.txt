@@ -4,7 +4,7 @@ target_compile_definitions(ringside_api PRIVATE RINGSIDE_VERSION="${PROJECT_VERS
 # The OpenAPI document is embedded as JSON; the tool that translates it is built and run here.
 add_executable(embed_openapi ${CMAKE_SOURCE_DIR}/scripts/cmake/embed_openapi.cpp)
 target_compile_options(embed_openapi PRIVATE "$<$<CONFIG:Release>:-O0;-U_FORTIFY_SOURCE>") # runs once: not worth optimising
-target_link_libraries(embed_openapi PRIVATE ${YAML_CPP_LIBRARY} nlohmann_json::nlohmann_json ringside_warnings)
+target_link_libraries(embed_openapi PRIVATE ${YAML_CPP_LIBRARY} ringside_warnings)
 set_target_properties(embed_openapi PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 add_custom_command(
   OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp

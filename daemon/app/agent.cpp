@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "daemon/app/cpu_limit.hpp"
+#include "daemon/app/daemon.hpp"
 #include "daemon/app/data_folder.hpp"
 #include "daemon/app/heap_trimmer.hpp"
 #include "daemon/app/running_config.hpp"

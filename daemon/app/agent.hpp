@@ -3,40 +3,11 @@
 // the control thread.
 #pragma once
 
-#include <boost/asio/io_context.hpp>
-#include <functional>
-#include <memory>
 #include <span>
-
-#include "daemon/config/load.hpp"
-#include "daemon/net/file_watch.hpp"
-#include "daemon/store/store.hpp"
 
 namespace ringside::app {
 
 // `args`: the arguments after `agent`. Exit codes: 0 left cleanly, 1 failed, 2 wrong configuration.
 int run_agent(std::span<const char* const> args);
-
-// A member without what exists only once in a process: signal handlers, the log, and the limits of resources. So the
-// simulator can run several (decision 0102).
-class Daemon {
- public:
-  virtual ~Daemon() = default;
-  // Runs the io_context until the member has left. Returns false if it could not start or join, and logs why.
-  virtual bool serve() = 0;
-  virtual void on_signal(int number) = 0;  // SIGTERM, SIGINT, SIGQUIT or SIGHUP; call it in the io_context
-};
-
-// What a Daemon gets from its process.
-struct Surroundings {
-  std::vector<std::string> arguments;
-  config::Environment environment{};
-  config::FileReader read_file = config::read_file;
-  net::FileStamps config_file{};  // its stamp from before it was loaded
-  std::function<store::Connector(const store::Options&)> connect_store = store::connector;
-};
-
-// The io_context must outlive the Daemon.
-[[nodiscard]] std::unique_ptr<Daemon> make_daemon(boost::asio::io_context&, Surroundings, config::Loaded);
 
 }  // namespace ringside::app

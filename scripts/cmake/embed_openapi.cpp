@@ -6,36 +6,54 @@
 
 #include <fstream>
 #include <iostream>
-#include <nlohmann/json.hpp>
+#include <limits>
 
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-// YAML's core schema: an unquoted scalar may be null, a boolean or a number.
-Json scalar(const YAML::Node& node) {
+// YAML's core schema: an unquoted scalar may be a boolean or a number.
+void write_scalar(YAML::Emitter& json, const YAML::Node& node) {
+  const std::string& text = node.Scalar();
   const bool quoted = node.Tag() == "!";
-  if (!quoted) {
-    if (node.Scalar() == "true" || node.Scalar() == "false") return node.Scalar() == "true";
-    std::int64_t whole = 0;
-    if (YAML::convert<std::int64_t>::decode(node, whole)) return whole;
-    double real = 0;
-    if (YAML::convert<double>::decode(node, real)) return real;
-  }
-  return node.Scalar();
+  std::int64_t whole = 0;
+  double real = 0;
+  if (!quoted && (text == "true" || text == "false"))
+    json << (text == "true");
+  else if (!quoted && YAML::convert<std::int64_t>::decode(node, whole))
+    json << whole;
+  else if (!quoted && YAML::convert<double>::decode(node, real))
+    json << real;
+  else
+    json << text;
 }
 
-Json to_json(const YAML::Node& node) {
-  if (node.IsNull()) return nullptr;
-  if (node.IsScalar()) return scalar(node);
-  if (node.IsSequence()) {
-    Json list = Json::array();
-    for (const auto& item : node) list.push_back(to_json(item));
-    return list;
+void write(YAML::Emitter& json, const YAML::Node& node) {
+  if (node.IsNull()) {
+    json << YAML::Null;
+  } else if (node.IsScalar()) {
+    write_scalar(json, node);
+  } else if (node.IsSequence()) {
+    json << YAML::BeginSeq;
+    for (const auto& item : node) write(json, item);
+    json << YAML::EndSeq;
+  } else {
+    json << YAML::BeginMap;
+    for (const auto& entry : node) write(json << entry.first.Scalar(), entry.second);
+    json << YAML::EndMap;
   }
-  Json object = Json::object();
-  for (const auto& entry : node) object[entry.first.Scalar()] = to_json(entry.second);
-  return object;
+}
+
+// YAML's flow style with these settings is JSON. nlohmann/json would add seconds to each first build.
+std::string to_json(const YAML::Node& document) {
+  YAML::Emitter json;
+  json.SetMapFormat(YAML::Flow);
+  json.SetSeqFormat(YAML::Flow);
+  json.SetStringFormat(YAML::DoubleQuoted);
+  json.SetOutputCharset(YAML::EscapeAsJson);
+  json.SetNullFormat(YAML::LowerNull);
+  json.SetDoublePrecision(std::numeric_limits<double>::digits10);
+  write(json, document);
+  if (!json.good()) throw std::runtime_error(json.GetLastError());
+  return json.c_str();
 }
 
 }  // namespace
@@ -46,7 +64,7 @@ int main(int argc, char** argv) {
     return 2;
   }
   try {
-    const std::string json = to_json(YAML::LoadFile(argv[1])).dump();
+    const std::string json = to_json(YAML::LoadFile(argv[1]));
     std::ofstream out(argv[2]);
     out << "// Made from proto/openapi.yaml by scripts/cmake/embed_openapi.cpp.\n"
            "#include \"daemon/api/embedded.hpp\"\n\n"

@@ -22,7 +22,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "scripts" / "lib")]
 import measure  # noqa: E402
-from cluster import Cluster, fetch  # noqa: E402
+from cluster import Cluster, clean_environment, fetch  # noqa: E402
 from processes import Process, accepts, free_port, wait_until  # noqa: E402
 from proxies import Scenario  # noqa: E402
 from writes import go_app  # noqa: E402
@@ -67,7 +67,7 @@ def count(program, row, app_port, options):
         for host in (owner, entry):
             host.seeds = [owner.peer]
             callgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={folder}/{host.name}.out"]
-            host.daemon = Process(f"ringside {host.name}", callgrind + host.agent_command(), folder / f"{host.name}.log")
+            host.daemon = Process(f"ringside {host.name}", callgrind + host.agent_command(), folder / f"{host.name}.log", env=clean_environment())
             cluster.wait_ready(host, 120)
         cluster.wait_agreed(60)
 

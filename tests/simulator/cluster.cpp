@@ -6,7 +6,7 @@
 #include <csignal>
 #include <stdexcept>
 
-#include "daemon/app/agent.hpp"
+#include "daemon/app/daemon.hpp"
 #include "daemon/config/show.hpp"
 #include "tests/simulator/app.hpp"
 
