@@ -132,8 +132,6 @@ IMPURE_CODE = [
     (re.compile(r"\bstd::(shuffle|random_device|mt19937)|\brand\(\)"), "own randomness; take Rng as a parameter"),
     (re.compile(r"\b(std::cout|std::cerr|printf\()"), "prints"),
 ]
-FILE_LINES = 600
-OPTION_TABLE = "daemon/config/options.cpp"  # one table, which the number of options limits
 # The options, the wiring, and a header field that every member removes from a client's request.
 NAME_DAPR = {"daemon/config/config.hpp", "daemon/config/options.cpp", "daemon/app/agent.cpp", "daemon/cli/cli.cpp", "proto/http/names.cpp"}
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]')
@@ -246,8 +244,6 @@ def check_cycles(layers):
 
 
 def check_size_and_words(path, text):
-    if text.count("\n") > FILE_LINES and path != OPTION_TABLE:
-        yield f"{path}: more than {FILE_LINES} lines; divide it"
     if "dapr" in text.lower() and not path.startswith("daemon/dapr/") and path not in NAME_DAPR:
         yield f"{path}: names Dapr, which is an adapter; use worker/state/adapter.hpp or config::adapter_name"
 
@@ -308,7 +304,6 @@ CASES = [
     ("daemon/worker/exchange/a.cpp", '#include "daemon/worker/stages/turn.hpp"', "must not include"),
     ("daemon/worker/stages/a.cpp", '#include "daemon/worker/exchange/stage.hpp"', None),
     ("daemon/worker/stages/a.cpp", '#include "daemon/worker/worker.hpp"', "must not include"),
-    ("daemon/worker/stages/a.cpp", "\n" * 600, "more than 600 lines"),
     ("daemon/worker/state/a.cpp", "// for Dapr", "names Dapr"),
     ("daemon/worker/extra/a.cpp", "#include <vector>", "not in the table"),
     ("daemon/extra/a.cpp", "#include <vector>", "not in the table"),

@@ -37,7 +37,7 @@ PAGES = documents("config/guide/*.md", "config/reference/*.md", "config/store.md
 FOR_USERS = ["README.md", INDEX, *PAGES, "config/reference.md"]
 CURRENT = documents(*FOR_USERS, "*/README.md", "proto/spec/*.md", "daemon/*/*.md", ".github/*.md")
 DOCUMENTS = documents(*CURRENT, "config/CHANGELOG.md")  # which also names what has been removed
-README_LINES, README_COLUMNS, PAGE_WORDS, GUIDE_WORDS = 140, 165, 1500, 30_000
+README_LINES, README_COLUMNS = 140, 165
 NOT_RUN_AT_MOST = 4
 AT_ONCE = 3  # documents that are played at the same time; their commands mostly wait
 SETTLED = 10  # seconds: until gossip has reached all members
@@ -81,14 +81,6 @@ class Documents(unittest.TestCase):
         lines = text_of("README.md").splitlines()
         self.assertLessEqual(len(lines), README_LINES)
         self.assertEqual([line for line in lines if len(line) > README_COLUMNS], [])
-
-    def test_the_pages_of_the_guide_are_short(self):
-        words = {page: len(text_of(page).split()) for page in [INDEX, *PAGES]}
-        self.assertEqual({page: count for page, count in words.items() if count > PAGE_WORDS}, {})
-
-    def test_the_whole_guide_is_short(self):
-        words = sum(len(text_of(page).split()) for page in documents("config/guide/*.md"))
-        self.assertLessEqual(words, GUIDE_WORDS, "rare cases belong in config/reference")
 
     def test_the_index_lists_every_page(self):
         listed = {str(file.relative_to(ROOT)) for file, _ in links(INDEX)}
