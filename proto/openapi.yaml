@@ -632,7 +632,8 @@ paths:
       summary: Send a message to all sockets of a key
       description: >-
         The body has at most 1 MiB. It becomes a text frame if it is valid UTF-8, and its Content-Type is missing, text/*, JSON,
-        XML or a form. Otherwise it becomes a binary frame. A key without sockets is no error. The Ringside-Call-Chain of another
+        XML or a form. Otherwise it becomes a binary frame. An EventSource gets a body of the type text/event-stream as it is.
+        A key without sockets is no error. The Ringside-Call-Chain of another
         key's open turn gets 409. After 503 state_unconfirmed the sockets may have the message.
       parameters:
         - {name: except, in: query, schema: {$ref: "#/components/schemas/SocketId"}, description: this socket is left out}
@@ -646,6 +647,15 @@ paths:
         "413": {$ref: "#/components/responses/problem"}
         "429": {$ref: "#/components/responses/problem_later"}
         "503": {$ref: "#/components/responses/problem_later"}
+    delete:
+      tags: [sockets]
+      summary: Close all sockets of a key
+      description: Each client gets the code and the reason, and the app gets a close event for each socket.
+      parameters:
+        - {name: except, in: query, schema: {$ref: "#/components/schemas/SocketId"}, description: this socket stays open}
+        - &close_code {name: code, in: query, schema: {type: integer, minimum: 1000, maximum: 4999, default: 1000}, description: "1000 to 1003, 1007 to 1014, or 3000 to 4999"}
+        - &close_reason {name: reason, in: query, schema: {type: string}, description: UTF-8 of at most 123 bytes}
+      responses: *socket_output
   /v1/sockets/{key}/{id}:
     parameters:
       - {$ref: "#/components/parameters/key_path"}
@@ -663,8 +673,8 @@ paths:
       summary: Close a socket
       description: The client gets the code and the reason, and so does the app in the socket's close event.
       parameters:
-        - {name: code, in: query, schema: {type: integer, minimum: 1000, maximum: 4999, default: 1000}, description: "1000 to 1003, 1007 to 1014, or 3000 to 4999"}
-        - {name: reason, in: query, schema: {type: string}, description: UTF-8 of at most 123 bytes}
+        - *close_code
+        - *close_reason
       responses: *socket_output
 
   /v1/scatter:
@@ -2197,6 +2207,7 @@ components:
               entry: {type: string, description: the name of the member that holds the connection}
               path: {type: string, description: "of the handshake, without its query, which may have a token"}
               opened: {type: string, format: date-time}
+              expires: {type: string, format: date-time, description: "when it will be closed, if the app has set Ringside-Socket-TTL"}
         next: {type: string, description: a page with this may be short or empty, example: "/v1/sockets?limit=1000&after=5be1c07a93d2f4680000000000000400"}
     Stats:
       type: object

@@ -94,7 +94,7 @@ GET  /v1/messages             those not delivered yet (?key=, ?state=, ?path=; G
 GET  /v1/pauses               paths whose messages wait (PUT and DELETE /v1/pauses/{path})
 ANY  /v1/stream/{key}/{name}  a key's append-only log: PUT creates, POST appends, GET reads (?offset=-1&live=sse)
 GET  /v1/streams              the streams (?key=)
-GET  /v1/sockets              held sockets (GET or POST .../{key}; POST or DELETE .../{key}/{id})
+GET  /v1/sockets              held sockets (GET, POST or DELETE .../{key}; POST or DELETE .../{key}/{id})
 POST /v1/scatter              to many apps at once: {"path": "/online", "timeout": "5s"}
 GET  /v1/lookup/{key}         who owns it (?n=3, ?explain=true, ?at=10m; also ?key=, and POST {"keys": [..]})
 GET  /v1/owners/{key}         asks all members whom they take for its owner

@@ -30,7 +30,9 @@ constexpr EffectOption effect_options[] = {{Effect::Kind::send, "type", "Content
                                            {Effect::Kind::append, "seq", "Stream-Seq"},
                                            {Effect::Kind::append, "ttl", "Stream-TTL"},
                                            {Effect::Kind::append, "expires_at", "Stream-Expires-At"},
-                                           {Effect::Kind::append, "retention", "Ringside-Retention"}};
+                                           {Effect::Kind::append, "retention", "Ringside-Retention"},
+                                           {Effect::Kind::socket, "type", "Content-Type"},
+                                           {Effect::Kind::broadcast, "type", "Content-Type"}};
 
 // Reads the members of one effect. Each function returns what is wrong with the member; empty: nothing.
 class EffectReader {
@@ -40,7 +42,12 @@ class EffectReader {
   std::string read(std::string_view name, std::string_view value) {
     using enum Effect::Kind;
     const Effect::Kind kind = effect_.kind;
-    if (kind == broadcast && name == "broadcast") return value == "true" ? "" : "must be true";
+    if ((kind == broadcast && name == "broadcast") || (kind == disconnect && name == "disconnect")) {
+      effect_.is_for_all = value == "true";
+      if (effect_.is_for_all) return {};
+      if (kind == broadcast) return "must be true";
+      return read_text(value, effect_.subject).empty() ? "" : "must be the id of a socket, or true for all";
+    }
     if (name == effect_verbs[static_cast<std::size_t>(kind)]) return read_text(value, effect_.subject);
     if ((kind == send || kind == append || kind == socket || kind == broadcast) &&
         (name == "json" || name == "text" || name == "base64"))
@@ -49,13 +56,16 @@ class EffectReader {
     if (kind == cancel && name == "receiver") return read_text(value, effect_.receiver);
     if (kind == cancel && name == "if_exists") return read_flag(value, effect_.if_exists);
     if (kind == append && name == "close") return read_flag(value, closes_);
-    if (kind == broadcast && name == "except") return read_parameter(value, effect_.except);
+    if ((kind == broadcast || kind == disconnect) && name == "except")
+      return read_parameter(value, effect_.except);
     if (kind == disconnect && name == "reason") return read_parameter(value, effect_.reason);
     if (kind == disconnect && name == "code") return read_parameter(value, effect_.code);
     for (const EffectOption& option : effect_options)
       if (option.kind == kind && option.name == name) return read_field(option.field, value);
     return "is not a member of such an effect";
   }
+
+  [[nodiscard]] bool has_body() const { return !type_.empty(); }
 
   void finish() {
     if (closes_) effect_.fields.emplace_back("Stream-Closed", "true");
@@ -134,6 +144,8 @@ Result<Effect, std::string> read_effect(std::string_view text, std::size_t index
     if (const std::string fault = count(name) > 1 ? "is there twice" : reader.read(name, value);
         !fault.empty())
       return name_of(effect, index) + ": " + quote(name) + " " + fault;
+  if ((effect.kind == Effect::Kind::socket || effect.kind == Effect::Kind::broadcast) && !reader.has_body())
+    return name_of(effect, index) + ": it needs json, text or base64";
   reader.finish();
   return effect;
 }

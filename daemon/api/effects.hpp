@@ -17,9 +17,10 @@ struct Effect {
       subject{};    // the receiver, the id or name of the message, the name of the stream, or the socket
   Fields fields{};  // of the call; each value is valid in a header
   std::string body{};
-  std::string path = "/";                                 // of `send`; valid as the target of a request
-  std::string receiver{};                                 // of `cancel`; empty: any
-  bool if_exists = false;                                 // of `cancel`: a missing message is no error
+  std::string path = "/";   // of `send`; valid as the target of a request
+  std::string receiver{};   // of `cancel`; empty: any
+  bool is_for_all = false;  // of `broadcast` and `disconnect`: it names no socket
+  bool if_exists = false;   // of `cancel`: a missing message is no error
   std::optional<std::string> except{}, code{}, reason{};  // as the parameters of /v1/sockets
 };
 

@@ -32,7 +32,8 @@ Result<keys::Payload, Problem> close_payload(const SocketOrder& order) {
 
 keys::Payload payload_of(std::string_view body, std::string_view type) {
   using enum keys::Payload::Kind;
-  return {is_socket_text(body, type) ? text : binary, keys::Value::make(body)};
+  const auto kind = !is_socket_text(body, type) ? binary : http::is_event_stream(type) ? events : text;
+  return {kind, keys::Value::make(body)};
 }
 
 Problem socket_output_too_large() {
@@ -42,8 +43,8 @@ Problem socket_output_too_large() {
 }
 
 Result<keys::SocketChange, Problem> socket_change(const SocketOrder& order) {
-  if (order.closes && !order.id) return Problem{Code::bad_request, "a close needs the id of a socket"};
-  if (order.id && order.except) return Problem{Code::bad_request, "except is for a broadcast"};
+  if (order.id && order.except)
+    return Problem{Code::bad_request, "except is for a broadcast, or for a close of all sockets"};
   if (!order.closes && (order.code || order.reason))
     return Problem{Code::bad_request, "code and reason are for a close"};
   const auto named = order.id ? order.id : order.except;
@@ -66,6 +67,7 @@ std::string socket_page(const store::Page<store::KeyedSocket>& page, std::string
     json["entry"] = socket->entry;
     json["path"] = socket->target.substr(0, socket->target.find('?'));
     json["opened"] = rfc3339(socket->opened);
+    if (socket->expires != WallTime{}) json["expires"] = rfc3339(socket->expires);
     sockets.push_back(std::move(json));
   }
   Json body{{"sockets", std::move(sockets)}};
@@ -80,12 +82,14 @@ std::string encode_for_client(const keys::Payload& payload, bool is_websocket) {
   using websocket::Opcode;
   const std::string_view data = payload.data->bytes();
   if (payload.kind != close) {
-    if (is_websocket) return websocket::frame(payload.kind == text ? Opcode::text : Opcode::binary, data);
+    if (is_websocket) return websocket::frame(payload.kind == binary ? Opcode::binary : Opcode::text, data);
+    // An incomplete event would merge with the next one.
+    if (payload.kind == events) return std::string(data) + (data.ends_with("\n\n") ? "" : "\n\n");
     return (payload.kind == text ? data_lines(data)
                                  : "event: binary\n" + data_lines(encode_padded_base64(data))) +
            "\n";
   }
-  const auto code = payload.code == websocket::abnormal_closure ? websocket::going_away : payload.code;
+  const auto code = payload.code == websocket::abnormal_closure ? websocket::service_restart : payload.code;
   if (!is_websocket) return "event: close\n" + data_lines(dump({{"code", code}, {"reason", data}})) + "\n";
   return code == websocket::no_status ? websocket::frame(Opcode::close, {})
                                       : websocket::close_frame(code, data, false);

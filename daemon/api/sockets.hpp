@@ -9,7 +9,7 @@ namespace ringside::api {
 // A call or an effect, as its texts.
 struct SocketOrder {
   bool closes = false;
-  std::optional<std::string_view> id{};  // nullopt: a broadcast
+  std::optional<std::string_view> id{};  // nullopt: all sockets of the key
   std::optional<std::string_view> except{}, code{}, reason{};
   std::string_view type{}, body{};
 };
@@ -32,6 +32,7 @@ struct AcceptedSocket {
   Response head;
   std::optional<Result<StreamRead, Problem>> feed{};  // an error closes the socket, whose open is committed
   bool feed_awaits_body = false;                      // the body of the open is on its way as output
+  Millis ttl{};                                       // from Ringside-Socket-TTL; 0: it does not expire
 };
 
 }  // namespace ringside::api

@@ -524,28 +524,48 @@ inline constexpr auto stream_pause = 10ms, stream_pause_max = 500ms;  // before 
 // Held sockets
 inline constexpr std::size_t socket_message_bytes = 1 << 20;  // in either direction
 inline constexpr std::size_t socket_state_bytes = 1024;       // of an attachment
-inline constexpr std::size_t socket_input_bytes = 16 << 10;   // read ahead of the message in flight
-inline constexpr std::size_t socket_backlog_bytes = 1 << 20;  // a client that is further behind is closed,
-inline constexpr auto socket_backlog_time = 1s;               // if that lasts so long
-inline constexpr std::size_t key_sockets = 20'000;            // with the key's waiting messages
+inline constexpr std::size_t socket_input_bytes = 16 << 10;   // input that a socket may always buffer
+inline constexpr std::size_t socket_queue_bytes = 1
+                                                  << 20;  // of its queued messages, while memory is plentiful
+// A client is closed if it is this far behind and reads nothing for this long.
+inline constexpr std::size_t socket_backlog_bytes = 1 << 20;
+inline constexpr auto socket_stall_time = 10s;
+// Even one that reads is closed if it stays this far behind for this long.
+inline constexpr std::size_t socket_backlog_max_bytes = 16 << 20;
+inline constexpr auto socket_backlog_max_time = 1s;
+inline constexpr std::size_t key_sockets = 20'000;  // with the key's waiting messages
 inline constexpr std::size_t worker_sockets = 50'000;
 inline constexpr std::int64_t sockets_bytes = 256 << 20;   // input and output of one worker's sockets
 inline constexpr std::size_t turn_output_bytes = 8 << 20;  // of one turn's sends
-inline constexpr int socket_attempts = 3;                  // of a message that end with the app
+inline constexpr int socket_crashes = 3;     // attempts of a message that may end with the app or its host
+inline constexpr int socket_unanswered = 5;  // attempts that may end with a timeout, 502 or 504
+inline constexpr auto socket_unanswered_pause = 500ms;  // after the first of those; it doubles
+inline constexpr auto socket_last_messages_time =
+    1h;  // longest wait for a busy key after the client has left
 inline constexpr auto socket_pause = 20ms,
                       socket_pause_max = 500ms;  // before a message or a push is repeated
 inline constexpr std::size_t socket_batch = 8;   // replies in a crowded room that leave together,
 inline constexpr auto socket_batch_time = 4ms;   // unless that takes longer; also the period of its commits
-inline constexpr auto socket_ping_time = 40s, socket_pong_time = 10s;  // many proxies allow 60 s of silence
-inline constexpr auto socket_close_time = 2s;         // longest wait for the owner to confirm a close
-inline constexpr auto socket_linger_time = 30s;       // for a client to read up to its Close
-inline constexpr auto socket_leave_step = 20ms;       // between two closes of a member that leaves
-inline constexpr auto socket_leave_check = 100ms;     // between its looks for its marks
-inline constexpr auto socket_audit = 10s;             // an entry compares its sockets with the store
-inline constexpr auto socket_sweep = 2s;              // one member looks for dead entries and owners
+inline constexpr auto socket_pong_time =
+    10s;  // a client has until the next ping to answer, but at least this
+inline constexpr auto socket_open_time =
+    10s;  // an open has until the first ping would be due, but at least this
+inline constexpr auto reconnect_time = 1s,
+                      reconnect_time_max = 30s;         // the pause of a client that is turned away
+inline constexpr auto socket_ttl_max = 10 * 365 * 24h;  // a longer one would overflow the steady clock
+inline constexpr std::size_t heartbeat_bytes = 1024;    // of a text in a route's heartbeat
+inline constexpr auto socket_close_time = 2s;           // longest wait for the owner to confirm a close
+inline constexpr auto socket_confirm_time = 10s;        // the same if the client has begun the close
+inline constexpr auto socket_linger_time = 30s;         // for a client to read up to its Close
+inline constexpr auto socket_leave_step = 20ms;         // between two closes of a member that leaves
+inline constexpr auto socket_leave_check = 100ms;       // between its looks for its marks
+inline constexpr auto socket_audit = 10s;               // an entry compares its sockets with the store
+inline constexpr auto socket_sweep = 2s;                // one member looks for dead entries and owners
+inline constexpr auto socket_idle_sweep = 10s;          // the same while the store has no sockets
 inline constexpr auto socket_lease_time = 8s;         // a process is dead if its lease stands still so long,
 inline constexpr auto socket_silence_time = 12s;      // or if gossip has given it up so long ago
 inline constexpr std::size_t socket_reports = 64;     // in flight of one kind; an eighth more per owner
+inline constexpr auto output_clock_skew = 250ms;      // by which the clocks of two owners may disagree
 inline constexpr std::size_t push_bytes = 256 << 10;  // a push ends with the output that reaches this
 inline constexpr std::size_t push_queue_bytes = 64 << 20;  // for one entry
 inline constexpr auto push_timeout = 2s;

@@ -275,13 +275,14 @@ Without NAME it is the key's own stream. A JSON stream is printed as arrays of m
       --password-file FILE    with --from: as state.password_file
 )"},
     Command{.run = sockets, .text = R"(sockets [WHAT] [KEY] [TEXT]
-list the sockets that ringside holds, send to them, or close one
+list the sockets that ringside holds, send to them, or close them
 
   ringside sockets [KEY]            the sockets of all keys, or of one
   ringside sockets send KEY TEXT    to all sockets of the key
-  ringside sockets close KEY ID
+  ringside sockets close KEY ID     one socket, or with --all in place of ID all of the key
 
       --to ID                 with send: only to this socket
+      --all                   with close: all sockets of the key
       --code N                with close: the close code (1000)
 )"},
 

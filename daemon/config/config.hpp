@@ -120,6 +120,7 @@ struct Config {
     ForwardedFields forwarded = ForwardedFields::replace;  // handling of X-Forwarded-* and Forwarded
     std::vector<std::string> trusted;                      // networks of trusted proxies, or the word "unix"
     bool proxy_protocol = false;                           // trusted proxies send a PROXY protocol header
+    Millis ping_interval = std::chrono::seconds(25);       // of held sockets
   } ingress;
   std::vector<routes::Rule> routes;  // for requests on listen.ingress; the first match wins
   struct {

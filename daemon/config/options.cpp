@@ -285,6 +285,12 @@ const auto option_table = std::to_array<Option>({
      .help = "Expect a PROXY protocol header (version 1 or 2) on connections from ingress.trusted. "
              "Connections from other addresses have none.",
      .reason = "HTTP proxies use X-Forwarded-For. This is for load balancers that pass on TCP."},
+    {.path = RINGSIDE_OPTION(ingress.ping_interval),
+     .help =
+         "How often each held socket gets a ping, or an EventSource a comment. Keep it below the idle "
+         "timeout of the proxies in front. A client that has not answered by the next ping is disconnected.",
+     .reason = "many load balancers close a connection after 30 s of silence.",
+     .range = {1000, hour}},
     {.path = RINGSIDE_OPTION(routes),
      .help = "Requests that listen.ingress serves, and the key of each, selected by path. The first matching "
              "route is used. See config/guide/routes.md. `ringside route --explain` shows what a "

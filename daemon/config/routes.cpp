@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
+#include "daemon/base/utf8.hpp"
 #include "daemon/config/syntax.hpp"
 #include "daemon/config/yaml.hpp"
 #include "daemon/routes/table.hpp"
@@ -80,6 +81,38 @@ std::string field_error(const std::string& name, const std::string& error) {
   return name.empty() ? error : name + (error.starts_with("is ") ? " " : ": ") + error;
 }
 
+// Returns the error in one sentence, or an empty string.
+std::string set_heartbeat_field(routes::Heartbeat& heartbeat, const std::string& name,
+                                const YAML::Node& value) {
+  std::string* const text = name == "send"      ? &heartbeat.send
+                            : name == "receive" ? &heartbeat.receive
+                            : name == "reply"   ? &heartbeat.reply
+                                                : nullptr;
+  if (text == nullptr && name != "every") return quote(name) + " is not one of send, every, receive, reply";
+  if (text != nullptr ? !text->empty() : heartbeat.every != Millis::zero()) return name + " is there twice";
+  if (!value.IsScalar() || value.Scalar().empty()) return name + " needs a text; put quotes around JSON";
+  if (text != nullptr) {
+    *text = value.Scalar();
+    return text->size() <= limits::heartbeat_bytes && is_utf8(*text)
+               ? ""
+               : name + " must be UTF-8 of at most " + print_size(limits::heartbeat_bytes);
+  }
+  const auto every = parse_duration(value.Scalar());
+  if (!every) return "every: " + every.error();
+  heartbeat.every = *every;
+  const bool is_in_range = *every >= std::chrono::seconds(1) && *every <= std::chrono::hours(1);
+  return is_in_range ? "" : "every: " + value.Scalar() + " is out of range, 1s to 1h";
+}
+
+void read_heartbeat(ListReader& reader, routes::Heartbeat& heartbeat, const YAML::Node& value) {
+  if (!value.IsMap() || value.size() == 0)
+    return reader.refuse(value.Mark(), "heartbeat: expected a map with send, every, receive or reply",
+                         "for example {receive: ping, reply: pong}");
+  for (const auto& field : value)
+    if (const auto error = set_heartbeat_field(heartbeat, field.first.Scalar(), field.second); !error.empty())
+      reader.refuse(field.first.Mark(), "heartbeat: " + error);
+}
+
 void read_route_field(ListReader& reader, Rule& rule, const std::string& name, const YAML::Mark& key,
                       const YAML::Node& value) {
   const auto set = [&](const std::string& text) {
@@ -87,6 +120,7 @@ void read_route_field(ListReader& reader, Rule& rule, const std::string& name, c
       reader.refuse(value.Mark(), field_error(name, error));
   };
   if (value.IsNull()) return reader.refuse(key, name + " has no value", "give one or leave it out");
+  if (name == "heartbeat") return read_heartbeat(reader, rule.heartbeat, value);
   if (value.IsScalar()) return set(value.Scalar());
   if (name == "session" && value.IsMap() && value.size() == 1 && value.begin()->second.IsScalar())
     return set(value.begin()->first.Scalar() + " " + value.begin()->second.Scalar());
@@ -110,12 +144,12 @@ void read_route_field(ListReader& reader, Rule& rule, const std::string& name, c
 }  // namespace
 
 Found<routes::Rules> read_routes(const YAML::Node& node) {
-  ListReader reader{
-      .path = "routes",
-      .noun = "route",
-      .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
-      .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade", "held", "stay",
-               "session", "concurrency", "turn", "learn", "spill", "abort", "socket", "origins"}};
+  ListReader reader{.path = "routes",
+                    .noun = "route",
+                    .example = R"({match: "/users/{id}/**", key: "user:{id}"})",
+                    .keys = {"match", "methods", "key", "missing", "timeout", "retry", "node", "upgrade",
+                             "held", "stay", "session", "concurrency", "turn", "learn", "spill", "abort",
+                             "socket", "origins", "heartbeat"}};
   if (!reader.expect_list(node)) return reader.problems;
   routes::Rules rules;
   std::vector<ListReader::Marks> marks;  // for each route, the YAML positions of its fields

@@ -53,6 +53,10 @@ Json json_of(const routes::Rule& rule) {
   if (rule.abort) json["abort"] = true;
   if (rule.socket) json["socket"] = true;
   if (!rule.origins.empty()) json["origins"] = rule.origins;
+  if (const routes::Heartbeat& heartbeat = rule.heartbeat; !heartbeat.send.empty())
+    json["heartbeat"] = {{"send", heartbeat.send}, {"every", print_duration(heartbeat.every)}};
+  if (!rule.heartbeat.receive.empty()) json["heartbeat"]["receive"] = rule.heartbeat.receive;
+  if (!rule.heartbeat.reply.empty()) json["heartbeat"]["reply"] = rule.heartbeat.reply;
   if (rule.turn) json["turn"] = routes::word_of(*rule.turn);
   if (rule.session) json["session"] = routes::print_session(*rule.session);
   return json;

@@ -5,87 +5,172 @@
 
 #include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/base/retry_after.hpp"
 #include "proto/websocket/codes.hpp"
 
 namespace ringside::forward {
+namespace {
 
-// Whole seconds let the pings of many sockets share one wakeup.
-Instant Socket::Connected::check_at() const {
-  return std::chrono::ceil<std::chrono::seconds>(pinged_at == never ? heard_at + limits::socket_ping_time
-                                                                    : pinged_at + limits::socket_pong_time);
+// Whole seconds let the pings of many sockets share one wakeup. A period has at least one second.
+Instant next_tick(Instant now, Millis period) {
+  return period == Millis::zero() ? never : std::chrono::floor<std::chrono::seconds>(now + period);
 }
 
-// Any client is behind for a moment after a large commit.
+Instant after(Instant since, Duration time) {
+  return since == never ? never : since + time;
+}
+
+// With the list's node and the allocator's headers, which outweigh a short message.
+std::size_t memory_of(const Socket::Message& message) {
+  return sizeof(message) + 6 * sizeof(void*) + message.data.capacity();
+}
+
+}  // namespace
+
+// --- the client
+
+// Any client is far behind for a moment after a large commit.
 Instant Socket::Connected::too_slow_at() const {
-  return behind_since == never ? never : behind_since + limits::socket_backlog_time;
+  return std::min(after(stalled_since, limits::socket_stall_time),
+                  after(far_behind_since, limits::socket_backlog_max_time));
 }
 
-void Socket::accepted(Instant now) {
-  client_ = Connected{now};
-  probe_at_ = now + limits::socket_pong_time;
+void Socket::accepted(Instant now, Periods periods) {
+  // The first heartbeat must not come early, or it could overtake the first message of the app's protocol.
+  client_ = Connected{periods, next_tick(now, periods.ping),
+                      next_tick(now + std::chrono::seconds(1), periods.heartbeat)};
 }
 
-bool Socket::takes_probe(Instant now) {
-  if (now < probe_at_) return false;
-  probe_at_ = now + limits::socket_pong_time;
-  return true;
+void Socket::heard() {
+  if (auto* const client = std::get_if<Connected>(&client_)) client->silent_since = never;
 }
 
-void Socket::heard(Instant now) {
-  if (auto* const client = std::get_if<Connected>(&client_)) *client = {now, never, client->behind_since};
+void Socket::client_read(Instant now) {
+  heard();
+  if (auto* const client = std::get_if<Connected>(&client_); client && client->stalled_since != never)
+    client->stalled_since = now;
 }
 
-void Socket::set_backlog(Instant now, std::size_t bytes) {
-  if (auto* const client = std::get_if<Connected>(&client_))
-    client->behind_since = bytes > limits::socket_backlog_bytes ? std::min(client->behind_since, now) : never;
+bool Socket::set_backlog(Instant now, std::size_t bytes) {
+  auto* const client = std::get_if<Connected>(&client_);
+  if (client == nullptr) return false;
+  const bool is_behind = bytes > limits::socket_backlog_bytes, was_behind = client->stalled_since != never;
+  client->has_backlog = bytes > 0;
+  client->stalled_since = is_behind ? std::min(client->stalled_since, now) : never;
+  client->far_behind_since =
+      bytes > limits::socket_backlog_max_bytes ? std::min(client->far_behind_since, now) : never;
+  return is_behind && !was_behind;
 }
 
 // The open may still be in its turn. If it takes longer than this wait, the entry's audit finds the socket.
 void Socket::client_left(Instant now) {
   if (is_opening() && !ending_)
     ending_ = {{Cause::vanished, websocket::abnormal_closure}, now + limits::socket_close_time};
-  client_ = Gone{now + limits::socket_close_time};
+  client_ = Gone{};
 }
 
-void Socket::add_message(Instant now, Millis timeout) {
-  RINGSIDE_ASSERT(takes_frames() && !message_);
-  ++messages_;
-  message_ = {now, now + timeout};
+void Socket::expire_at(Instant time) {
+  if (auto* const client = std::get_if<Connected>(&client_)) client->expires_at = time;
+}
+
+// --- messages
+
+void Socket::add_message(Message message, Millis timeout) {
+  RINGSIDE_ASSERT(takes_frames());
+  timeout_ = timeout;
+  queue_bytes_ += memory_of(queue_.emplace_back(std::move(message)));
+}
+
+void Socket::remove(std::list<Message>::iterator message) {
+  queue_bytes_ -= memory_of(*message);
+  queue_.erase(message);
+}
+
+// The request in flight still points into its message.
+void Socket::drop_messages() {
+  if (delivery_ && delivery_->due == never)
+    delivery_->is_dropped = true;
+  else
+    delivery_.reset();
+  while (queue_.size() > (delivery_ ? 1 : 0)) remove(std::prev(queue_.end()));
+}
+
+void Socket::free_dropped_message() {
+  if (!delivery_ || !delivery_->is_dropped) return;
+  std::string().swap(queue_.front().data);
+  queue_bytes_ = memory_of(queue_.front());
 }
 
 Millis Socket::time_for_attempt(Instant now) const {
-  return std::max<Millis>(std::chrono::ceil<Millis>(message_->deadline - now), Millis::zero());
+  if (delivery_->is_dropped) return Millis::zero();
+  return std::max<Millis>(std::chrono::ceil<Millis>(delivery_->deadline - now), Millis::zero());
 }
 
 bool Socket::is_last_attempt() const {
-  return message_->apps_lost + 1 == limits::socket_attempts;
+  return delivery_->crashes + 1 == limits::socket_crashes;
 }
 
-// Half of the pause is random, as the sockets of a key fail together.
-void Socket::attempt_ended(Instant now, Attempt attempt, Rng& rng) {
-  RINGSIDE_ASSERT(message_ && message_->due == never);
-  heard(now);  // its input was not read meanwhile
-  Message message = *std::exchange(message_, std::nullopt);
-  if (attempt == Attempt::answered) return;
-  if (attempt == Attempt::app_lost && ++message.apps_lost == limits::socket_attempts)
-    return end({Cause::failed, websocket::internal_error, "the app has failed on each attempt of a message"});
-  const Duration pause = std::min<Duration>(limits::socket_pause * (1 << std::min(message.failures++, 8)),
-                                            limits::socket_pause_max);
-  message.due = now + pause - pause / 200 * static_cast<int>(rng.below(100));
-  if (message.due >= message.deadline)
-    return end({Cause::overloaded, websocket::try_again_later, "no app has handled a message in time"});
-  message_ = message;
+void Socket::attempt_ended(Instant now, Attempt attempt, Rng& rng, Millis retry_after) {
+  RINGSIDE_ASSERT(delivery_ && delivery_->due == never);
+  if (attempt == Attempt::answered || delivery_->is_dropped) {
+    delivery_.reset();
+    return remove(queue_.begin());
+  }
+  if (auto why = schedule_retry(now, attempt, retry_after, rng)) {
+    delivery_.reset();
+    give_up(std::move(*why));
+  }
 }
 
-void Socket::end(End end) {
-  if (!ending_) ending_ = {std::move(end)};
+// Returns the end of the socket if the message has no further attempt.
+std::optional<Socket::End> Socket::schedule_retry(Instant now, Attempt attempt, Millis retry_after,
+                                                  Rng& rng) {
+  using enum Attempt;
+  Delivery& delivery = *delivery_;
+  // A poison message may take its host with it, so the count goes on from owner to owner. A lost member may as well be
+  // our own failure, and must not keep the client from coming back.
+  delivery.has_lost_member = delivery.has_lost_member || attempt == member_lost;
+  if ((attempt == app_lost || attempt == member_lost) && ++delivery.crashes == limits::socket_crashes)
+    return End{Cause::failed,
+               delivery.has_lost_member ? websocket::try_again_later : websocket::internal_error,
+               "the app has failed on each attempt of a message"};
+  if (attempt == unanswered && ++delivery.unanswered == limits::socket_unanswered)
+    return End{Cause::failed, websocket::try_again_later, "the app has answered no attempt of a message"};
+
+  const Millis backoff =
+      attempt == unanswered ? Millis(limits::socket_unanswered_pause) * (1 << (delivery.unanswered - 1))
+                            : std::min<Millis>(limits::socket_pause * (1 << std::min(delivery.failures++, 8)),
+                                               limits::socket_pause_max);
+  delivery.due = now + with_jitter(std::max(backoff, retry_after), rng);
+  // A client that has left cannot be told to send the message again, so only the app itself can refuse it.
+  const bool is_orphan =
+      ending_ && (ending_->end.cause == Cause::client || std::holds_alternative<Gone>(client_));
+  if (is_orphan && attempt != declined && now < delivery.began + limits::socket_last_messages_time)
+    delivery.deadline = delivery.due + timeout_;
+  if (delivery.due < delivery.deadline) return std::nullopt;
+  return End{Cause::overloaded, websocket::try_again_later, "no app has handled a message in time"};
+}
+
+// --- the end
+
+void Socket::end(End why) {
+  if (ending_) return;
+  const bool is_clients = why.cause == Cause::client;
+  ending_ = {.end = std::move(why), .awaits_confirmation = is_clients};
+}
+
+void Socket::give_up(End why) {
+  if (ending_ && ending_->report_at != never && has_messages() && !(delivery_ && delivery_->is_dropped))
+    ending_->end = std::move(why);
+  else
+    end(std::move(why));
+  drop_messages();
 }
 
 void Socket::shed(Instant now, End why) {
-  end(std::move(why));
+  give_up(std::move(why));
   ending_->close_at = now;
   ending_->drops_output = true;
-  drop_message();
   if (is_closing()) client_ = Closing{now};
 }
 
@@ -93,55 +178,77 @@ void Socket::shed(Instant now, End why) {
 void Socket::unlisted(Instant close_at, End why) {
   if (ending_ && ending_->end.code == why.code) why.cause = ending_->end.cause;
   ending_ = {std::move(why), never, close_at};
-  drop_message();
+  drop_messages();
 }
 
 void Socket::missing(Instant now, End why) {
-  end(std::move(why));
+  give_up(std::move(why));
   ending_->close_at = std::min(ending_->close_at, now + limits::socket_close_time);
-  drop_message();
+  ending_->awaits_confirmation = false;
 }
 
-void Socket::drop_message() {
-  if (message_ && message_->due == never)
-    message_->deadline = {};
-  else
-    message_.reset();
-}
+// --- the steps
 
-Socket::Step Socket::poll_client(Instant now) {
-  if (const auto* gone = std::get_if<Gone>(&client_); gone != nullptr && now >= gone->reads_until)
-    end({Cause::vanished, websocket::abnormal_closure});
-  auto* const client = std::get_if<Connected>(&client_);
-  if (client != nullptr && now >= client->too_slow_at()) {
-    client->behind_since = never;
+Socket::Step Socket::poll_client(Instant now, Connected& client) {
+  if (now >= client.too_slow_at()) {
+    set_backlog(now, 0);
     shed(now, {Cause::overloaded, websocket::try_again_later, "the client reads too slowly"});
   }
+  // An expired client must get no more output, however long its last messages take.
+  if (now >= client.expires_at) {
+    client.expires_at = never;
+    end({Cause::app, websocket::service_restart, "the socket has expired"});
+    ending_->close_at = std::min(ending_->close_at, now + limits::socket_close_time);
+  }
   if (ending_ && std::exchange(ending_->drops_output, false)) return Step::drop_output;
-  if (client != nullptr && ending_ && now >= ending_->close_at) {
-    client_ = Closing{now + limits::socket_linger_time};
-    return Step::close_client;
+  if (ending_ && now >= ending_->close_at) {
+    const bool aborts = ending_->awaits_confirmation;
+    client_ = Closing{aborts ? never : now + limits::socket_linger_time};
+    return aborts ? Step::abort_client : Step::close_client;
   }
-  if (client != nullptr && !message_ && now >= client->check_at()) {
-    if (std::exchange(client->pinged_at, now) == never) return Step::ping;
-    end({Cause::vanished, websocket::abnormal_closure, "the client has not answered a ping"});
-    client_ = Closing{now};
+  if (now >= client.heartbeat_at) {
+    client.heartbeat_at = next_tick(now, client.periods.heartbeat);
+    return Step::heartbeat;
   }
-  if (!is_closing() || now < std::get<Closing>(client_).until) return Step::none;
+  if (now < client.ping_at) return Step::none;
+  // Pings go out whatever else is sent, because some proxies watch each direction on its own.
+  client.ping_at = next_tick(now, client.periods.ping);
+  if (ending_ || now < after(client.silent_since, limits::socket_pong_time)) {
+    client.silent_since = std::min(client.silent_since, now);
+    return Step::ping;
+  }
+  end({Cause::vanished, websocket::abnormal_closure, "the client has not answered a ping"});
   client_ = Closing{never};
   return Step::abort_client;
 }
 
-Socket::Step Socket::poll(Instant now) {
-  if (const Step step = poll_client(now); step != Step::none) return step;
-  if (message_ && now >= message_->due) {
-    message_->due = never;
-    return Step::send_message;
+// Backpressure: the next message waits while its client leaves earlier output unread.
+Socket::Step Socket::poll_messages(Instant now) {
+  if (!delivery_) {
+    const auto* const client = std::get_if<Connected>(&client_);
+    if (client != nullptr && client->has_backlog && !ending_) return Step::none;
+    ++messages_;
+    delivery_ = {now, now, now + timeout_};
   }
-  if (message_ || !ending_ || is_opening()) return Step::none;
+  if (now < delivery_->due) return Step::none;
+  delivery_->due = never;
+  return Step::send_message;
+}
+
+Socket::Step Socket::poll(Instant now) {
+  if (auto* const client = std::get_if<Connected>(&client_)) {
+    if (const Step step = poll_client(now, *client); step != Step::none) return step;
+  } else if (auto* const closing = std::get_if<Closing>(&client_); closing && now >= closing->until) {
+    closing->until = never;
+    return Step::abort_client;
+  }
+  if (has_messages()) return poll_messages(now);
+  if (!ending_ || is_opening()) return Step::none;
   if (now >= ending_->report_at) {
     ending_->report_at = never;
-    ending_->close_at = now + limits::socket_close_time;
+    const Duration wait =
+        ending_->awaits_confirmation ? limits::socket_confirm_time : limits::socket_close_time;
+    ending_->close_at = std::min(ending_->close_at, now + wait);
     return Step::report_end;
   }
   return ending_->report_at == never && std::holds_alternative<Gone>(client_) ? Step::remove : Step::none;
@@ -149,9 +256,9 @@ Socket::Step Socket::poll(Instant now) {
 
 Instant Socket::wake_at() const {
   if (is_opening()) return never;
-  const Instant next = message_ ? message_->due : ending_ ? ending_->report_at : never;
+  const Instant next = delivery_ ? delivery_->due : ending_ ? ending_->report_at : never;
   if (const auto* const client = std::get_if<Connected>(&client_))
-    return std::min({next, client->too_slow_at(), message_ ? never : client->check_at(),
+    return std::min({next, client->too_slow_at(), client->ping_at, client->heartbeat_at, client->expires_at,
                      ending_ ? ending_->close_at : never});
   return is_closing() ? std::min(next, std::get<Closing>(client_).until) : next;
 }

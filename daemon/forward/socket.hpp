@@ -2,12 +2,13 @@
 // then carries out the steps of poll().
 //
 //   the client   opening -> connected -> closing -> gone
-//   a message    due -> in flight, and again after a failure. There is one at a time
+//   a message    queued -> due -> in flight, and due again after a failure. One is in flight at a time
 //   the end      wanted -> reported to the owner, after the last message -> confirmed by the owner's output
 //
-// The client gets its Close with the confirmation, and so after all earlier output.
+// The client gets its Close frame with the confirmation, and so after all earlier output.
 #pragma once
 
+#include <list>
 #include <optional>
 #include <string>
 #include <variant>
@@ -25,39 +26,59 @@ class Socket {
     std::uint16_t code;
     std::string reason{};
   };
+  struct Periods {
+    Millis ping;
+    Millis heartbeat{};  // 0: the route sends none
+  };
+  struct Message {
+    std::string data{};
+    bool is_text = true;
+  };
+  // How an attempt to have a message handled has ended.
   enum class Attempt : std::uint8_t {
     answered,
-    app_lost,   // the app has had the message, and has given no usable response
-    postponed,  // any other failure
+    app_lost,     // the app has had the message, and has given no usable response
+    member_lost,  // the owner was lost with the message in flight
+    unanswered,   // a timeout, or a 502 or 504 of a proxy in front of the app
+    declined,     // the app has said "not now", with 429 or 503
+    postponed,    // the message has reached no app, for example because its key is busy
   };
   enum class Step : std::uint8_t {
     none,
     send_message,  // attempt_ended() must follow
     ping,
+    heartbeat,
     drop_output,
     report_end,
-    close_client,  // client_left() follows when the Close has been passed on
+    close_client,  // client_left() follows when the Close frame has been passed on
     abort_client,  // client_left() follows
     remove,        // the last step
   };
 
   // --- events
 
-  void accepted(Instant now);
-  void heard(Instant now);  // the client has sent something, or has read
-  // Whether to ping a client whose input waits. Its FIN would wait too, and only a write shows that it has left.
-  [[nodiscard]] bool takes_probe(Instant now);
-  void set_backlog(Instant now, std::size_t bytes);
-  void client_left(Instant now);  // its input is still read for a moment. Call end() after the last
-  void add_message(Instant now, Millis timeout);  // requires takes_frames(), and no other message
-  void attempt_ended(Instant now, Attempt, Rng&);
-  void end(End);                // has no effect if there is one
-  void shed(Instant now, End);  // ends at once, without the waiting output and message
+  void accepted(Instant now, Periods);
+  void heard();                   // the client has sent something
+  void client_read(Instant now);  // it has taken some of the output that was waiting for it
+  // Sets the bytes that wait for the client. Returns true if it has just fallen behind, so that its progress matters.
+  bool set_backlog(Instant now, std::size_t bytes);
+  void client_left(Instant now);  // call end() after the rest of its input
+  // Queues a message, which has `timeout` from when it is first in line. Requires takes_frames().
+  void add_message(Message, Millis timeout);
+  void attempt_ended(Instant now, Attempt, Rng&, Millis retry_after = {});
+  void expire_at(Instant);  // `never` removes the expiry
+
+  // The ways to end. An end that loses messages replaces an earlier one, so that nobody takes it for a clean close.
+  void end(End);                // after the queued messages
+  void give_up(End);            // without them
+  void shed(Instant now, End);  // at once, without the queued messages and output
   // The key's roster no longer has the socket. Its client gets output until `close_at`, which a further call replaces.
   void unlisted(Instant close_at, End);
   // The store lacks the socket, and its owner has not said why. The client waits a moment for that, but not for the
   // message in flight, whose owner may be out of reach.
   void missing(Instant now, End);
+  // Frees the data of a message that was given up between send_message and its request.
+  void free_dropped_message();
 
   [[nodiscard]] Step poll(Instant now);
   [[nodiscard]] Instant wake_at() const;  // after Step::none
@@ -70,47 +91,65 @@ class Socket {
   [[nodiscard]] bool takes_output() const {
     return is_opening() || std::holds_alternative<Connected>(client_);
   }
-  [[nodiscard]] bool has_message() const { return message_.has_value(); }
-  [[nodiscard]] std::int64_t messages() const { return messages_; }  // so far
-  [[nodiscard]] Millis time_for_attempt(Instant now) const;  // 0: the message is not to be sent any more
-  [[nodiscard]] bool is_last_attempt() const;
+  [[nodiscard]] bool has_messages() const { return !queue_.empty(); }
+  [[nodiscard]] std::size_t message_bytes() const { return queue_bytes_; }  // the memory of the queue
   [[nodiscard]] const End& ending() const { return ending_->end; }
+
+  // The message that is due or in flight. All but the first function require one.
+  [[nodiscard]] bool is_sending() const { return delivery_.has_value(); }
+  [[nodiscard]] const Message& message() const { return queue_.front(); }
+  [[nodiscard]] std::int64_t message_number() const { return messages_; }  // counts from 1
+  [[nodiscard]] Millis time_for_attempt(Instant now) const;                // 0: it is not to be sent now
+  [[nodiscard]] bool is_last_attempt() const;
 
  private:
   struct Opening {};
   struct Connected {
-    Instant heard_at;
-    Instant pinged_at = never, behind_since = never;
+    Periods periods;
+    Instant ping_at, heartbeat_at;
+    Instant silent_since = never;   // the time of the first ping that is unanswered
+    Instant stalled_since = never;  // it is behind, and has read nothing since
+    Instant far_behind_since = never;
+    Instant expires_at = never;
+    bool has_backlog = false;
 
-    [[nodiscard]] Instant check_at() const;
     [[nodiscard]] Instant too_slow_at() const;
   };
   struct Closing {
     Instant until;
   };
-  struct Gone {
-    Instant reads_until;
-  };
-  struct Message {
+  struct Gone {};
+  // The attempts of the first message in the queue.
+  struct Delivery {
     Instant due;  // `never`: it is in flight
-    Instant deadline;
-    int failures = 0, apps_lost = 0;
+    Instant began, deadline;
+    int failures = 0, crashes = 0, unanswered = 0;
+    bool has_lost_member = false;
+    bool is_dropped = false;  // it was given up while it was in flight
   };
   struct Ending {
     End end;
-    Instant report_at{};  // `never`: the owner knows
+    Instant report_at{};  // `never`: the owner has been told, or knows
     Instant close_at = never;
     bool drops_output = false;
+    // The client has sent a Close frame, and the owner has yet to store that close. Our Close frame would tell the
+    // client that it may reconnect, and its open could then overtake the close.
+    bool awaits_confirmation = false;
   };
 
-  [[nodiscard]] Step poll_client(Instant now);
-  void drop_message();
+  [[nodiscard]] Step poll_client(Instant now, Connected&);
+  [[nodiscard]] Step poll_messages(Instant now);
+  [[nodiscard]] std::optional<End> schedule_retry(Instant now, Attempt, Millis retry_after, Rng&);
+  void remove(std::list<Message>::iterator);
+  void drop_messages();
 
   std::variant<Opening, Connected, Closing, Gone> client_;
-  std::optional<Message> message_;
+  std::list<Message> queue_;  // a deque would cost an idle socket 600 bytes
+  std::size_t queue_bytes_ = 0;
+  std::optional<Delivery> delivery_;
   std::optional<Ending> ending_;
+  Millis timeout_{};
   std::int64_t messages_ = 0;
-  Instant probe_at_{};
 };
 
 }  // namespace ringside::forward

@@ -47,6 +47,7 @@ struct Access {
   bool needs_stay = false;
   // A former owner has not reported, and may be in a turn of any key. The row's version is raised first.
   bool needs_fence = false;
+  bool opens_socket = false;  // it lets earlier closes go first (EarlierCloses)
   // When the request reached the cluster. It keeps its position by this, if it has waited at another member.
   Instant arrived{};
 };

@@ -78,11 +78,15 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool is_decided =
       !wish.repeat || wish.response || (!needs_lookup && !traffic->queue.is_running(wish.repeat));
 
-  const auto queued = std::ranges::count_if(traffic->queue.waiting, &Access::takes_turn);
+  // The opens that wait for closes must not fill the queue for those closes. They only count against further opens.
+  const auto queued = std::ranges::count_if(traffic->queue.waiting, [&wish](const TurnQueue::Waiting& each) {
+    return each.takes_turn && (!each.closes || wish.opens_socket);
+  });
   const bool is_next = queued == 0 || context.settings.concurrency == 0;
   if (is_decided && has_row &&
       (!wish.takes_turn ||
-       (is_next && traffic->queue.turns().have_room(shares(wish), wish.is_exclusive, context.settings)))) {
+       (is_next && traffic->queue.turns().have_room(shares(wish), wish.is_exclusive, context.settings))) &&
+      !awaits_closes(wish, context)) {
     run(wish, now, seen);
     return Begun::runs;
   }
@@ -91,6 +95,16 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   auto& waiting = traffic->queue.waiting;
   waiting.insert(std::ranges::upper_bound(waiting, wish.arrived, {}, &Access::arrived), std::move(wish));
   return Begun::waits;
+}
+
+// Call when the access could run. The first call decides which closes it waits for.
+bool Key::awaits_closes(TurnQueue::Waiting& access, const KeyContext& context) const {
+  if (!access.opens_socket) return false;
+  if (!access.closes) access.closes.emplace(row.sockets);
+  if (access.closes->are_pending(row.sockets, row.outbox, context.paused)) return true;
+  access.opens_socket = false;
+  access.closes.reset();
+  return false;
 }
 
 // Whether the cached row may be used without a read. A row with an unsent change may, because its write will
@@ -129,6 +143,7 @@ void Key::give_turns(Now now, KeyContext& context) {
     const bool is_next = !queued || context.settings.concurrency == 0;
     if (!is_next && next.takes_turn && !next.repeat) return false;  // most of a long queue
     bool ready = traffic->cache.is_done(next.read);
+    if (next.closes && (!ready || awaits_closes(next, context))) return false;
     if (ready && next.repeat) {
       if (!next.response) next.response = traffic->repeats.response_to(next.repeat);
       if (next.response) next.takes_turn = false;
@@ -151,6 +166,7 @@ void Key::give_turns(Now now, KeyContext& context) {
       queued = queued || next.takes_turn;
       return false;
     }
+    if (awaits_closes(next, context)) return false;
     if (next.takes_turn) turns.add(shares(next), next.is_exclusive);
     Seen seen;
     run(next, now, seen);

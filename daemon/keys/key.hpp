@@ -51,6 +51,7 @@ struct KeyContext {
   std::vector<Loss> losses{};
   std::vector<Cancelled> cancelled{};
   std::vector<Output> outputs{};
+  PausedPaths paused{};
 
   [[nodiscard]] ServerQueue& queue(ServerId);
 };
@@ -146,6 +147,7 @@ struct Key {
 
  private:
   [[nodiscard]] bool is_valid_for(const Access&, const Settings&) const;
+  [[nodiscard]] bool awaits_closes(TurnQueue::Waiting&, const KeyContext&) const;
   [[nodiscard]] bool shares(const Access& access) const { return access.may_share && !reads_change; }
   [[nodiscard]] bool may_have_response(const Access& access, WallTime now) const {
     return (responses && responses->may_have(access.repeat, now)) ||

@@ -1,9 +1,10 @@
 // An output in a push is a line of hex numbers, each with a space after it, and then its data. The numbers are serial,
-// kind, code, reply_to, owner, the two of row_count, the size of the data, and each socket's distance from the last.
+// kind, code, reply_to, owner, the two of row_count, made, the size of the data, and each socket's distance from the last.
 #include "daemon/keys/output.hpp"
 
 #include <charconv>
 
+#include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 
 namespace ringside::keys {
@@ -43,7 +44,8 @@ void append_output(std::string& push, const SerialOutput& item) {
   const Output& output = item.output;
   const std::string_view data = output.payload.data->bytes();
   append_push_numbers(push, item.serial, output.payload.kind, output.payload.code, output.reply_to,
-                      output.owner, output.row_count.first, output.row_count.second, data.size());
+                      output.owner, output.row_count.first, output.row_count.second,
+                      output.made.time_since_epoch().count(), data.size());
   std::uint64_t last = 0;
   for (const std::uint64_t number : output.sockets)
     append_push_numbers(push, number - std::exchange(last, number));
@@ -57,12 +59,14 @@ std::optional<std::vector<SerialOutput>> parse_push(std::string_view push) {
     std::string_view line = take_until(push, '\n');
     std::uint8_t kind = 0;
     std::size_t size = 0;
+    std::uint64_t made = 0;
     if (!take_push_numbers(line, serial, kind, output.payload.code, output.reply_to, output.owner,
-                           output.row_count.first, output.row_count.second, size) ||
-        Payload::Kind{kind} > Payload::Kind::loss || size > push.size())
+                           output.row_count.first, output.row_count.second, made, size) ||
+        Payload::Kind{kind} > Payload::Kind::loss || size > push.size() || made > INT64_MAX / 2)
       return std::nullopt;
     for (std::uint64_t number = 0, distance = 0; !line.empty(); output.sockets.push_back(number += distance))
       if (!take_push_numbers(line, distance)) return std::nullopt;
+    output.made = WallTime(Millis(made));
     output.payload.kind = Payload::Kind{kind};
     output.payload.data = Value::make(push.substr(0, size));
     push.remove_prefix(size);
@@ -70,16 +74,20 @@ std::optional<std::vector<SerialOutput>> parse_push(std::string_view push) {
   return items;
 }
 
-// The counts of one owner are not compared, because they fall when the store loses changes.
+// The count of a row falls in two cases. The output of a former owner may come after its successor's, and is then older
+// by the clock too. Or the database has failed over to a replica that lacks commits, and the output is new.
 OutputFilter::Verdict OutputFilter::judge(const Output& output) {
   if (output.payload.kind == Payload::Kind::close) return Verdict::passes;
-  if (output.payload.kind == Payload::Kind::loss || (output.owner != owner_ && output.row_count < row_count_))
-    return Verdict::lost;
-  std::tie(owner_, row_count_) = std::tie(output.owner, output.row_count);
-  if (output.reply_to == 0) return Verdict::passes;
-  if (output.reply_to <= replied_) return Verdict::repeated;
-  replied_ = output.reply_to;
-  return Verdict::passes;
+  const bool has_fallen = output.row_count < row_count_;
+  const bool is_late =
+      has_fallen && output.owner != owner_ && output.made <= made_ + limits::output_clock_skew;
+  if (output.payload.kind == Payload::Kind::loss || is_late) return Verdict::lost;
+  const bool is_repeat = output.reply_to != 0 && output.reply_to <= replied_;
+  if (is_repeat && has_fallen) return Verdict::repeated;  // the next output reports the rollback
+  std::tie(owner_, row_count_, made_) = std::tie(output.owner, output.row_count, output.made);
+  if (is_repeat) return Verdict::repeated;
+  replied_ = std::max(replied_, output.reply_to);
+  return has_fallen ? Verdict::rolled_back : Verdict::passes;
 }
 
 }  // namespace ringside::keys

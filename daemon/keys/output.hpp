@@ -22,6 +22,7 @@ struct Payload {
   enum class Kind : std::uint8_t {
     text,
     binary,
+    events,  // text/event-stream: an EventSource gets it as it is, and a WebSocket as text
     close,
     loss,  // stands for output that will never come
   };
@@ -36,6 +37,7 @@ struct Output {
   std::int64_t reply_to = 0;             // the number of the socket's message; 0: it is no reply
   ProcessId owner = 0;
   std::pair<Generation, std::int64_t> row_count{};  // orders the output of different owners
+  WallTime made{};  // tells late output from that of a row which the store has rolled back
   // --- only at the owner
   std::string key{}, entry{};  // `entry` is the name of a member
   ProcessId process = 0;       // of that member
@@ -56,14 +58,16 @@ class OutputFilter {
  public:
   enum class Verdict : std::uint8_t {
     passes,
-    repeated,  // the reply of a second run
-    lost,      // also what a former owner sends after its successor
+    rolled_back,  // it passes, but the store has lost changes whose output the client has seen
+    repeated,     // the reply of a second run
+    lost,         // also what a former owner sends after its successor
   };
   [[nodiscard]] Verdict judge(const Output&);
 
  private:
   ProcessId owner_ = 0;
   std::pair<Generation, std::int64_t> row_count_{};
+  WallTime made_{};
   std::int64_t replied_ = 0;
 };
 

@@ -152,6 +152,31 @@ SocketEvent parse_socket_event(std::string_view text) {
   return {kind, id.value_or(SocketId()), number ? *number : 0, take_until(text, '\n'), text};
 }
 
+// --- the order of closes and opens
+
+bool is_untried_close(const Message& message) {
+  return message.own_options && message.failures == 0 && message.attempts.runs == 0 &&
+         !message.options().socket.empty() &&
+         kind_of_socket_event(message.options().socket) == SocketEvent::Kind::close;
+}
+
+EarlierCloses::EarlierCloses(const RosterPtr& roster) {
+  if (!roster || roster->closed == 0) return;
+  for (const auto& page : roster->pages)
+    for (const SocketPtr& socket : *page)
+      if (socket->close) last_in_roster_ = socket->id;
+}
+
+// Closes wait in the roster only while the outbox has untried ones. A pause holds up the closes, but nobody else.
+bool EarlierCloses::are_pending(const RosterPtr& roster, const OutboxPtr& outbox, const PausedPaths& paused) {
+  const auto messages = messages_of(outbox);
+  const auto first =
+      std::ranges::find_if(messages, [](const MessagePtr& each) { return is_untried_close(*each); });
+  if (first == messages.end() || paused.has((*first)->path())) return false;
+  if (!last_message_ && !find_socket(roster, last_in_roster_)) last_message_ = messages.back()->number;
+  return !last_message_ || (*first)->number <= *last_message_;
+}
+
 // --- changes
 
 std::size_t bytes_of(const SocketChange& change) {
@@ -203,11 +228,12 @@ void RosterEdit::take(const OpenSocket& open) {
 }
 
 void RosterEdit::take(const HandleMessage& message) {
-  const SocketPtr socket = message.state ? find_socket(roster, message.id) : nullptr;
-  if (!socket || socket->state == *message.state) return;
+  const SocketPtr socket = message.state || message.expires ? find_socket(roster, message.id) : nullptr;
+  if (!socket) return;
   const auto changed = std::make_shared<Socket>(*socket);
-  changed->state = *message.state;
-  put(socket->id, changed);
+  if (message.state) changed->state = *message.state;
+  if (message.expires) changed->expires = *message.expires;
+  if (changed->state != socket->state || changed->expires != socket->expires) put(socket->id, changed);
 }
 
 void RosterEdit::take(const SendToSocket& send) {
@@ -224,9 +250,7 @@ void RosterEdit::take(const SendToSocket& send) {
 // The result of each delivery is a write, so no close is left behind. One that fails makes room for the next.
 void RosterEdit::store_closes(const OutboxPtr& outbox) {
   if (!roster || roster->closed == 0) return;
-  const auto is_untried = [](const MessagePtr& each) {
-    return !each->options().socket.empty() && each->failures == 0;
-  };
+  const auto is_untried = [](const MessagePtr& each) { return is_untried_close(*each); };
   if (std::cmp_greater_equal(std::ranges::count_if(messages_of(outbox), is_untried), closes_at_once)) return;
   for (const RosterPtr before = roster; const auto& page : before->pages) {
     for (const SocketPtr& socket : *page) {
@@ -245,7 +269,9 @@ void RosterEdit::take(const Broadcast& broadcast) {
   const std::size_t first = outputs.size();
   for_each_socket(roster, [&](const SocketPtr& socket) {
     if (socket->id == broadcast.except) return;
-    if (outputs.size() > first && outputs.back().process == socket->id.process)
+    if (broadcast.payload.kind == Payload::Kind::close)
+      take(SendToSocket{socket->id, broadcast.payload});
+    else if (outputs.size() > first && outputs.back().process == socket->id.process)
       outputs.back().sockets.push_back(socket->id.number);
     else
       add_output(*socket, broadcast.payload);
@@ -282,6 +308,7 @@ void RosterEdit::add_output(const Socket& socket, const Payload& payload) {
   outputs.push_back({.payload = payload,
                      .sockets = {socket.id.number},
                      .owner = self,
+                     .made = now,
                      .key = key,
                      .entry = socket.entry,
                      .process = socket.id.process});

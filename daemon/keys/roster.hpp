@@ -24,6 +24,7 @@ struct Socket {
   std::string client{};            // the header fields of its events, as lines
   std::int64_t handled = 0;        // the number of its last message that has changed the row
   std::optional<Payload> close{};  // is set while its close waits
+  WallTime expires{};              // when its entry closes it; the epoch: never
 
   [[nodiscard]] bool is_mark() const { return id.number == 0; }
   [[nodiscard]] bool is_open() const { return !is_mark() && !close; }
@@ -64,6 +65,22 @@ struct SocketEvent {
 [[nodiscard]] SocketEvent parse_socket_event(std::string_view);  // the result points into the text
 [[nodiscard]] SocketEvent::Kind kind_of_socket_event(std::string_view);
 
+// Whether the message is the close event of a socket, and has not had an attempt. Opens wait for such a message.
+[[nodiscard]] bool is_untried_close(const Message&);
+
+// The closes that had reached a key when an open was next in line. The open waits until each has had an attempt, so that
+// the app sees a client leave before it sees that client return. Later closes do not count, or the open could starve.
+class EarlierCloses {
+ public:
+  explicit EarlierCloses(const RosterPtr&);
+  // Call with the key's present row, again after each change.
+  [[nodiscard]] bool are_pending(const RosterPtr&, const OutboxPtr&, const PausedPaths&);
+
+ private:
+  SocketId last_in_roster_;                   // closes enter the outbox in the order of their ids
+  std::optional<std::int64_t> last_message_;  // Message::number; is known once that one has entered
+};
+
 // --- changes. One for a socket that is not in the roster has no effect.
 
 struct OpenSocket {
@@ -74,13 +91,14 @@ struct HandleMessage {  // its close comes after the other changes
   std::int64_t number;
   std::optional<std::string> state{};  // nullopt: unchanged
   std::optional<Payload> close{};
+  std::optional<WallTime> expires{};  // as in Socket; nullopt: unchanged
 };
 struct SendToSocket {  // a close also removes the socket
   SocketId id;
   Payload payload;
   std::int64_t reply_to = 0;
 };
-struct Broadcast {
+struct Broadcast {  // likewise
   SocketId except;
   Payload payload;
 };

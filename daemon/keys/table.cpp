@@ -402,7 +402,7 @@ std::optional<Due> Table::fire(Lane lane, Now now) {
 // Creates the timer for the call, and keeps it if it is needed afterwards.
 void Table::use_timer(Key& key, const std::function<void(OutboxTimer&)>& use) {
   if (!key.timer) {
-    key.timer = std::make_unique<OutboxTimer>(timers_, key, paused_);
+    key.timer = std::make_unique<OutboxTimer>(timers_, key, context_.paused);
     ++alarms_;
   }
   OutboxTimer& timer = *key.timer;

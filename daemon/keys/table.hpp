@@ -130,7 +130,9 @@ class Table {
   void add_alarm(const Alarm&, Now);
   [[nodiscard]] MessagePtr claim(std::string_view key, Now);
   void end_due(const Due&, DueEnd, Now);
-  void set_paused(PausedPaths paused) { paused_ = std::move(paused); }  // a poll finds resumed messages
+  void set_paused(PausedPaths paused) {
+    context_.paused = std::move(paused);
+  }  // a poll finds resumed messages
 
   // --- adapters
 
@@ -200,7 +202,6 @@ class Table {
 
   KeyContext context_;
   TimerQueue timers_;
-  PausedPaths paused_;
   boost::unordered_flat_set<Slot, ByName, ByName> records_;
   KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
   KeyList<&Key::by_residence> resident_;

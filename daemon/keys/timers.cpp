@@ -64,11 +64,13 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
     first.at = std::max(time_of(alarm_due(record.row)),
                         pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
   for_each_ready(record.row.outbox, [&](const MessagePtr& message) {
+    // Clients wait for the close of a socket, so it goes before any backlog of jobs.
+    const bool is_urgent = message->due <= now.wall && is_untried_close(*message);
+    const Instant at = is_urgent ? Instant::min() : time_of(message->due);
     if (paused_.has(message->path()))
       first.has_paused = true;
-    else if (time_of(message->due) < first.at && is_free(message->receiver) && !is_blocked(*message) &&
-             is_stored(*message))
-      first = {time_of(message->due), message, first.has_paused};
+    else if (at < first.at && is_free(message->receiver) && !is_blocked(*message) && is_stored(*message))
+      first = {at, message, first.has_paused};
   });
   return first;
 }
@@ -78,7 +80,7 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
 void OutboxTimer::plan(Now now) {
   if (pause_.alarm && pause_.alarm != alarm_id(key().row.alarm)) pause_ = {};
   const Next first = next(now);
-  const Instant due = std::max(first.at, now.steady);
+  const Instant due = first.at == Instant::min() ? Instant() : std::max(first.at, now.steady);
   if (queued() && due > std::max(at(), now.steady)) cancel();
   if (due != never &&
       (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed() || first.has_paused))

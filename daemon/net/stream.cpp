@@ -397,6 +397,10 @@ bool Stream::has_buffer_above(std::size_t bytes) const {
   return state_->buffer.size() > bytes || state_->output.capacity() > bytes;
 }
 
+std::size_t Stream::buffer_bytes() const {
+  return state_->buffer.capacity() + state_->output.capacity() + state_->sealed.capacity();
+}
+
 // TCP_QUICKACK is set each time, because the kernel resets it (tcp(7)). The option is not needed after a read
 // that filled the buffer: while more bytes are waiting, the kernel sends acknowledgements anyway.
 void Stream::expect_more() {

@@ -72,6 +72,7 @@ class Stream {
   // time.
   void shrink(std::size_t above);
   [[nodiscard]] bool has_buffer_above(std::size_t bytes) const;
+  [[nodiscard]] std::size_t buffer_bytes() const;  // the memory of all buffers
   // Puts bytes that were already read from the socket in front of the unread input.
   void feed(std::string_view bytes);
   // Switches a plain connection to TLS. The buffered bytes are treated as part of the handshake.

@@ -43,6 +43,15 @@ inline constexpr std::array<std::string_view, 3> turn_words{"exclusive", "body",
   return static_cast<TurnMode>(found - turn_words.begin());
 }
 
+// The keepalive messages of a socket protocol, which ringside handles without a turn. An empty text is not set.
+struct Heartbeat {
+  std::string send{};  // goes to each socket once in `every`
+  Millis every{};
+  std::string receive{};  // a client's message that the app does not get
+  std::string reply{};    // the answer to it
+  friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
+};
+
 struct Rule {
   std::string match;                   // path template
   std::vector<std::string> methods{};  // HTTP methods that the route matches; empty: any
@@ -63,6 +72,7 @@ struct Rule {
   bool abort = false;                // a turn ends when its client leaves
   bool socket = false;  // ringside holds its WebSockets and EventSources, and the app gets their events
   std::vector<std::string> origins{};  // of other pages that may open them; "*": any
+  Heartbeat heartbeat{};
   [[nodiscard]] bool keeps_keys() const { return stay || !learn.empty(); }
   [[nodiscard]] Millis stay_time() const { return stay.value_or(limits::learned_idle); }  // if keeps_keys()
   [[nodiscard]] bool takes_upgrades() const { return upgrade || keeps_keys() || session; }

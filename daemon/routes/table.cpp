@@ -26,6 +26,16 @@ bool any_reads(const std::vector<Key>& keys, Key::Source source) {
   return std::ranges::any_of(keys, [source](const Key& key) { return key.reads(source); });
 }
 
+std::string_view objection_to_heartbeat(const Rule& rule) {
+  const Heartbeat& heartbeat = rule.heartbeat;
+  if (heartbeat != Heartbeat() && !rule.socket) return "is for a route with socket: true";
+  if (heartbeat.send.empty() != (heartbeat.every == Millis::zero()))
+    return "needs both send and every, as in {send: ping, every: 15s}";
+  if (!heartbeat.reply.empty() && heartbeat.receive.empty())
+    return "has a reply, but no text to receive; write {receive: ping, reply: pong}";
+  return {};
+}
+
 std::string_view objection_to_sockets(const Rule& rule) {
   if (rule.key.empty() || rule.missing != Missing::reject)
     return "needs a key for each request; name one, and leave out missing";
@@ -71,6 +81,8 @@ Result<CompiledRule, Fault> compile_rule(const Rule& rule, std::size_t number) {
     return fault("stay", rule.session ? "is for keys; sessions always stay at their host"
                                       : "is for keys, and the route has none");
   if (!rule.origins.empty() && !rule.socket) return fault("origins", "is for a route with socket: true");
+  if (const auto why = objection_to_heartbeat(rule); !why.empty())
+    return fault("heartbeat", std::string(why));
   if (const auto why = rule.socket ? objection_to_sockets(rule) : ""; !why.empty())
     return fault("socket", std::string(why));
   CompiledRule route{number, rule, std::move(*path)};

@@ -45,6 +45,8 @@ KeyedSocket socket_of(const ResultRow& row) {
                       row.number(8)};
   if (const auto code = static_cast<std::uint16_t>(row.number(9)); code != 0)
     socket.close = {keys::Payload::Kind::close, keys::Value::make(row.text(10)), code};
+  else if (!row.text(10).empty())
+    if (const auto expires = parse_integer(row.text(10))) socket.expires = WallTime(Millis(*expires));
   return {key_of(row.text(0)), std::make_shared<const keys::Socket>(std::move(socket))};
 }
 

@@ -115,13 +115,18 @@ void PartRows::add_message(const keys::Message& message) {
 }
 
 void PartRows::add_sockets(const keys::Write& write) {
+  // The column `reason` says how a socket ends: with the reason of its close, or before that with its expiry, if any.
+  const auto ending_of = [this](const keys::Socket& socket) -> std::string_view {
+    if (socket.close) return socket.close->data->bytes();
+    return socket.expires == WallTime{} ? std::string_view("") : keep(std::to_string(millis(socket.expires)));
+  };
   for (const keys::SocketPtr& had : keys::only_in(write.had_sockets, write.row.sockets))
     if (!keys::find_socket(write.row.sockets, had->id))
       removals.push_back({delete_socket, {key_, slice_, keep(to_string(had->id))}});
   for (const keys::SocketPtr& has : keys::only_in(write.row.sockets, write.had_sockets))
     add_row(sockets, {keep(to_string(has->id)), keep(key_text(has->entry)), Bytes{has->target}, has->state,
                       millis(has->opened), Bytes{has->client}, has->handled,
-                      has->close ? has->close->code : 0, Bytes{has->close ? has->close->data->bytes() : ""}});
+                      has->close ? has->close->code : 0, Bytes{ending_of(*has)}});
 }
 
 void PartRows::add_streams(const keys::Write& write) {

@@ -23,6 +23,7 @@ class FrameReader {
   // before a frame of a message. It must not be called after a Close.
   [[nodiscard]] std::optional<Received> next(std::string_view& input, bool takes_data);
   [[nodiscard]] std::size_t bytes() const { return message_.size(); }  // of an incomplete message
+  [[nodiscard]] std::size_t memory() const { return message_.empty() ? 0 : message_.capacity(); }  // of those
 
  private:
   struct Head {

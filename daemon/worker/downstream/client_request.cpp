@@ -3,10 +3,12 @@
 #include <bit>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/base/retry_after.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/request/handshake.hpp"
+#include "daemon/worker/request/reconnect.hpp"
 #include "daemon/worker/sockets/held_sockets.hpp"
 #include "daemon/worker/state/key_call.hpp"
 
@@ -33,7 +35,8 @@ api::Problem too_large(const Context& context, const std::string& size) {
 ClientRequest::ClientRequest(Context& context, Downstream& connection)
     : context_(context),
       connection_(connection),
-      timer_(context.timers, [this] { check_body(); }),
+      timer_(context.timers,
+             [this] { kind_ == Kind::refusal ? answer(*std::exchange(refusal_, nullptr)) : check_body(); }),
       exchange_(context, connection) {}
 
 void ClientRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
@@ -80,7 +83,9 @@ void ClientRequest::begin_socket(const http::RequestHead& head, const Client& cl
   const auto added = objection ? *objection : context_.sockets->add(head, wanted, connection_);
   if (!added) {
     context_.metrics.sockets_refused.add();
-    return refuse(added.error());
+    if (objection) return refuse(*objection);
+    const auto kind = asks_for_websocket(head) ? Reconnects::websocket : Reconnects::event_source;
+    return turn_away(ask_to_reconnect(head, kind, {503, added.error().code}, context_.rng));
   }
   socket_ = *added;
   if (record_) record_->subject.socket = to_string(socket_->handshake.id);
@@ -358,6 +363,15 @@ void ClientRequest::serve_socket(const api::AcceptedSocket& accepted) {
   context_.access_log.end(record_, AccessRecord::End::whole);  // its events have lines of their own
 }
 
+// Many WebSocket clients reset their backoff after a handshake, and would come back at once. So they get a pause here.
+void ClientRequest::turn_away(api::Response&& response) {
+  refused_ = true;  // the next attempt needs a new connection, which a load balancer can send elsewhere
+  if (response.status != 101) return answer(response);
+  kind_ = Kind::refusal;
+  refusal_ = std::make_unique<api::Response>(std::move(response));
+  timer_.after(with_jitter(limits::reconnect_time, context_.rng));
+}
+
 void ClientRequest::refuse(const api::Problem& problem) {
   context_.metrics.bad_requests.add();
   refused_ = true;
@@ -420,6 +434,7 @@ bool ClientRequest::client_ended() {
     case Kind::api:
     case Kind::scatter:
     case Kind::socket:
+    case Kind::refusal:
     case Kind::watch: return false;  // for a watch, a half-close means that the client wants no more updates
   }
   return false;

@@ -120,6 +120,7 @@ class ClientRequest {
   }
   void serve_stream(const api::StreamRead&);      // as in Downstream
   void serve_socket(const api::AcceptedSocket&);  // likewise
+  void turn_away(api::Response&&);                // likewise
 
   // --- what the connection has sent
   void continue_sent();  // 100 Continue was sent; restarts the body's timeout
@@ -157,6 +158,7 @@ class ClientRequest {
     adapter,   // a request for the adapter's API
     stream,    // a read of a key's stream
     socket,    // a held socket
+    refusal,   // a WebSocket that is about to be turned away
   };
 
   void begin_search(const http::RequestHead&, const Client&);
@@ -192,8 +194,9 @@ class ClientRequest {
   bool body_ended_ = false, refused_ = false, response_began_ = false;
   bool tunnel_ = false;  // the connection has been upgraded
   forward::BodyPace pace_;
-  std::unique_ptr<ApiRequest> api_;     // only for a request for the API; usually null
-  std::unique_ptr<BodySearch> search_;  // usually null; remains as long as the exchange keeps the body
+  std::unique_ptr<ApiRequest> api_;         // only for a request for the API; usually null
+  std::unique_ptr<BodySearch> search_;      // usually null; remains as long as the exchange keeps the body
+  std::unique_ptr<api::Response> refusal_;  // of Kind::refusal
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins
   std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins

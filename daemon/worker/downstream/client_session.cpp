@@ -11,6 +11,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/worker/downstream/api_request.hpp"
+#include "daemon/worker/request/reconnect.hpp"
 #include "proto/http2/preface.hpp"
 #include "proto/proxy_protocol/header.hpp"
 
@@ -22,12 +23,9 @@ constexpr std::size_t idle_reader_bytes = 512;       // a reader that has caught
 constexpr std::size_t idle_client_bytes = 8 * 1024;  // the same for a connection without a request
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
-std::string make_answer() {
-  const api::Response response =
-      api::render({.code = api::Code::overloaded,
-                   .detail = "as many connections of clients are open on this worker as it takes"});
+std::string last_response(const api::Response& response) {
   http::ResponseHead head = head_of(response);
-  head.keep_alive = false;
+  head.keep_alive = response.status == 101;
   std::string out;
   http1::write(out, head);
   return out + response.body;
@@ -330,6 +328,10 @@ std::size_t ClientSession::reply_backlog() const {
   return stream_.backlog();
 }
 
+std::size_t ClientSession::buffer_bytes() const {
+  return stream_.buffer_bytes();
+}
+
 std::int64_t ClientSession::reply_progress(std::int64_t sent) {
   return sent - bytes_in_transit(stream_);
 }
@@ -454,12 +456,14 @@ void ClientSession::on_eof() {
 void ClientSession::on_broken(boost::system::error_code error) {
   const auto* tls = stream_.tls();
   note_bad_handshake(tls != nullptr && tls->error() == error ? tls->why() : error.message());
+  // What a WebSocket had no room for may end with its last messages and its Close frame.
+  if (state_ == State::request && upgraded_ && request_.is_socket()) request_.body(stream_.buffered());
   close();
 }
 
 void ClientSession::on_reset() {
-  // A tunnel stays open until the app has the bytes received before the reset.
-  if (!upgraded_ || request_.is_socket()) close();
+  // A tunnel or a WebSocket stays open until it has taken the bytes received before the reset.
+  if (!upgraded_) close();
 }
 
 // --- a client that has ended its half of the connection
@@ -522,9 +526,21 @@ void turn_away(Context& context, net::Socket socket, const Client& client, std::
   context.metrics.clients_refused.add();
   tell(context, "client_refused", client.address, limit, client_remedy);
   if (client.secured) return;
-  static const std::string answer = make_answer();
-  std::array<char, 4096> unread;
-  (void)::recv(socket.native_handle(), unread.data(), unread.size(), MSG_DONTWAIT);
+  static const std::string error = last_response(
+      api::render({.code = api::Code::overloaded,
+                   .detail = "as many connections of clients are open on this worker as it takes"}));
+  std::array<char, 16 * 1024> unread;
+  const auto count = ::recv(socket.native_handle(), unread.data(), unread.size(), MSG_DONTWAIT);
+  std::string answer = error;
+  if (client.listener == Listener::ingress && count > 0) {
+    http1::RequestParser parser(http_limits);
+    const auto step = parser.next({unread.data(), static_cast<std::size_t>(count)});
+    const auto* const request = std::get_if<http1::Complete<http::RequestHead>>(&step);
+    if (const auto kind = request ? reconnects(*request->head, false) : Reconnects::no;
+        kind != Reconnects::no)
+      answer =
+          last_response(ask_to_reconnect(*request->head, kind, {503, api::Code::overloaded}, context.rng));
+  }
   (void)::send(socket.native_handle(), answer.data(), answer.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 

@@ -46,7 +46,9 @@ class ClientSession final : public Downstream,
   void abort_reply() override;
   void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
   void serve_socket(const api::AcceptedSocket& accepted) override { request_.serve_socket(accepted); }
+  void turn_away(api::Response&& response) override { request_.turn_away(std::move(response)); }
   [[nodiscard]] std::size_t reply_backlog() const override;
+  [[nodiscard]] std::size_t buffer_bytes() const override;
   [[nodiscard]] std::int64_t reply_progress(std::int64_t sent) override;
   void more_body() override;
 
@@ -123,7 +125,7 @@ class ClientSession final : public Downstream,
 // turn_away() refuses a newly accepted connection that exceeds the worker's limit. Each refusal is counted,
 // and at most one a second is logged.
 
-// Sends an HTTP client a 503 with Retry-After. A client of a TLS listener gets no response.
+// Sends an HTTP client a 503 with Retry-After, or asks it to reconnect if it is a WebSocket or an EventSource. A client of a TLS listener gets no response.
 void turn_away(Context&, net::Socket, const Client&, std::size_t limit);
 
 // Counts and logs a refused TChannel connection of a client or of another member.

@@ -53,6 +53,7 @@ class ServedStream final : public Downstream {
   void abort_reply() override;
   void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
   void serve_socket(const api::AcceptedSocket& accepted) override { request_.serve_socket(accepted); }
+  void turn_away(api::Response&& response) override { request_.turn_away(std::move(response)); }
   [[nodiscard]] std::size_t reply_backlog() const override;
   [[nodiscard]] std::size_t reply_room() const override;
   [[nodiscard]] std::int64_t reply_progress(std::int64_t sent) override;

@@ -9,6 +9,7 @@
 
 namespace ringside::api {
 struct AcceptedSocket;
+struct Response;
 struct StreamRead;
 }  // namespace ringside::api
 
@@ -42,8 +43,13 @@ class Downstream {
   // The exchange has ended, and the response is this stream. Only a client can get one.
   virtual void serve_stream(const api::StreamRead&) { abort_reply(); }
   virtual void serve_socket(const api::AcceptedSocket&) { abort_reply(); }  // likewise
+  virtual void turn_away(api::Response&&) {
+    abort_reply();
+  }  // likewise, with a response of ask_to_reconnect()
   // Returns the bytes of the response that the client has not read yet.
   [[nodiscard]] virtual std::size_t reply_backlog() const { return 0; }
+  // Returns the memory that the connection has allocated for this request, in both directions.
+  [[nodiscard]] virtual std::size_t buffer_bytes() const { return reply_backlog(); }
   // Returns a count that grows by the bytes that the client reads, of the `sent` bytes of the response. A socket
   // takes more only after a third of its buffer has drained, so this may ask the kernel.
   [[nodiscard]] virtual std::int64_t reply_progress(std::int64_t sent) {

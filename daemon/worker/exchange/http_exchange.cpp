@@ -1,5 +1,7 @@
 #include "daemon/worker/exchange/http_exchange.hpp"
 
+#include "daemon/base/retry_after.hpp"
+#include "daemon/net/clock.hpp"
 #include "daemon/routes/ambiguity.hpp"
 #include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
@@ -267,6 +269,7 @@ void HttpExchange::pass_on(const Response& response) {
   const Instant now = Clock::now();
   if (!request_.asks_for_page()) context_.metrics.request_seconds.observe(now - started_);
   context_.dispatcher->answered(*this);
+  if (response.head.status >= 400 && turns_away(response)) return;
   if (response.end) {
     finish();
     return downstream_->send_reply(response.head, true);
@@ -278,6 +281,20 @@ void HttpExchange::pass_on(const Response& response) {
   set_timer();
   downstream_->send_reply(response.head, false);
   if (active() && !body_.ended()) downstream_->more_body();
+}
+
+bool HttpExchange::turns_away(const Response& response) {
+  Refusal refusal{response.head.status};
+  const auto error = http::find(response.head.fields, "ringside-error");
+  if (const api::CodeRow* const row = error ? api::find_row(*error) : nullptr) refusal.code = row->code;
+  const Reconnects client = who_reconnects(request_, refusal);
+  if (client == Reconnects::no) return false;
+  if (const auto time = http::find(response.head.fields, http::Name::retry_after))
+    refusal.retry_after = parse_retry_after(*time, net::wall_now());
+  api::Response instead = ask_to_reconnect(request_.http(), client, refusal, context_.rng);
+  finish();
+  downstream_->turn_away(std::move(instead));
+  return true;
 }
 
 std::size_t HttpExchange::reply_room() const {

@@ -125,6 +125,7 @@ class HttpExchange final : public net::Deletable {
   void carry_out(const auto&) {}  // only stages handle the other actions (Stage::on_action)
   void on_timer();
   void pass_on(const Response&);
+  [[nodiscard]] bool turns_away(const Response&);  // true: the client was asked to reconnect instead
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
 
   Context& context_;

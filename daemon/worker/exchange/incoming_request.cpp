@@ -28,7 +28,7 @@ api::Problem problem_of(api::Code code, std::string detail) {
 void IncomingRequest::clear() {
   overrides.clear();
   key.clear();
-  from_member = here_only = seeks_room = for_other_app = is_own_ = false;
+  from_member = from_ingress = here_only = seeks_room = for_other_app = is_own_ = false;
   node.clear();
   node_address.clear();
   route = nullptr;
@@ -39,6 +39,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
                                   const Client& client) {
   clear();
   key = wanted.key;
+  from_ingress = client.listener == Listener::ingress;
   // The app may be stopped once the drain is over, so a route's `missing: local` then means any app.
   const bool is_redirected = wanted.kind == Route::Kind::local && wanted.matched != nullptr &&
                              api::has_drained(context.view->drain) && !context.view->ring->servers().empty();
@@ -73,6 +74,9 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     if (!wanted.socket.empty()) {
       metadata.socket = wanted.socket;
       metadata.turn = routes::TurnMode::exclusive;
+      // A proxy that has waited longer would send its own 504, after which an EventSource gives up.
+      const Millis idle = std::max<Millis>(context.config.ingress.ping_interval, limits::socket_open_time);
+      if (!route->rule.timeout && idle < context.config.forward.timeout) metadata.response_timeout = idle;
     }
     if (route->rule.keeps_keys()) keep_keys(wanted.kind == Route::Kind::key);
     seeks_room = wanted.kind == Route::Kind::begin || (wanted.kind == Route::Kind::key && route->rule.spill);

@@ -130,6 +130,7 @@ struct IncomingRequest {
   Overrides overrides;         // per-request options of an API client
   std::string key;             // empty: the request is for a member, not for a key
   bool from_member = false;    // another ringside has sent the request
+  bool from_ingress = false;   // a client has sent it to listen.ingress of this node
   bool here_only = false;      // for this node's app, regardless of the key's owner
   bool seeks_room = false;     // for a member with room, regardless of the key's owner; set only at the entry
   bool for_other_app = false;  // for the app of another cluster, which the adapter calls

@@ -35,10 +35,19 @@ void send_whole(Downstream& downstream, const api::Response& response, bool to_h
   downstream.send_reply_end({});
 }
 
+Reconnects who_reconnects(const IncomingRequest& request, const Refusal& refusal) {
+  const bool is_held = !request.metadata.socket.empty();
+  if (!request.from_ingress || (!refusal.code && !is_held) || !is_transient(refusal.status, refusal.code))
+    return Reconnects::no;
+  return reconnects(request.http(), is_held);
+}
+
 http::ResponseHead head_of(const api::Response& response) {
   http::ResponseHead head;
   head.status = response.status;
-  if (!response.body.empty()) {
+  if (response.status == 101) {
+    head.upgrade = "websocket";  // the only protocol that ringside speaks itself
+  } else if (!response.body.empty()) {
     head.framing = {http::BodyKind::length, response.body.size()};
     head.fields.push_back({"Content-Type", response.content_type});
   }
@@ -87,6 +96,12 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
                            : problem.code == Code::circuit_open && request.metadata.came_as_detour;
   if (!is_step && !request.asks_for_page())
     (problem.executed_maybe() ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
+  const Refusal refusal{problem.status.value_or(api::row(problem.code).status), problem.code};
+  if (const Reconnects kind = who_reconnects(request, refusal); kind != Reconnects::no) {
+    api::Response instead = ask_to_reconnect(request.http(), kind, refusal, context.rng);
+    for (const http::Field& field : fields) instead.headers.emplace_back(field.name, field.value);
+    return client.turn_away(std::move(instead));
+  }
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),
              request.to_head(), fields);
 }

@@ -4,6 +4,7 @@
 
 #include "daemon/worker/exchange/downstream.hpp"
 #include "daemon/worker/exchange/stage.hpp"
+#include "daemon/worker/request/reconnect.hpp"
 
 namespace ringside::worker {
 
@@ -11,6 +12,10 @@ namespace ringside::worker {
 [[nodiscard]] http::ResponseHead head_of(const api::Response&);
 // Sends a complete response, with `more` fields. `to_head`: the request was a HEAD, so the body is omitted.
 void send_whole(Downstream&, const api::Response&, bool to_head, std::span<const http::Field> more = {});
+
+// Returns the kind of client that has to be turned away in place of this refusal (request/reconnect.hpp), if any. The
+// app's own status counts only for a held socket: elsewhere the app talks to its client itself.
+[[nodiscard]] Reconnects who_reconnects(const IncomingRequest&, const Refusal&);
 
 // At the entry node, adds Ringside-Owner, -Attempts and -Version for a request that was routed by key,
 // whichever node generated the response. `attempts` stores the value of Ringside-Attempts.

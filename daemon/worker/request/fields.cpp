@@ -454,6 +454,7 @@ void fit_head(http::RequestHead& head, std::size_t own) {
         if (http::equals_ignore_case(name, "ringside-load")) notes.load = value;
         if (http::equals_ignore_case(name, "ringside-holder")) notes.holder = value;
         if (http::equals_ignore_case(name, "ringside-stream")) notes.stream = value;
+        if (http::equals_ignore_case(name, "ringside-socket-ttl")) notes.socket_ttl = value;
         if (http::equals_ignore_case(name, "ringside-state-unchecked")) notes.is_unchecked = true;
         return true;
       default: return http::is_of_one_connection(known) || http::is_ringside(known);
@@ -466,6 +467,12 @@ void fit_head(http::RequestHead& head, std::size_t own) {
 http::Trailers without_own_fields(http::Trailers trailers) {
   std::erase_if(trailers, [](const http::Field& field) { return http::is_ringside(field.known); });
   return trailers;
+}
+
+std::optional<Millis> socket_ttl_of(std::string_view text) {
+  if (text.empty()) return std::nullopt;
+  const auto ttl = parse_ttl(text);
+  return ttl ? std::optional<Millis>(std::min<Millis>(*ttl, limits::socket_ttl_max)) : std::nullopt;
 }
 
 Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {

@@ -168,6 +168,7 @@ struct ReplyNotes {
   bool has_effects = false;                  // no turn has taken its Ringside-Effects
   bool is_unchecked = false;                 // the response has Ringside-State-Unchecked
   std::optional<std::string_view> stream{};  // Ringside-Stream, of the app or of another ringside
+  std::string_view socket_ttl{};             // Ringside-Socket-TTL, likewise
 };
 
 // Parses Ringside-Alarm: a duration from now (parse_time_left), an RFC 3339 time, or "off". "off" is returned
@@ -178,6 +179,9 @@ struct ReplyNotes {
 // Parses Ringside-State-TTL, a duration (parse_time_left). A negative duration gives 1 ms rather than zero,
 // because zero means "never expires". On failure, returns a message for the user.
 [[nodiscard]] Result<Millis, std::string> parse_ttl(std::string_view);
+
+// Parses Ringside-Socket-TTL in the same way. nullopt: it is empty or malformed.
+[[nodiscard]] std::optional<Millis> socket_ttl_of(std::string_view);
 
 // Whether the app has not served a request. A 307 or 308 asks for the same request elsewhere (RFC 9110 15.4.8), and
 // frameworks send it before any check of a login.

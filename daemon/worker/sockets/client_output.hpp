@@ -2,36 +2,60 @@
 #pragma once
 
 #include <list>
+#include <memory>
 
-#include "daemon/keys/row.hpp"
+#include "daemon/obs/metric.hpp"
 #include "daemon/worker/exchange/downstream.hpp"
 
 namespace ringside::worker {
 
+// Whole frames or events. They count in the gauge until the slowest client has taken them.
+class OutputBytes {
+ public:
+  OutputBytes(std::string bytes, obs::Gauge& memory) : text(std::move(bytes)), memory_(memory) {
+    memory_.add(static_cast<std::int64_t>(text.capacity()));
+  }
+  ~OutputBytes() { memory_.add(-static_cast<std::int64_t>(text.capacity())); }
+  OutputBytes(const OutputBytes&) = delete;
+  OutputBytes& operator=(const OutputBytes&) = delete;
+
+  const std::string text;  // never empty
+
+ private:
+  obs::Gauge& memory_;
+};
+
 class ClientOutput {
  public:
   struct Item {
-    keys::ValuePtr bytes;     // whole frames or events
-    std::size_t sharers = 1;  // sockets that get these bytes
-    bool is_paced = false;    // the next is made only when this has left, so the client is not behind
+    std::shared_ptr<const OutputBytes> bytes;
+    bool is_paced = false;  // the next is made only when this has left, so the client is not behind
   };
 
   void add(Item item) {
-    memory_ += memory_of(item);
     unpaced_ += unpaced_of(item);
     items_.push_back(std::move(item));
   }
 
+  // Adds a ping or a pong, which overtakes the items that have not begun. Requires takes_control().
+  void add_control(std::string_view frame) { control_ += frame; }
+  [[nodiscard]] bool takes_control() const { return control_.size() < limits::socket_input_bytes; }
+
   // Passes on as much as the connection takes.
   void send(Downstream& client) {
-    while (!items_.empty()) {
-      const std::string_view all = items_.front().bytes->bytes(),
+    while (!empty()) {
+      const bool is_control = begun_ == 0 && !control_.empty();
+      const std::string_view all = is_control ? control_ : items_.front().bytes->text,
                              piece = all.substr(begun_, client.reply_room());
       if (piece.empty()) return;
       client.send_reply_body(piece);
       sent_ += std::ssize(piece);
-      begun_ = (begun_ + piece.size()) % all.size();
-      if (begun_ == 0) remove(items_.begin());
+      if (is_control) {
+        control_.erase(0, piece.size()).shrink_to_fit();
+      } else {
+        begun_ = (begun_ + piece.size()) % all.size();
+        if (begun_ == 0) remove(items_.begin());
+      }
     }
   }
 
@@ -40,26 +64,31 @@ class ClientOutput {
     while (items_.size() > (begun_ > 0 ? 1 : 0)) remove(std::prev(items_.end()));
   }
 
-  [[nodiscard]] bool empty() const { return items_.empty(); }
+  [[nodiscard]] bool empty() const { return items_.empty() && control_.empty(); }
   [[nodiscard]] std::size_t backlog() const { return unpaced_ - std::min(unpaced_, begun_); }
-  [[nodiscard]] std::size_t memory() const { return memory_; }  // this socket's share
   [[nodiscard]] std::int64_t sent() const { return sent_; }
+  // The bytes of memory apart from the OutputBytes, with an estimate for the nodes and headers of each item.
+  [[nodiscard]] std::size_t own_memory() const { return control_.size() + 5 * sizeof(Item) * items_.size(); }
+  // This socket's share of the OutputBytes. It walks all items.
+  [[nodiscard]] std::size_t shared_memory() const {
+    std::size_t bytes = 0;
+    for (const Item& item : items_)
+      bytes += item.bytes->text.capacity() / static_cast<std::size_t>(item.bytes.use_count());
+    return bytes;
+  }
 
  private:
-  static std::size_t memory_of(const Item& item) {
-    return 2 * sizeof(Item) + item.bytes->bytes().size() / item.sharers;
-  }
-  static std::size_t unpaced_of(const Item& item) { return item.is_paced ? 0 : item.bytes->bytes().size(); }
+  static std::size_t unpaced_of(const Item& item) { return item.is_paced ? 0 : item.bytes->text.size(); }
 
   void remove(std::list<Item>::iterator item) {
-    memory_ -= memory_of(*item);
     unpaced_ -= unpaced_of(*item);
     items_.erase(item);
   }
 
   std::list<Item> items_;
+  std::string control_;
   std::size_t begun_ = 0;  // bytes of the first item that have left
-  std::size_t memory_ = 0, unpaced_ = 0;
+  std::size_t unpaced_ = 0;
   std::int64_t sent_ = 0;
 };
 

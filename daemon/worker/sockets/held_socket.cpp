@@ -2,29 +2,49 @@
 
 #include "daemon/base/utf8.hpp"
 #include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/request/reconnect.hpp"
 #include "daemon/worker/sockets/held_sockets.hpp"
 #include "daemon/worker/state/socket_call.hpp"
 
 namespace ringside::worker {
+namespace {
+
+// Smaller buffers are part of what any connection costs, and limits::worker_sockets bounds those.
+constexpr std::size_t usual_buffer_bytes = 4096;
+
+forward::Socket::Attempt attempt_of(const MessageRequest::Answer& answer) {
+  using enum forward::Socket::Attempt;
+  using enum api::Code;
+  if (!answer.error)
+    return answer.status == 503                           ? declined
+           : answer.status == 502 || answer.status == 504 ? unanswered
+                                                          : answered;
+  constexpr std::array lasting{effect_refused, bad_request, bad_key, reserved_path};
+  if (std::ranges::count(lasting, *answer.error) > 0) return answered;
+  return answer.error == app_error   ? app_lost
+         : answer.error == app_ended ? member_lost
+         : answer.error == timeout   ? unanswered
+                                     : postponed;
+}
+
+}  // namespace
 
 HeldSocket::HeldSocket(HeldSockets& all, Downstream& client, Handshake of)
     : handshake(std::move(of)),
       all_(all),
       context_(all.context_),
       client_(&client),
-      timer_(context_.timers, [this] { on_timer(); }) {}
+      timer_(context_.timers, [this] { schedule(); }) {}
 
 // --- events
 
 void HeldSocket::accept(const api::AcceptedSocket& accepted) {
   accepted_at_ = Clock::now();
-  core_.accepted(accepted_at_);
+  core_.accepted(accepted_at_, {context_.config.ingress.ping_interval, handshake.heartbeat.every});
+  set_ttl(accepted_at_, accepted.ttl);
   context_.metrics.sockets_open.add(1);
   http::ResponseHead head = head_of(accepted.head);
-  if (handshake.is_websocket)
-    head.upgrade = "websocket";
-  else
-    head.framing.kind = http::BodyKind::chunked;
+  if (!handshake.is_websocket) head.framing.kind = http::BodyKind::chunked;
   client_->send_reply(head, false);
   const bool is_closed =
       !core_.takes_frames() && core_.ending().cause == Cause::app;  // that output was faster
@@ -41,14 +61,14 @@ void HeldSocket::refused() {
 }
 
 std::size_t HeldSocket::input_room() const {
-  return limits::socket_input_bytes - input_.size();
+  return limits::socket_input_bytes - std::min(limits::socket_input_bytes, input_.size());
 }
 
 void HeldSocket::input(std::string_view data) {
   if (data.empty()) return;
   input_ += data;
   is_blocked_ = input_room() == 0;
-  core_.heard(Clock::now());
+  core_.heard();
   schedule();
 }
 
@@ -57,10 +77,8 @@ void HeldSocket::input_ended() {
   schedule();
 }
 
-// A pong would wait behind this output.
 void HeldSocket::drained() {
-  if (!output_.empty()) core_.heard(Clock::now());
-  if (!output_.empty() || memory_ > limits::socket_input_bytes) schedule();
+  if (!output_.empty() || memory_ > usual_buffer_bytes) schedule();
 }
 
 void HeldSocket::client_left() {
@@ -86,13 +104,36 @@ void HeldSocket::send(ClientOutput::Item item) {
   schedule();
 }
 
-// An EventSource cannot answer a ping, so the acknowledgement of TCP counts.
-void HeldSocket::on_timer() {
-  if (progress_ && client_ != nullptr && client_->reply_progress(output_.sent()) > *progress_) {
-    core_.heard(Clock::now() - limits::socket_pong_time);
-    progress_.reset();
-  }
-  schedule();
+void HeldSocket::send_own(std::string bytes, bool is_paced) {
+  send({std::make_shared<const OutputBytes>(std::move(bytes), context_.metrics.sockets_bytes), is_paced});
+}
+
+// A client that is behind has enough signs of life to read.
+void HeldSocket::send_heartbeat(const std::string& text) {
+  if (text.empty() || output_.backlog() > limits::socket_input_bytes) return;
+  send_own(
+      api::encode_for_client({keys::Payload::Kind::text, keys::Value::make(text)}, handshake.is_websocket));
+}
+
+void HeldSocket::set_ttl(Instant now, Millis ttl) {
+  core_.expire_at(ttl == Millis::zero() ? never : now + ttl);
+}
+
+// Call before the core judges the client by the time.
+void HeldSocket::look_for_signs_of_life(Instant now) {
+  if (client_ == nullptr || core_.is_opening()) return;
+  if (input_room() == 0) core_.heard();  // its pong waits behind input that we are not reading
+  measure_progress(now);
+}
+
+// An EventSource cannot answer a ping, so the acknowledgements of TCP count. For a WebSocket they count only while its
+// ping may be stuck behind other output, because a proxy goes on acknowledging long after its client has vanished.
+void HeldSocket::measure_progress(Instant now) {
+  const std::int64_t acknowledged = client_->reply_progress(output_.sent());
+  const bool was_congested = std::cmp_greater(unacknowledged_, usual_buffer_bytes);
+  if (acknowledged > acknowledged_ && (was_congested || !handshake.is_websocket)) core_.client_read(now);
+  acknowledged_ = acknowledged;
+  unacknowledged_ = output_.sent() - acknowledged + static_cast<std::int64_t>(output_.backlog());
 }
 
 void HeldSocket::schedule() {
@@ -103,16 +144,16 @@ void HeldSocket::schedule() {
 
 bool HeldSocket::advance(Instant now) {
   using Step = forward::Socket::Step;
+  if (!timer_.pending() || now >= timer_.due()) look_for_signs_of_life(now);
   if (const auto answer = request_ ? request_->answer() : std::nullopt) take_answer(now, *answer);
-  if (!core_.has_message()) leave_place();
+  if (!core_.is_sending()) leave_place();
   pass_output(now);
-  read_frames(now);
+  read_frames();
   for (Step step; (step = core_.poll(now)) != Step::none; carry_out(now, step))
     if (step == Step::remove) return false;
 
-  if (!core_.has_message()) leave_place();
-  if (!core_.has_message() || (!request_ && core_.time_for_attempt(now) == Millis::zero())) message_.reset();
-  if (is_blocked_ && core_.takes_probe(now) && client_ != nullptr) carry_out(now, Step::ping);
+  if (!core_.is_sending()) leave_place();
+  if (!request_) core_.free_dropped_message();
   if (const Instant wake = core_.wake_at(); wake < (timer_.pending() ? timer_.due() : never)) timer_.at(wake);
   if (client_ != nullptr && input_room() > 0 && std::exchange(is_blocked_, false)) client_->more_body();
   count_memory();
@@ -122,48 +163,55 @@ bool HeldSocket::advance(Instant now) {
 // After a 3xx or 4xx the owner has closed the socket, and its output has the reason.
 void HeldSocket::take_answer(Instant now, MessageRequest::Answer answer) {
   using enum forward::Socket::Attempt;
-  all_.bytes_in_flight_ -= message_->data.size();
+  all_.bytes_in_flight_ -= core_.message().data.size();
   all_.give_back(std::move(request_));
-  constexpr std::array lasting{api::Code::effect_refused, api::Code::bad_request, api::Code::bad_key,
-                               api::Code::reserved_path};
-  const bool is_final = !answer.error || std::ranges::count(lasting, *answer.error) > 0;
-  core_.attempt_ended(now,
-                      is_final                               ? answered
-                      : answer.error == api::Code::app_error ? app_lost
-                                                             : postponed,
-                      context_.rng);
-  if (answer.status == socket_is_gone) return core_.end(HeldSockets::unlisted());
-  if (!is_final || answer.status / 100 == 2) return;
-  if (answer.status / 100 == 3) return core_.end({Cause::app, websocket::internal_error});
-  if (answer.status / 100 == 4 && !answer.error) return core_.end({Cause::app, websocket::policy_violation});
-  core_.end({Cause::failed, websocket::internal_error, "the app has failed on a message"});
+  const auto attempt = attempt_of(answer);
+  core_.attempt_ended(now, attempt, context_.rng, answer.retry_after);
+  // These pauses are long, and may concern only this client. The others of its room go on meanwhile.
+  if (attempt == declined || attempt == unanswered) leave_place();
+  if (answer.ttl) set_ttl(now, *answer.ttl);
+  if (answer.status == socket_is_gone) return core_.give_up(HeldSockets::unlisted());
+  if (attempt != answered || answer.status / 100 == 2) return;
+  if (answer.status / 100 == 3) return core_.give_up({Cause::app, websocket::internal_error});
+  if (answer.status / 100 == 4 && !answer.error)
+    return core_.give_up({Cause::app, websocket::policy_violation});
+  core_.give_up({Cause::failed, websocket::internal_error, "the app has failed on a message"});
 }
 
-// A client that does not read gets no further replies, but its control frames count.
-void HeldSocket::read_frames(Instant now) {
-  const bool is_behind = !output_.empty();
+// Reading ahead finds the pings and the Close frame behind queued messages. Beyond these limits TCP applies backpressure.
+bool HeldSocket::takes_data() const {
+  if (has_input_ended_ || core_.message_bytes() < limits::socket_input_bytes) return true;
+  return core_.message_bytes() < limits::socket_queue_bytes &&
+         context_.metrics.sockets_bytes.value() < limits::sockets_bytes / 4;
+}
+
+void HeldSocket::read_frames() {
   std::string_view rest = input_;
   while (core_.takes_frames()) {
-    if (!is_behind) answer_ping();
-    const bool takes_data = !core_.has_message() && (!is_behind || has_input_ended_);
-    auto received = frames_.next(rest, takes_data);
-    if (!received && takes_data && has_input_ended_)
-      core_.end({Cause::vanished, websocket::abnormal_closure});
+    answer_ping();
+    auto received = frames_.next(rest, takes_data());
+    if (!received && has_input_ended_) core_.end({Cause::vanished, websocket::abnormal_closure});
     if (!received) break;
-    take(now, std::move(*received));
+    take(std::move(*received));
   }
   input_.erase(0, input_.size() - (core_.takes_frames() ? rest.size() : 0));
   if (input_.empty()) input_.shrink_to_fit();
   if (!core_.takes_frames()) std::exchange(frames_, websocket::FrameReader(limits::socket_message_bytes));
 }
 
-// A client that is behind gets only the pong for its last ping (RFC 6455 5.5.3).
+// A client that does not read its pongs gets only the one for its last ping (RFC 6455 5.5.3).
 void HeldSocket::answer_ping() {
-  if (ping_)
-    send({keys::Value::make(websocket::frame(websocket::Opcode::pong, *std::exchange(ping_, std::nullopt)))});
+  if (ping_ && output_.takes_control())
+    send_control(websocket::frame(websocket::Opcode::pong, *std::exchange(ping_, std::nullopt)));
 }
 
-void HeldSocket::take(Instant now, websocket::Received received) {
+void HeldSocket::send_control(std::string_view frame) {
+  if (!core_.takes_output() || !output_.takes_control()) return;
+  output_.add_control(frame);
+  schedule();
+}
+
+void HeldSocket::take(websocket::Received received) {
   using enum websocket::Opcode;
   if (received.opcode == pong) return;
   if (received.opcode == ping) return void(ping_ = std::move(received.data));
@@ -172,9 +220,11 @@ void HeldSocket::take(Instant now, websocket::Received received) {
   if (received.opcode == close)
     return core_.end(
         {received.is_fault ? Cause::invalid : Cause::client, received.code, std::move(received.data)});
+  const routes::Heartbeat& heartbeat = handshake.heartbeat;
+  if (received.opcode == text && !heartbeat.receive.empty() && received.data == heartbeat.receive)
+    return send_heartbeat(heartbeat.reply);
   context_.metrics.socket_messages_in.add();
-  message_.emplace(std::move(received));
-  core_.add_message(now, handshake.timeout);
+  core_.add_message({std::move(received.data), received.opcode == text}, handshake.timeout);
 }
 
 void HeldSocket::carry_out(Instant now, forward::Socket::Step step) {
@@ -182,15 +232,15 @@ void HeldSocket::carry_out(Instant now, forward::Socket::Step step) {
   switch (step) {
     case send_message: return seek_place(now);
     case ping:
-      if (!handshake.is_websocket) progress_ = client_->reply_progress(output_.sent());
-      return send({keys::Value::make(handshake.is_websocket ? websocket::frame(websocket::Opcode::ping, {})
-                                                            : ":\n")});
+      return send_control(handshake.is_websocket ? websocket::frame(websocket::Opcode::ping, {}) : ":\n");
+    case heartbeat: return send_heartbeat(handshake.heartbeat.send);
     case drop_output: return output_.drop();
     case report_end: return all_.report_close(handshake.key, handshake.id, core_.ending());
     case close_client: {
       const keys::Payload close{keys::Payload::Kind::close, keys::Value::make(core_.ending().reason),
                                 core_.ending().code};
-      output_.add({keys::Value::make(api::encode_for_client(close, handshake.is_websocket))});
+      output_.add({std::make_shared<const OutputBytes>(api::encode_for_client(close, handshake.is_websocket),
+                                                       context_.metrics.sockets_bytes)});
       return pass_output(now);
     }
     case abort_client: return client_->abort_reply();
@@ -215,20 +265,20 @@ void HeldSocket::leave_place() {
 
 void HeldSocket::send_message(Instant now) {
   const std::string event =
-      to_string(keys::SocketEvent{keys::SocketEvent::Kind::message, handshake.id, core_.messages()});
+      to_string(keys::SocketEvent{keys::SocketEvent::Kind::message, handshake.id, core_.message_number()});
+  const forward::Socket::Message& message = core_.message();
   const Millis time = core_.time_for_attempt(now);
-  if (time == Millis::zero() || !all_.has_room_in_flight(message_->data.size())) {
+  if (time == Millis::zero() || !all_.has_room_in_flight(message.data.size())) {
     core_.attempt_ended(now, forward::Socket::Attempt::postponed, context_.rng);
     return schedule();
   }
-  all_.bytes_in_flight_ += message_->data.size();
+  all_.bytes_in_flight_ += message.data.size();
   request_ = all_.take_request();
   request_->send({.key = handshake.key,
                   .method = "POST",
                   .target = handshake.target,
-                  .body = message_->data,
-                  .type = message_->opcode == websocket::Opcode::text ? "text/plain; charset=utf-8"
-                                                                      : "application/octet-stream",
+                  .body = message.data,
+                  .type = message.is_text ? "text/plain; charset=utf-8" : "application/octet-stream",
                   .timeout = time == context_.config.forward.timeout ? std::nullopt : std::optional(time),
                   .socket = event},
                  [this] { schedule(); });
@@ -239,16 +289,17 @@ void HeldSocket::pass_output(Instant now) {
   if (feed_ && !takes_feed()) feed_.reset();
   if (client_ == nullptr) return void(output_ = {});
   output_.send(*client_);
-  core_.set_backlog(now, output_.backlog());
+  if (core_.set_backlog(now, output_.backlog())) measure_progress(now);
   if (!output_.empty()) return;
   if (feed_) feed_->drained();
   if (core_.is_closing()) client_->send_reply_end({});
 }
 
 void HeldSocket::count_memory() {
-  const std::size_t unread = client_ == nullptr ? 0 : client_->reply_backlog();
-  const std::size_t bytes = input_.size() + frames_.bytes() + (message_ ? message_->data.size() : 0) +
-                            output_.memory() + (unread > limits::socket_input_bytes ? unread : 0);
+  const std::size_t buffers = client_ == nullptr ? 0 : client_->buffer_bytes();
+  const std::size_t bytes = (input_.empty() ? 0 : input_.capacity()) + frames_.memory() +
+                            core_.message_bytes() + output_.own_memory() +
+                            (buffers > usual_buffer_bytes ? buffers : 0);
   context_.metrics.sockets_bytes.add(static_cast<std::int64_t>(bytes - std::exchange(memory_, bytes)));
 }
 
@@ -258,7 +309,7 @@ void HeldSocket::follow(const Result<api::StreamRead, api::Problem>& read, bool 
   if (!read) {
     const api::CodeRow& error = api::row(read.error().code);
     const std::string name(error.name);
-    if (error.code == api::Code::overloaded)
+    if (is_transient(error.status, error.code))
       return end({Cause::overloaded, websocket::try_again_later, name});
     return error.status >= 500 ? end({Cause::failed, websocket::internal_error, name})
                                : end({Cause::invalid, websocket::policy_violation, name});
@@ -308,14 +359,18 @@ void HeldSocket::Feed::send_reply(const http::ResponseHead& head, bool) {
 }
 
 void HeldSocket::Feed::send_reply_body(std::string_view data) {
-  if (socket_.takes_feed()) socket_.send({.bytes = keys::Value::make(data), .is_paced = true});
+  if (socket_.takes_feed()) socket_.send_own(std::string(data), true);
 }
 
 void HeldSocket::Feed::send_reply_end(const http::Trailers&) {
+  if (socket_.context_.draining) return end(HeldSockets::leaving());
   end({Cause::app, websocket::normal_closure, "the stream is closed"});
 }
 
 void HeldSocket::Feed::abort_reply() {
+  if (socket_.context_.draining) return end(HeldSockets::leaving());
+  if (reader_.was_too_slow())
+    return end({Cause::overloaded, websocket::try_again_later, "the client reads too slowly"});
   end({Cause::invalid, websocket::policy_violation, "the stream cannot be read from this offset on"});
 }
 

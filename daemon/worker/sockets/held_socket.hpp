@@ -24,6 +24,7 @@ class HeldSocket {
     std::string key, target;
     Millis timeout;  // of a message
     bool is_websocket;
+    const routes::Heartbeat& heartbeat;  // a worker keeps the routes of before a reload
   };
 
   HeldSocket(HeldSockets&, Downstream& client, Handshake);
@@ -32,7 +33,7 @@ class HeldSocket {
   void accept(const api::AcceptedSocket&);
   void refused();  // the client gets another response
   [[nodiscard]] std::size_t input_room() const;
-  void input(std::string_view);
+  void input(std::string_view);  // more than input_room() only just before client_left()
   void input_ended();
   void drained();
   void client_left();
@@ -74,17 +75,23 @@ class HeldSocket {
   void schedule();
   void end(forward::Socket::End);
   void send(ClientOutput::Item);
-  void on_timer();
+  void send_own(std::string bytes, bool is_paced = false);  // bytes that no other socket shares
+  void send_heartbeat(const std::string& text);
+  void set_ttl(Instant now, Millis);
+  void look_for_signs_of_life(Instant now);
+  void measure_progress(Instant now);
   [[nodiscard]] bool advance(Instant now);  // false: the socket is to be destroyed
   void take_answer(Instant now, MessageRequest::Answer);
-  void read_frames(Instant now);
-  void take(Instant now, websocket::Received);
+  [[nodiscard]] bool takes_data() const;
+  void read_frames();
+  void take(websocket::Received);
   void carry_out(Instant now, forward::Socket::Step);
   void seek_place(Instant now);
   void leave_place();
   void send_message(Instant now);
   void pass_output(Instant now);
   void answer_ping();
+  void send_control(std::string_view frame);
   void count_memory();
 
   HeldSockets& all_;
@@ -97,7 +104,6 @@ class HeldSocket {
 
   std::string input_;  // what has not been parsed
   websocket::FrameReader frames_{limits::socket_message_bytes};
-  std::optional<websocket::Received> message_;
   std::unique_ptr<MessageRequest> request_;  // null: none is in flight
   forward::MessageGate* gate_ = nullptr;     // at which the message waits, or has a place
   std::optional<std::string> ping_;          // the last one that is not answered
@@ -105,8 +111,9 @@ class HeldSocket {
   keys::OutputFilter filter_;
   ClientOutput output_;
   std::unique_ptr<Feed> feed_;
-  std::optional<std::int64_t> progress_;  // Downstream::reply_progress() at the last ping of an EventSource
-  std::size_t memory_ = 0;                // its part of the gauge
+  // The bytes that the client's TCP had acknowledged at the last measurement, and those that it had not.
+  std::int64_t acknowledged_ = 0, unacknowledged_ = 0;
+  std::size_t memory_ = 0;  // its part of the gauge, without the OutputBytes
   net::Timer timer_;
 };
 

@@ -44,9 +44,9 @@ Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head
   HeldSocket::Handshake handshake{{router_.self, next_},
                                   route.key,
                                   route.target,
-
                                   timeout == Millis::zero() ? limits::timeout_max : timeout,
-                                  asks_for_websocket(head)};
+                                  asks_for_websocket(head),
+                                  route.matched->rule.heartbeat};
   return &sockets_.try_emplace(next_++, *this, client, std::move(handshake)).first->second;
 }
 
@@ -94,14 +94,16 @@ void HeldSockets::limit_memory() {
   limited_at_ = now;
   std::multimap<std::size_t, HeldSocket*, std::greater<>> largest;
   for (auto& [number, socket] : sockets_)
-    if (socket.memory_ > limits::sockets_bytes / limits::worker_sockets)
-      largest.emplace(socket.memory_, &socket);
+    if (const std::size_t bytes = socket.memory_ + socket.output_.shared_memory();
+        bytes > limits::sockets_bytes / limits::worker_sockets)
+      largest.emplace(bytes, &socket);
   std::int64_t excess = context_.metrics.sockets_bytes.value() - limits::sockets_bytes / 8 * 7;
   for (auto next = largest.begin(); next != largest.end() && excess > 0; ++next) {
     HeldSocket& socket = *next->second;
     // The memory of a message in flight stays in use.
-    if (socket.request_ && socket.output_.empty()) continue;
-    excess -= static_cast<std::int64_t>(socket.memory_);
+    const std::size_t kept = socket.request_ ? socket.core_.message().data.capacity() : 0;
+    if (next->first < kept + limits::socket_input_bytes && kept > limits::socket_input_bytes) continue;
+    excess -= static_cast<std::int64_t>(next->first - std::min(next->first, kept));
     socket.core_.shed(
         now, {HeldSocket::Cause::overloaded, websocket::try_again_later, "the server is short of memory"});
     socket.schedule();
@@ -132,8 +134,7 @@ void HeldSockets::cut(Cut what) {
   for (auto& [number, socket] : sockets_) {
     if (socket.request_) socket.request_->cut(what);
     if (what == Cut::hanging || !context_.view->drain.leaving) continue;
-    socket.core_.shed(Clock::now(),
-                      {HeldSocket::Cause::leaving, websocket::service_restart, "this member is leaving"});
+    socket.core_.shed(Clock::now(), leaving());
     socket.schedule();
   }
 }
@@ -149,14 +150,14 @@ void HeldSockets::take_outputs() {
 void HeldSockets::deliver(const keys::Output& output) {
   using enum keys::OutputFilter::Verdict;
   const keys::Payload& payload = output.payload;
-  std::array<keys::ValuePtr, 2> encoded;  // by Handshake::is_websocket
+  std::array<std::shared_ptr<const OutputBytes>, 2> encoded;  // by Handshake::is_websocket
   for (const std::uint64_t number : output.sockets) {
     const auto at = sockets_.find(number);
     if (at == sockets_.end()) continue;
     HeldSocket& socket = at->second;
     const auto verdict = socket.filter_.judge(output);
-    if (verdict == lost) reports_.add(socket.handshake.key, "loss");
-    if (verdict != passes) continue;
+    if (verdict == lost || verdict == rolled_back) reports_.add(socket.handshake.key, "loss");
+    if (verdict == lost || verdict == repeated) continue;
     socket.has_owners_output_ = true;
     if (payload.kind == keys::Payload::Kind::close) {
       const auto cause =
@@ -164,17 +165,23 @@ void HeldSockets::deliver(const keys::Output& output) {
       socket.closed_by_owner({cause, payload.code, std::string(payload.data->bytes())});
       continue;
     }
-    keys::ValuePtr& bytes = encoded[socket.handshake.is_websocket];
-    if (!bytes) bytes = keys::Value::make(api::encode_for_client(payload, socket.handshake.is_websocket));
+    auto& bytes = encoded[socket.handshake.is_websocket];
+    if (!bytes)
+      bytes = std::make_shared<const OutputBytes>(
+          api::encode_for_client(payload, socket.handshake.is_websocket), context_.metrics.sockets_bytes);
     context_.metrics.socket_messages_out.add();
-    socket.send({bytes, output.sockets.size()});
+    socket.send({bytes});
   }
 }
 
 // --- the rosters
 
 forward::Socket::End HeldSockets::unlisted() {
-  return {HeldSocket::Cause::unlisted, websocket::going_away, "the socket is no longer known"};
+  return {HeldSocket::Cause::unlisted, websocket::service_restart, "the socket is no longer known"};
+}
+
+forward::Socket::End HeldSockets::leaving() {
+  return {HeldSocket::Cause::leaving, websocket::service_restart, "this member is leaving"};
 }
 
 void HeldSockets::report_close(const std::string& key, keys::SocketId id, const forward::Socket::End& end) {
@@ -223,12 +230,12 @@ void HeldSockets::leave() {
   const Instant now = Clock::now();
   auto next = sockets_.lower_bound(leaving_->next);
   for (; next != sockets_.end() && leaving_->next_at <= now; ++next) {
-    next->second.end({HeldSocket::Cause::leaving, websocket::service_restart, "this member is leaving"});
+    next->second.end(leaving());
     leaving_->next = next->first + 1;
     leaving_->next_at += leaving_->step;
   }
   const auto is_open = [](const auto& each) {
-    return each.second.core_.takes_output() || each.second.core_.has_message();
+    return each.second.core_.takes_output() || each.second.core_.has_messages();
   };
   if (std::ranges::none_of(sockets_, is_open)) {
     leaving_->until = std::min(leaving_->until, now + limits::socket_close_time);

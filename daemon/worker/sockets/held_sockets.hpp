@@ -25,6 +25,7 @@ class HeldSockets final : net::Flushable {
 
   // --- for a socket
   [[nodiscard]] static forward::Socket::End unlisted();
+  [[nodiscard]] static forward::Socket::End leaving();
   void schedule(HeldSocket&);
   [[nodiscard]] bool has_room_in_flight(std::size_t message_bytes) const;
   [[nodiscard]] std::unique_ptr<MessageRequest> take_request();

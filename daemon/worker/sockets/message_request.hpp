@@ -1,6 +1,8 @@
-// One attempt to have a socket's message handled. The reply comes as output, so only the status matters here.
+// One attempt to have a socket's message handled. The reply comes as output, so only the head matters here.
 #pragma once
 
+#include "daemon/base/retry_after.hpp"
+#include "daemon/net/clock.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
 
 namespace ringside::worker {
@@ -10,6 +12,8 @@ class MessageRequest final : Downstream {
   struct Answer {
     int status = 0;
     std::optional<api::Code> error{};  // nullopt: the status is the app's
+    Millis retry_after{};
+    std::optional<Millis> ttl{};  // the socket's new Ringside-Socket-TTL
   };
 
   explicit MessageRequest(Context& context) : exchange_(context, *this) {}
@@ -33,6 +37,10 @@ class MessageRequest final : Downstream {
     const auto name = head.status < 400 ? std::nullopt : http::find(head.fields, "ringside-error");
     const api::CodeRow* const row = name ? api::find_row(*name) : nullptr;
     answer_ = {head.status, row == nullptr ? std::nullopt : std::optional(row->code)};
+    if (head.status / 100 == 2)
+      answer_.ttl = socket_ttl_of(http::find(head.fields, "ringside-socket-ttl").value_or(""));
+    else if (const auto time = name ? std::nullopt : http::find(head.fields, http::Name::retry_after))
+      answer_.retry_after = parse_retry_after(*time, net::wall_now());
     if (end) report();
   }
   void send_reply_end(const http::Trailers&) override { report(); }

@@ -20,7 +20,7 @@ void OrphanSweep::on_members() {
   if (!is_in_charge()) {
     reports_.drop_waiting();
     watch_ = {};
-  } else if (!is_running_ && !timer_.pending()) {
+  } else if (!is_running_ && (!timer_.pending() || timer_.due() > Clock::now() + limits::socket_sweep)) {
     timer_.after(limits::socket_pause_max);
   }
 }
@@ -48,15 +48,16 @@ void OrphanSweep::begin() {
   query_.run({}, count, [this](const Census& census) { judge(census); });
 }
 
-// An open may be committed after the death of its entry. So the sweep goes on if a route has sockets, even without any.
+// An open may be committed long after the death of its entry, and that may have been the only member with routes. So the
+// sweep never stops, but it slows down while there are no sockets.
 void OrphanSweep::judge(const Census& census) {
   const api::View& view = *context_.view;
-  if (!is_in_charge()) return end(true);
-  if (census.processes.empty())
-    return end(has_news_ || (view.routes && std::ranges::any_of(*view.routes, &routes::Rule::socket)));
+  if (!is_in_charge()) return end();
+  if (census.processes.empty()) return end(has_news_ ? limits::socket_sweep : limits::socket_idle_sweep);
   const auto sign_of = [&](keys::ProcessId process) -> keys::ProcessWatch::Sign {
     const auto lease = std::ranges::find(census.leases, std::to_string(process), &keys::Presence::id);
     if (lease == census.leases.end()) return {process};
+    if (lease->cluster != view.cluster) return {process, lease->beat, true};  // our gossip never hears it
     const api::MemberView* const member = api::member_at(view, lease->address);
     return {process, lease->beat, member != nullptr && api::is_running_peer(*member)};
   };
@@ -70,20 +71,20 @@ void OrphanSweep::judge(const Census& census) {
 }
 
 void OrphanSweep::report(std::vector<keys::ProcessId> dead) {
-  if (dead.empty()) return end(true);
+  if (dead.empty()) return end();
   const keys::SocketId mark{dead.back()};
   dead.pop_back();
   scan_.run(mark, {mark.process, UINT64_MAX},
             [this, mark, dead](const std::optional<RosterScan::Found>& found) {
-              if (!found || !is_in_charge()) return end(true);
+              if (!found || !is_in_charge()) return end();
               for (const auto& [id, key] : *found) reports_.add(key, "dead=" + to_string(mark));
               report(dead);
             });
 }
 
-void OrphanSweep::end(bool goes_on) {
+void OrphanSweep::end(Duration pause) {
   is_running_ = false;
-  if (goes_on) timer_.after(limits::socket_sweep);
+  timer_.after(pause);
 }
 
 // --- marks

@@ -1,5 +1,4 @@
-// The two sweeps of rosters, which the first worker runs (decisions/0116). A change of the members begins each, so a
-// cluster without sockets does not poll the store.
+// The two sweeps of rosters, which the first worker runs (decisions/0116). A change of the members begins each.
 #pragma once
 
 #include "daemon/keys/process_watch.hpp"
@@ -24,12 +23,12 @@ class OrphanSweep {
   void begin();
   void judge(const Census&);
   void report(std::vector<keys::ProcessId> dead);
-  void end(bool goes_on);
+  void end(Duration pause = limits::socket_sweep);
 
   Context& context_;
   keys::ProcessWatch watch_;
   bool is_running_ = false, has_news_ = false;
-  StoreQuery query_{context_, [this](const api::Problem&) { end(true); }};
+  StoreQuery query_{context_, [this](const api::Problem&) { end(); }};
   RosterScan scan_{context_};
   RosterReports reports_{context_, RosterReports::Repeats::no};  // a verdict may become wrong
   net::Timer timer_{context_.timers, [this] { begin(); }};

@@ -90,19 +90,25 @@ class ReportStage final : public Stage {
            !request_.for_other_app;
   }
 
+  // Whether the request is an open or a message, whose response the socket's entry reads.
+  [[nodiscard]] bool is_for_entry_of_socket() const {
+    return !request_.metadata.socket.empty() && !request_.is_delivery();
+  }
+
   void warn_of_unused(const std::vector<http::Field>& fields, std::string_view why_not_state,
                       int status = 0) {
     if (!forwarding_.at_app() || request_.metadata.of_state || request_.for_other_app) return;
     for (const auto& field : fields) {
       if (!http::is_ringside(field.known)) continue;
       if (field.known == http::Name::ringside_effects && !lists_effects(field)) continue;
+      if (is_for_entry_of_socket() && http::equals_ignore_case(field.name, "ringside-socket-ttl")) continue;
       if (!http::equals_ignore_case(field.name, "ringside-stream"))
         warn_of_field(exchange_, field.name,
                       is_state_field(field.known)
                           ? why_not_state
                           : "a response can have Ringside-State, Ringside-State-TTL, "
                             "Ringside-Alarm, Ringside-Effects and Ringside-Stream, and one that accepts a "
-                            "socket or its message Ringside-Socket-State");
+                            "socket or its message Ringside-Socket-State and Ringside-Socket-TTL");
       else if (!may_name_stream(status))
         warn_of_field(exchange_, field.name,
                       "it is for a response with 200 or 204 to a GET or HEAD with a key");
@@ -122,6 +128,8 @@ class ReportStage final : public Stage {
     }
     if (const auto note = at_app ? response.repeat : notes.repeat; !note.empty())
       fields.push_back({"Ringside-Repeat", note, http::Name::ringside});
+    if (!notes.socket_ttl.empty() && is_for_entry_of_socket() && request_.route == nullptr)
+      fields.push_back({"Ringside-Socket-TTL", notes.socket_ttl, http::Name::ringside});
     if (notes.is_unchecked && request_.metadata.of_state)
       fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
     if (!at_app && !notes.error.empty()) {

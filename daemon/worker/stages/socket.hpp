@@ -22,6 +22,7 @@ class HandshakeStage final : public Stage {
     if (response.head.status / 100 != 2) return Next::go;
     context_.dispatcher->answered(exchange_);
     api::AcceptedSocket accepted{accepting_response(request_.http(), response.head)};
+    accepted.ttl = socket_ttl_of(response.notes.socket_ttl).value_or(Millis::zero());
     if (response.notes.stream) {
       using enum api::StreamRead::Frames;
       std::string_view stream = *response.notes.stream;
@@ -63,7 +64,10 @@ class SocketStage final : public Stage {
     if (is_open && socket_->handled < event_.number) return Next::go;
     http::ResponseHead confirmation;
     confirmation.status = is_open ? 204 : socket_is_gone;
-    if (is_open) context_.metrics.replays.add();
+    if (is_open) {
+      context_.metrics.replays.add();
+      confirmation.fields.push_back({ttl_field, ttl_ = time_left(*socket_), http::Name::ringside});
+    }
     return pass_on(confirmation);
   }
 
@@ -92,17 +96,18 @@ class SocketStage final : public Stage {
     return event_.kind == Kind::open && was_forwarded_ && repeats ? answer(open_is_lost()) : Next::go;
   }
 
-  // The entry counts app_error against the message.
+  // The entry counts both against a message: app_error if the app was lost, and app_ended if its whole member was.
   void on_failure(forward::Failure, api::Problem& problem) override {
     if (event_.kind == Kind::message && problem.code == api::Code::app_error &&
         !forwarding_.routing().local())
-      problem.code = api::Code::state_unconfirmed;
+      problem.code = api::Code::app_ended;
   }
 
   Next on_response(Response& response) override {
-    if (!forwarding_.routing().local() || request_.is_delivery() ||
-        response.head.status >= (event_.kind == Kind::open ? 300 : 500))
-      return Next::go;
+    if (!forwarding_.routing().local() || request_.is_delivery()) return Next::go;
+    // The entry retries a message after 429, so its turn must store nothing, as after a 5xx.
+    if (event_.kind == Kind::message && response.head.status == 429) response.head.status = 503;
+    if (response.head.status >= (event_.kind == Kind::open ? 300 : 500)) return Next::go;
     if (response.end) return conclude(response.head, {});
     head_.emplace(response.head);
     exchange_.divert(this);
@@ -139,7 +144,7 @@ class SocketStage final : public Stage {
 
  private:
   using Kind = keys::SocketEvent::Kind;
-  static constexpr std::string_view state_field = "Ringside-Socket-State";
+  static constexpr std::string_view state_field = "Ringside-Socket-State", ttl_field = "Ringside-Socket-TTL";
 
   static api::Problem open_is_lost() {
     return {api::Code::state_unconfirmed, "the socket may have been opened, and that response was lost"};
@@ -181,29 +186,54 @@ class SocketStage final : public Stage {
     return values.size() == 1 && state && state->size() <= limits::socket_state_bytes;
   }
 
+  // The response that has set the expiry was lost, so the confirmation of its message repeats it.
+  [[nodiscard]] std::string time_left(const keys::Socket& socket) const {
+    if (socket.expires == WallTime{}) return "0s";
+    return print_duration(std::max(socket.expires - context_.key_service->now().wall, Millis(1)));
+  }
+
+  // Reads the expiry that the response sets, as keys::HandleMessage::expires. The field goes on to the entry.
+  [[nodiscard]] Result<std::optional<WallTime>, std::string> expiry_of(const http::ResponseHead& head) const {
+    std::optional<WallTime> expires;
+    for (const http::Field& field : head.fields) {
+      if (field.known != http::Name::ringside || !http::equals_ignore_case(field.name, ttl_field)) continue;
+      const auto ttl = socket_ttl_of(field.value);
+      if (!ttl || expires) return std::string(ttl_field) + " is one duration such as 15m, or 0s for none";
+      expires = *ttl == Millis::zero() ? WallTime{} : context_.key_service->now().wall + *ttl;
+    }
+    return expires;
+  }
+
   Next conclude(http::ResponseHead& head, std::string_view body) {
     std::optional<std::string> state;
     if (!take_state(head, state))
       return refuse(state_field, std::string(state_field) + " is one value of at most " +
                                      print_size(limits::socket_state_bytes) + ", in ASCII or JSON");
+    const auto expires = expiry_of(head);
+    if (!expires) return refuse(ttl_field, expires.error());
     const bool is_success = head.status / 100 == 2;
     std::vector<keys::SocketChange> changes;
     if (event_.kind == Kind::open) {
       keys::Socket socket{
           event_.id,          request_.metadata.from,           std::string(request_.http().target),
           state.value_or(""), context_.key_service->now().wall, client_};
+      socket.expires = expires->value_or(WallTime{});
       changes.emplace_back(keys::OpenSocket{std::make_shared<const keys::Socket>(std::move(socket))});
       for (http::Field& field : head.fields)
         if (!body.empty() && http::equals_ignore_case(field.name, "ringside-stream"))
           field.value = streams_.emplace_front(field.value).append(after_body);
     } else {
-      changes.emplace_back(
-          keys::HandleMessage{event_.id, event_.number, std::move(state),
-                              is_success ? std::nullopt : std::optional(close_for(head.status, body))});
+      changes.emplace_back(keys::HandleMessage{
+          event_.id, event_.number, std::move(state),
+          is_success ? std::nullopt : std::optional(close_for(head.status, body)), *expires});
     }
     if (is_success && !body.empty()) {
-      const std::string_view type = http::find(head.fields, http::Name::content_type).value_or("");
-      changes.emplace_back(keys::SendToSocket{event_.id, api::payload_of(body, type), event_.number});
+      // Without a type of its own, a reply is of the same kind as its message.
+      auto type = http::find(head.fields, http::Name::content_type);
+      if (!type && event_.kind == Kind::message)
+        type = http::find(request_.http().fields, http::Name::content_type);
+      changes.emplace_back(
+          keys::SendToSocket{event_.id, api::payload_of(body, type.value_or("")), event_.number});
     }
     turn_.transaction().put_first(std::move(changes));
     if (head.status == socket_is_gone) head.status = 204;
@@ -233,8 +263,8 @@ class SocketStage final : public Stage {
   std::string body_;
   std::string client_;  // of an open: keys::Socket::client
   bool was_forwarded_ = false;
-  std::string id_, code_;  // memory for the values of added fields
-  LinkStore streams_;      // and of Ringside-Stream
+  std::string id_, code_, ttl_;  // memory for the values of added fields
+  LinkStore streams_;            // and of Ringside-Stream
 };
 
 }  // namespace ringside::worker

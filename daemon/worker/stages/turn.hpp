@@ -283,6 +283,7 @@ class TurnStage final : public Stage, keys::Lease::Listener {
     keys::Seen seen;
     keys::Access access = turn_.ask(asked, metadata.callers);
     affinity_.qualify(access);
+    access.opens_socket = !metadata.socket.empty() && request_.kind() == obs::RequestKind::socket_open;
     is_guest_ = access.is_guest;
     switch (lease_.acquire(request_.key, access, false, seen)) {
       case keys::Begun::runs: begin_turn(std::move(seen)); return Next::go;

@@ -25,10 +25,9 @@ void SocketCall::send_end(const http::Trailers&) {
   // A missing id must not turn a private message into a broadcast.
   if (id.empty() && path.ends_with('/'))
     return refuse({api::Code::bad_request, "the id of the socket is empty"});
-  if (request().has_key() && (method == "POST" || (method == "DELETE" && !id.empty())))
-    return send(*query, id);
+  if (request().has_key() && (method == "POST" || method == "DELETE")) return send(*query, id);
   const char* const allowed = !request().has_key() ? "GET, HEAD"
-                              : id.empty()         ? "GET, HEAD, POST"
+                              : id.empty()         ? "GET, HEAD, POST, DELETE"
                                                    : "POST, DELETE";
   refuse({.code = api::Code::method_not_allowed,
           .detail = "this path takes " + std::string(allowed),
@@ -117,10 +116,10 @@ void SocketCall::send(const api::Query& query, std::string_view id) {
                                     http::find(head.fields, http::Name::content_type).value_or(""),
                                     request_body().kept()});
   if (!wanted) return refuse(wanted.error());
-  // A send leaves no record by which a repeat could be known.
-  if (is_repeat && !closes)
-    return refuse(
-        {api::Code::state_unconfirmed, "the key's owner was lost, and the sockets may have the message"});
+  // A send leaves no record by which a repeat could be known, and a second close of all sockets would hit new ones.
+  if (is_repeat && (!closes || id.empty()))
+    return refuse({api::Code::state_unconfirmed,
+                   "the key's owner was lost, and the call may have reached the sockets"});
   change(std::move(*wanted), !id.empty() && scope_.ticket == 0 && !is_repeat);
 }
 

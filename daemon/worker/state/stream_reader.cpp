@@ -144,6 +144,7 @@ void StreamReader::finish() {
 }
 
 void StreamReader::abort(bool is_slow) {
+  was_too_slow_ = is_slow;
   if (is_slow) context_.metrics.stream_readers_slow.add();
   cancel();
   client_.abort_reply();

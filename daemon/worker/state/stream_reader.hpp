@@ -31,6 +31,7 @@ class StreamReader {
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
   // Lets a read of events end after the data that is stored by now. Returns false if it has ended already.
   [[nodiscard]] bool end_at_tail();
+  [[nodiscard]] bool was_too_slow() const { return was_too_slow_; }  // why it has aborted its response
   [[nodiscard]] bool is_live() const { return read_.mode == Mode::long_poll || read_.mode == Mode::events; }
 
  private:
@@ -62,6 +63,7 @@ class StreamReader {
   std::size_t sent_ = 0, taken_ = 0;   // bytes of the body; the client had read `taken_` at `moved_at_`
   // The steps of end_at_tail(). The tail is the stream's length in the answer.
   enum class Tail : std::uint8_t { not_needed, wanted, asked };
+  bool was_too_slow_ = false;
   Tail tail_ = Tail::not_needed;
   std::optional<std::int64_t> tail_at_;
   bool is_paused_ = false;

@@ -135,10 +135,8 @@ void TurnEffects::append(api::Effect& effect) {
 
 void TurnEffects::reach_sockets(const api::Effect& effect) {
   const bool closes = effect.kind == api::Effect::Kind::disconnect;
-  if (!closes && effect.fields.empty())
-    return ended(api::Problem{api::Code::bad_request, "it needs json, text or base64"});
   api::SocketOrder order{closes, effect.subject, effect.except, effect.code, effect.reason};
-  if (effect.kind == api::Effect::Kind::broadcast) order.id.reset();
+  if (effect.is_for_all) order.id.reset();
   if (!closes) std::tie(order.type, order.body) = std::tie(effect.fields.front().second, effect.body);
   const auto change = api::socket_change(order);
   if (!change) return ended(change.error());

@@ -111,7 +111,7 @@ TEST_CASE("an error in routes is reported with line, column, number of the route
       {"routes:\n  - {match: /a, key: k, lock: true}\n",
        "r.yaml:2:25: routes: route 1: unknown option 'lock'; a route has match, methods, key, missing, "
        "timeout, retry, node, upgrade, held, stay, session, concurrency, turn, learn, spill, abort, socket, "
-       "origins"},
+       "origins, heartbeat"},
       {"routes:\n  - {match: /a, key: k}\n  - {match: /b, key: k, key: l}\n",
        "r.yaml:3:25: routes: route 2: key is given twice; leave one out"},
       {"routes:\n  - {match: /a, key: {id}}\n",

@@ -10,90 +10,155 @@ using namespace std::chrono_literals;
 using forward::Socket;
 using enum Socket::Step;
 
+using Attempt = Socket::Attempt;
+using Cause = Socket::Cause;
+
 struct Held : Socket {
-  Held() { accepted(now); }
+  explicit Held(Periods periods = {1h}) { accepted(now, periods); }
   // Waits for the next step.
   Step next() {
     if (const Step step = poll(now); step != none || wake_at() == never) return step;
     now = wake_at();
     return poll(now);
   }
+  // Lets each attempt end in the same way, and returns their number.
+  int fail_all(Attempt attempt) {
+    int attempts = 0;
+    for (; has_messages() && next() == send_message; ++attempts) attempt_ended(now, attempt, rng);
+    return attempts;
+  }
+  [[nodiscard]] auto elapsed() const { return std::chrono::round<std::chrono::seconds>(now - start); }
 
   const Instant start{1h};
   Instant now = start;
   Rng rng{1};
 };
 
-TEST_CASE("the end of a socket is reported after its last message, and its client waits for the owner") {
+TEST_CASE("the end of a socket is reported after its last message") {
   Held socket;
-  socket.add_message(socket.now, 30s);
-  CHECK(socket.next() == send_message);
-  socket.end({Socket::Cause::client, 1000});
-  CHECK(socket.next() == none);
-  socket.attempt_ended(socket.now, Socket::Attempt::answered, socket.rng);
+  for (const char* text : {"a", "b"}) socket.add_message({text}, 30s);
+  socket.end({Cause::client, 1000});
+  for (const char* text : {"a", "b"}) {
+    REQUIRE(socket.next() == send_message);
+    CHECK(socket.message().data == text);
+    CHECK(socket.poll(socket.now) == none);
+    socket.attempt_ended(socket.now, Attempt::answered, socket.rng);
+  }
+  CHECK((socket.message_number() == 2 && socket.message_bytes() == 0));
   CHECK(socket.next() == report_end);
-  const bool is_confirmed = GENERATE(false, true);
-  if (is_confirmed) socket.unlisted(socket.now, {Socket::Cause::app, 4000});
+  socket.unlisted(socket.now, {Cause::app, 4000});
   CHECK(socket.next() == close_client);
-  CHECK(socket.now - socket.start == (is_confirmed ? 0s : 2s));
-  CHECK(socket.ending().code == (is_confirmed ? 4000 : 1000));
+  CHECK((socket.elapsed() == 0s && socket.ending().code == 4000));
   CHECK(socket.next() == abort_client);
   socket.client_left(socket.now);
   CHECK(socket.next() == Socket::Step::remove);
 }
 
+TEST_CASE("a client's Close frame is not answered unless the owner has stored the close") {
+  const bool is_clients = GENERATE(false, true);
+  Held socket;
+  socket.end({is_clients ? Cause::client : Cause::leaving, 1012});
+  CHECK(socket.next() == report_end);
+  CHECK(socket.next() == (is_clients ? abort_client : close_client));
+  CHECK(socket.elapsed() == (is_clients ? 10s : 2s));
+}
+
 TEST_CASE("the client of a socket that the store lacks does not wait for a message in flight") {
   Held socket;
-  socket.add_message(socket.now, 30s);
+  socket.add_message({"a"}, 30s);
   CHECK(socket.next() == send_message);
-  socket.missing(socket.now, {Socket::Cause::unlisted, 1001});
+  socket.missing(socket.now, {Cause::unlisted, 1012});
   CHECK(socket.next() == close_client);
-  CHECK(socket.now - socket.start == 2s);
-  socket.attempt_ended(socket.now, Socket::Attempt::postponed, socket.rng);
+  CHECK(socket.elapsed() == 2s);
+  socket.attempt_ended(socket.now, Attempt::postponed, socket.rng);
   CHECK(socket.next() == report_end);
-  CHECK(socket.ending().code == 1001);
+  CHECK(socket.ending().code == 1012);
 }
 
-TEST_CASE("a socket's message is repeated until its time ends, or until it has ended three apps") {
-  const auto attempt = GENERATE(Socket::Attempt::app_lost, Socket::Attempt::postponed);
+TEST_CASE("a poison message has three attempts, whether it ends the app or its whole host") {
+  const auto attempt = GENERATE(Attempt::app_lost, Attempt::member_lost);
   Held socket;
-  socket.add_message(socket.now, 30s);
-  int attempts = 0;
-  for (; socket.next() == send_message; ++attempts) socket.attempt_ended(socket.now, attempt, socket.rng);
-  if (attempt == Socket::Attempt::app_lost)
-    CHECK((attempts == 3 && socket.ending().code == 1011));
-  else
-    CHECK((std::chrono::round<std::chrono::seconds>(socket.now - socket.start) == 30s &&
-           socket.ending().code == 1013));
+  socket.add_message({"poison"}, 30s);
+  socket.add_message({"next"}, 30s);
+  CHECK(socket.fail_all(attempt) == 3);
+  CHECK(socket.ending().code == (attempt == Attempt::app_lost ? 1011 : 1013));
 }
 
-TEST_CASE("a silent client gets a ping, and vanishes without a pong") {
+TEST_CASE("a message outlasts the restart of an app behind a proxy") {
   Held socket;
+  socket.add_message({"a"}, 30s);
+  CHECK(socket.fail_all(Attempt::unanswered) == 5);
+  CHECK((socket.elapsed() >= 7s && socket.elapsed() <= 10s && socket.ending().code == 1013));
+}
+
+TEST_CASE("a message waits for a busy key until its deadline, and longer if its client has left") {
+  const auto attempt = GENERATE(Attempt::declined, Attempt::postponed);
+  const bool has_closed = GENERATE(false, true);
+  Held socket({24h});
+  socket.add_message({"a"}, 30s);
+  if (has_closed) socket.end({Cause::client, 1001});
+  socket.fail_all(attempt);
+  const auto expected = has_closed && attempt == Attempt::postponed ? 3630s : 30s;
+  CHECK((socket.elapsed() >= expected - 2s && socket.elapsed() <= expected));
+  CHECK(socket.ending().code == 1013);
+}
+
+TEST_CASE("a retry waits as long as the app has asked") {
+  Held socket;
+  socket.add_message({"a"}, 30s);
+  REQUIRE(socket.next() == send_message);
+  socket.attempt_ended(socket.now, Attempt::declined, socket.rng, 8s);
+  CHECK(socket.next() == send_message);
+  CHECK((socket.elapsed() >= 8s && socket.elapsed() <= 10s));
+}
+
+TEST_CASE("pings and heartbeats go on while a message waits, and a silent client vanishes") {
+  Held socket({25s, 19s});
+  socket.add_message({"a"}, 100s);
+  CHECK(socket.next() == send_message);
+  CHECK((socket.next() == heartbeat && socket.elapsed() == 20s));
+  CHECK((socket.next() == ping && socket.elapsed() == 25s));
+  socket.heard();
+  CHECK(socket.next() == heartbeat);
   CHECK(socket.next() == ping);
-  socket.heard(socket.now);
-  CHECK(socket.next() == ping);
-  CHECK(socket.next() == abort_client);
-  CHECK(socket.now - socket.start == 90s);
-  CHECK(socket.next() == report_end);
+  CHECK(socket.next() == heartbeat);
+  CHECK((socket.next() == abort_client && socket.elapsed() == 75s));
   CHECK(socket.ending().code == 1006);
 }
 
-TEST_CASE("only a client that stays behind is closed") {
+TEST_CASE("a client that is behind is closed only if it stops reading, or is far behind") {
   Held socket;
-  socket.set_backlog(socket.now, 2 << 20);
-  socket.set_backlog(socket.now, 0);
-  CHECK(socket.next() == ping);
-  socket.set_backlog(socket.now, 2 << 20);
+  CHECK(socket.set_backlog(socket.now, 2 << 20));
+  for (int i = 0; i < 10; ++i) {
+    CHECK(socket.poll(socket.now += 9s) == none);
+    socket.client_read(socket.now);
+  }
+  const bool is_far_behind = GENERATE(false, true);
+  CHECK(!socket.set_backlog(socket.now, is_far_behind ? 17 << 20 : 2 << 20));
   CHECK(socket.next() == drop_output);
+  CHECK(socket.elapsed() == (is_far_behind ? 91s : 100s));
   CHECK(socket.next() == close_client);
   CHECK(socket.ending().code == 1013);
 }
 
-TEST_CASE("the input of a client that has left is read only for a moment") {
+TEST_CASE("the next message waits until its client has read the earlier output") {
   Held socket;
-  socket.client_left(socket.now);
-  CHECK((socket.poll(socket.now + 1s) == none && socket.takes_frames()));
-  CHECK(socket.poll(socket.now + 2s) == report_end);
+  socket.set_backlog(socket.now, 100);
+  socket.add_message({"a"}, 30s);
+  CHECK(socket.poll(socket.now) == none);
+  socket.set_backlog(socket.now, 0);
+  CHECK(socket.poll(socket.now) == send_message);
+}
+
+TEST_CASE("a socket that expires is closed although its message still waits") {
+  Held socket;
+  socket.expire_at(socket.now + 5s);
+  socket.expire_at(socket.now + 8s);
+  socket.add_message({"a"}, 30s);
+  CHECK(socket.next() == send_message);
+  CHECK(socket.next() == none);
+  CHECK(socket.next() == close_client);
+  CHECK((socket.elapsed() == 10s && socket.ending().code == 1012));
 }
 
 std::string admitted(forward::MessageGate& gate) {

@@ -116,6 +116,42 @@ TEST_CASE("the closes of a large room pass through a short outbox") {
   CHECK(closed.size() == 500);
 }
 
+TEST_CASE("an open lets earlier closes go first, and neither blocks them nor waits for later ones") {
+  Room room;
+  const Payload close{Payload::Kind::close, Value::make({}), 1000};
+  room.commit({.sockets = {SendToSocket{here, close}}});
+  room.write(room.take());
+  (void)room.events();
+  for (std::uint64_t open = 100; open < 164; ++open)
+    REQUIRE(room.begin(open, "k", {.opens_socket = true}) == Begun::waits);
+  CHECK(room.begin(164, "k", {.opens_socket = true}) == Begun::queue_full);
+
+  Message first = *room.store["k"].outbox->messages.front();
+  room.commit({.sockets = {SendToSocket{there, close}}});
+  CHECK(room.events().empty());
+  const bool fails = GENERATE(false, true);
+  first.failures = 1;
+  room.commit(fails ? Change{.messages = {{first.id, first}}} : Change{.delivered = first.id});
+  CHECK(room.events() == "100 runs");
+}
+
+TEST_CASE("an open waits for the closes that have not entered the outbox yet, unless they are paused") {
+  Room room;
+  for (std::uint64_t number = 2; number <= 100; ++number)
+    room.commit({.sockets = {OpenSocket{socket_with({gateway, number})}}});
+  room.commit({.sockets = {Broadcast{here, {Payload::Kind::close, Value::make({}), 1000}}}});
+  room.write(room.take());
+  room.table.set_paused({{"/ws"}});
+  CHECK(room.begin(1000, "k", {.opens_socket = true}) == Begun::runs);
+  room.unchanged(1000);
+  room.table.set_paused({});
+  CHECK(room.begin(1001, "k", {.opens_socket = true}) == Begun::waits);
+  int closes = 0;
+  for (; room.events().find("1001 runs") == std::string::npos; room.write(room.take()), ++closes)
+    room.commit({.delivered = room.store["k"].outbox->messages.front()->id});
+  CHECK(closes == 100);
+}
+
 TEST_CASE("a flood of large output leaves room for other keys") {
   std::uint64_t serial = 0;
   OutputQueue queue(self, serial);
@@ -155,6 +191,15 @@ TEST_CASE("a socket drops a second reply, and the late output of a former owner"
   CHECK(filter.judge({text("a"), {}, 1, 20, {0, 6}}) == repeated);
   CHECK(filter.judge({text("b"), {}, 0, 10, {0, 5}}) == lost);
   CHECK(filter.judge({text("c"), {}, 0, 10, {1, 2}}) == passes);  // after a restore
+}
+
+TEST_CASE("output goes on when the store has lost changes, and the loss is reported once") {
+  using enum OutputFilter::Verdict;
+  OutputFilter filter;
+  const ProcessId next_owner = GENERATE(10u, 20u);
+  CHECK(filter.judge({text("a"), {}, 1, 10, {0, 300}, WallTime(10s)}) == passes);
+  CHECK(filter.judge({text("b"), {}, 2, next_owner, {0, 5}, WallTime(12s)}) == rolled_back);
+  CHECK(filter.judge({text("c"), {}, 3, next_owner, {0, 6}, WallTime(12s)}) == passes);
 }
 
 TEST_CASE("a process is dead without its lease or without gossip, while the watcher is sound") {

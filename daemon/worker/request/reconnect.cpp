@@ -1,0 +1,57 @@
+#include "daemon/worker/request/reconnect.hpp"
+
+#include "daemon/base/retry_after.hpp"
+#include "daemon/worker/request/handshake.hpp"
+#include "proto/http/syntax.hpp"
+#include "proto/websocket/frames.hpp"
+
+namespace ringside::worker {
+
+// Clients that read events with fetch() can see a status and act on it. Unlike an EventSource they allow a cache.
+Reconnects reconnects(const http::RequestHead& head, bool is_held) {
+  if (head.method != "GET") return Reconnects::no;
+  const bool has_nonce = http::find(head.fields, "sec-websocket-key").has_value();
+  if (is_held) return has_nonce ? Reconnects::websocket : Reconnects::event_source;
+  if (asks_for_websocket(head)) return has_nonce ? Reconnects::websocket : Reconnects::no;
+  return is_handshake(head) && http::find(head.fields, "cache-control") == "no-cache"
+             ? Reconnects::event_source
+             : Reconnects::no;
+}
+
+bool is_transient(int status, std::optional<api::Code> code) {
+  using enum api::Code;
+  if (code == not_owner || code == state_changed) return true;
+  if (code == effect_refused || code == app_protocol || code == peer_has_no_http) return false;
+  return status == 429 || (status >= 502 && status <= 504);
+}
+
+api::Response ask_to_reconnect(const http::RequestHead& head, Reconnects client, const Refusal& refusal,
+                               Rng& rng) {
+  const std::string cause = refusal.code ? std::string(api::row(*refusal.code).name)
+                                         : "the app has responded with " + std::to_string(refusal.status);
+  api::Response response{.status = 200};
+  if (client == Reconnects::websocket) {
+    response = accepting_response(head, {});
+    // A browser fails the connection unless the server chooses one of the subprotocols that it has offered.
+    if (auto offered = http::find(head.fields, "sec-websocket-protocol"))
+      response.headers.emplace_back("Sec-WebSocket-Protocol", http::next_element(*offered));
+    const bool restarts = refusal.code == api::Code::draining;
+    response.body = websocket::close_frame(restarts ? websocket::service_restart : websocket::try_again_later,
+                                           cause, false);
+  } else {
+    // The client keeps this time for all its later reconnects, so a long Retry-After is cut short.
+    const Millis wait =
+        std::clamp<Millis>(refusal.retry_after, limits::reconnect_time, limits::reconnect_time_max);
+    response.content_type = "text/event-stream";
+    response.body = ": " + cause + "\nretry: " + std::to_string(with_jitter(wait, rng).count()) + "\n\n";
+    response.headers.emplace_back("Cache-Control", "no-store");
+    // A failed CORS check is final too. No app has been asked, and the response reveals nothing of it.
+    if (const auto origin = http::find(head.fields, http::Name::origin))
+      response.headers.insert(response.headers.end(), {{"Access-Control-Allow-Origin", std::string(*origin)},
+                                                       {"Access-Control-Allow-Credentials", "true"}});
+  }
+  if (refusal.code) response.headers.emplace_back("Ringside-Error", cause);
+  return response;
+}
+
+}  // namespace ringside::worker
