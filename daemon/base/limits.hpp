@@ -540,6 +540,7 @@ inline constexpr std::size_t turn_output_bytes = 8 << 20;  // of one turn's send
 inline constexpr int socket_crashes = 3;     // attempts of a message that may end with the app or its host
 inline constexpr int socket_unanswered = 5;  // attempts that may end with a timeout, 502 or 504
 inline constexpr auto socket_unanswered_pause = 500ms;  // after the first of those; it doubles
+inline constexpr int socket_last_messages = 100;        // are handled in any case after a client has vanished
 inline constexpr auto socket_last_messages_time =
     1h;  // longest wait for a busy key after the client has left
 inline constexpr auto socket_pause = 20ms,

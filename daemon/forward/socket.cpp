@@ -66,7 +66,7 @@ bool Socket::set_backlog(Instant now, std::size_t bytes) {
 void Socket::client_left(Instant now) {
   if (is_opening() && !ending_)
     ending_ = {{Cause::vanished, websocket::abnormal_closure}, now + limits::socket_close_time};
-  client_ = Gone{};
+  client_ = Gone{now, messages_};
 }
 
 void Socket::expire_at(Instant time) {
@@ -78,6 +78,8 @@ void Socket::expire_at(Instant time) {
 void Socket::add_message(Message message, Millis timeout) {
   RINGSIDE_ASSERT(takes_frames());
   timeout_ = timeout;
+  // A message that has come in pieces has grown by doubling.
+  if (message.data.size() >= limits::socket_input_bytes / 4) message.data.shrink_to_fit();
   queue_bytes_ += memory_of(queue_.emplace_back(std::move(message)));
 }
 
@@ -222,6 +224,15 @@ Socket::Step Socket::poll_client(Instant now, Connected& client) {
   return Step::abort_client;
 }
 
+// A client that has left without a Close frame cannot rely on its last messages. It gets the benefit of the doubt, but
+// a flood must not keep it listed, and its room busy, for minutes.
+bool Socket::has_vanished_long_ago(Instant now) const {
+  const auto* const gone = std::get_if<Gone>(&client_);
+  return gone != nullptr && ending_ && ending_->end.cause == Cause::vanished &&
+         now >= gone->since + limits::socket_close_time &&
+         messages_ >= gone->messages + limits::socket_last_messages;
+}
+
 // Backpressure: the next message waits while its client leaves earlier output unread.
 Socket::Step Socket::poll_messages(Instant now) {
   if (!delivery_) {
@@ -242,6 +253,7 @@ Socket::Step Socket::poll(Instant now) {
     closing->until = never;
     return Step::abort_client;
   }
+  if (has_messages() && !delivery_ && has_vanished_long_ago(now)) drop_messages();
   if (has_messages()) return poll_messages(now);
   if (!ending_ || is_opening()) return Step::none;
   if (now >= ending_->report_at) {

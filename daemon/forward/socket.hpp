@@ -118,7 +118,10 @@ class Socket {
   struct Closing {
     Instant until;
   };
-  struct Gone {};
+  struct Gone {
+    Instant since;
+    std::int64_t messages;  // those that had begun by then
+  };
   // The attempts of the first message in the queue.
   struct Delivery {
     Instant due;  // `never`: it is in flight
@@ -138,6 +141,7 @@ class Socket {
   };
 
   [[nodiscard]] Step poll_client(Instant now, Connected&);
+  [[nodiscard]] bool has_vanished_long_ago(Instant now) const;
   [[nodiscard]] Step poll_messages(Instant now);
   [[nodiscard]] std::optional<End> schedule_retry(Instant now, Attempt, Millis retry_after, Rng&);
   void remove(std::list<Message>::iterator);

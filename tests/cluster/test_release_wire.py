@@ -25,6 +25,7 @@ pytestmark = pytest.mark.keyed
 FREE = re.compile(r"process_name|tchannel_.*|ringside_(version|instance)|ttl_ms|:authority|ringside-patience|content-length|0x.")
 # The ids of requests, calls, messages and streams; the random part of a version; the rest of a time limit.
 RANDOM = re.compile(r'\b[0-9a-f]{32}$|\b[0-9a-f]{16}(?=-\w{12}$|$)|(?<=-)[0-9a-f]{6}(?="$)|^\d+m?s$|^2m$')
+TIME_OF_OUTPUT = re.compile(r"(?<= )[0-9a-f]{11}(?= \w+ \w+ \n)")  # in a push to one socket
 
 
 def fields_of(value, path=""):
@@ -43,7 +44,7 @@ def facts_of(message):
         elif str(value).startswith("{"):
             facts |= fields_of(json.loads(value), name)
         elif not FREE.fullmatch(name):
-            facts.add(f"{name}: {RANDOM.sub('*', str(value))}")
+            facts.add(f"{name}: {RANDOM.sub('*', TIME_OF_OUTPUT.sub('*', str(value)))}")
     return facts
 
 

@@ -109,7 +109,10 @@ class ClientRequest {
   // The client has ended its half of the connection. Returns false if the response is no longer needed.
   [[nodiscard]] bool client_ended();
   void client_ended_and_waits();  // answers 408 to a half-closed client after limits::half_closed_time
-  void cancel();                  // the client is gone
+  void client_reset() {           // of an upgraded connection, whose remaining input still follows
+    if (kind_ == Kind::socket) socket_->client_reset();
+  }
+  void cancel();  // the client is gone
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
     if (kind_ == Kind::search && what == Cut::all)

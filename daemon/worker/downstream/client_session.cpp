@@ -463,7 +463,7 @@ void ClientSession::on_broken(boost::system::error_code error) {
 
 void ClientSession::on_reset() {
   // A tunnel or a WebSocket stays open until it has taken the bytes received before the reset.
-  if (!upgraded_) close();
+  upgraded_ ? request_.client_reset() : close();
 }
 
 // --- a client that has ended its half of the connection

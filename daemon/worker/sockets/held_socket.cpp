@@ -77,6 +77,11 @@ void HeldSocket::input_ended() {
   schedule();
 }
 
+void HeldSocket::client_reset() {
+  was_reset_ = true;
+  schedule();
+}
+
 void HeldSocket::drained() {
   if (!output_.empty() || memory_ > usual_buffer_bytes) schedule();
 }
@@ -180,7 +185,8 @@ void HeldSocket::take_answer(Instant now, MessageRequest::Answer answer) {
 
 // Reading ahead finds the pings and the Close frame behind queued messages. Beyond these limits TCP applies backpressure.
 bool HeldSocket::takes_data() const {
-  if (has_input_ended_ || core_.message_bytes() < limits::socket_input_bytes) return true;
+  if (has_input_ended_ || was_reset_) return true;  // the rest is at most what the kernel has buffered
+  if (core_.message_bytes() < limits::socket_input_bytes) return true;
   return core_.message_bytes() < limits::socket_queue_bytes &&
          context_.metrics.sockets_bytes.value() < limits::sockets_bytes / 4;
 }
@@ -295,10 +301,13 @@ void HeldSocket::pass_output(Instant now) {
   if (core_.is_closing()) client_->send_reply_end({});
 }
 
+std::size_t HeldSocket::queued_bytes() const {
+  return frames_.memory() + core_.message_bytes() + output_.own_memory();
+}
+
 void HeldSocket::count_memory() {
   const std::size_t buffers = client_ == nullptr ? 0 : client_->buffer_bytes();
-  const std::size_t bytes = (input_.empty() ? 0 : input_.capacity()) + frames_.memory() +
-                            core_.message_bytes() + output_.own_memory() +
+  const std::size_t bytes = queued_bytes() + (input_.empty() ? 0 : input_.capacity()) +
                             (buffers > usual_buffer_bytes ? buffers : 0);
   context_.metrics.sockets_bytes.add(static_cast<std::int64_t>(bytes - std::exchange(memory_, bytes)));
 }

@@ -35,6 +35,7 @@ class HeldSocket {
   [[nodiscard]] std::size_t input_room() const;
   void input(std::string_view);  // more than input_room() only just before client_left()
   void input_ended();
+  void client_reset();  // the input that has arrived before the reset follows
   void drained();
   void client_left();
 
@@ -92,6 +93,7 @@ class HeldSocket {
   void pass_output(Instant now);
   void answer_ping();
   void send_control(std::string_view frame);
+  [[nodiscard]] std::size_t queued_bytes() const;  // of messages and output, without the OutputBytes
   void count_memory();
 
   HeldSockets& all_;
@@ -99,7 +101,7 @@ class HeldSocket {
   Downstream* client_;  // null: it is gone
   forward::Socket core_;
   Instant accepted_at_ = never;
-  bool is_scheduled_ = false, has_input_ended_ = false, is_blocked_ = false;
+  bool is_scheduled_ = false, has_input_ended_ = false, was_reset_ = false, is_blocked_ = false;
   bool has_owners_output_ = false;  // any has arrived
 
   std::string input_;  // what has not been parsed

@@ -101,8 +101,9 @@ void HeldSockets::limit_memory() {
   for (auto next = largest.begin(); next != largest.end() && excess > 0; ++next) {
     HeldSocket& socket = *next->second;
     // The memory of a message in flight stays in use.
-    const std::size_t kept = socket.request_ ? socket.core_.message().data.capacity() : 0;
-    if (next->first < kept + limits::socket_input_bytes && kept > limits::socket_input_bytes) continue;
+    const std::size_t kept = socket.request_ ? socket.core_.message().data.size() : 0;
+    const std::size_t freed = socket.queued_bytes() - kept + socket.output_.shared_memory();
+    if (socket.request_ && freed <= limits::socket_input_bytes) continue;
     excess -= static_cast<std::int64_t>(next->first - std::min(next->first, kept));
     socket.core_.shed(
         now, {HeldSocket::Cause::overloaded, websocket::try_again_later, "the server is short of memory"});

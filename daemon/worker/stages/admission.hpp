@@ -9,6 +9,7 @@
 
 #include "daemon/routes/decide.hpp"
 #include "daemon/worker/exchange/connection_room.hpp"
+#include "daemon/worker/request/reconnect.hpp"
 #include "daemon/worker/stages/app_slot.hpp"
 #include "daemon/worker/stages/sessions.hpp"
 
@@ -183,6 +184,10 @@ class AdmissionStage final : public Stage, RingWaiter {
     assert(!exchange_.attempt().active());
     // Thousands of readers would leave no room for other requests.
     if (request_.asks_for_page()) return answer({api::Code::no_owner, "the key is moving to another member"});
+    // A wait for the first owner could outlast a proxy, whose 504 would end an EventSource for good.
+    if (context_.view->ring->servers().empty() && request_.metadata.awaits_news && request_.from_ingress &&
+        reconnects(request_.http(), false) == Reconnects::event_source)
+      return answer({api::Code::no_owner, "no member has a place in the ring yet"});
     count_as(Count::waiting);
     if (RingWaiters::contains(*this) || context_.ring_waiters.enter(*this, bytes_kept_by(exchange_)))
       return Next::go;

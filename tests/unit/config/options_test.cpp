@@ -86,6 +86,7 @@ const std::vector<Sample> samples = {
     {"ingress.hosts", "shop.example,*.shop.example", "[shop.example, '*.shop.example']"},
     {"ingress.forwarded", "off"},
     {"ingress.trusted", "10.0.0.0/8,unix", "[10.0.0.0/8, unix]"},
+    {"ingress.ping_interval", "10s"},
     {"ingress.proxy_protocol", "true", nullptr, {"--ingress-trusted", "10.0.0.0/8"}},
     {"routes", R"([{match: "/users/{id}/**", methods: [GET], key: "user:{id}", timeout: 2s, retry: 0}, )"
                R"({match: "/**", missing: random, concurrency: 100}])"},

@@ -103,6 +103,16 @@ TEST_CASE("a message waits for a busy key until its deadline, and longer if its 
   CHECK(socket.ending().code == 1013);
 }
 
+TEST_CASE("a flood is cut short after its client has vanished, but not after a Close frame") {
+  const auto cause = GENERATE(Cause::vanished, Cause::client);
+  Held socket;
+  for (int i = 0; i < 1000; ++i) socket.add_message({"a"}, 30s);
+  socket.client_left(socket.now);
+  socket.end({cause, 1006});
+  socket.now += 2s;
+  CHECK(socket.fail_all(Attempt::answered) == (cause == Cause::client ? 1000 : 100));
+}
+
 TEST_CASE("a retry waits as long as the app has asked") {
   Held socket;
   socket.add_message({"a"}, 30s);
