@@ -167,6 +167,12 @@ app:
   # Address of the app beside this daemon. Empty: this member owns no keys and only forwards.
   # ADDRESS. Default "": there is no usual port.
   address: ""
+  # Public origin of the app, such as https://shop.example. Jobs, alarms, health checks and
+  # ringside's other requests to the app take their Host, Origin and X-Forwarded-Proto from it. If
+  # ingress.hosts is set, the default is https:// and its first name.
+  # ORIGIN. Default https://localhost: an app without a list of allowed hosts accepts localhost, and
+  # production apps expect HTTPS.
+  origin: https://localhost
   # Protocol of the app: HTTP/1.1, HTTP/2 without TLS (gRPC), or TChannel. TChannel calls reach only
   # TChannel apps, HTTP requests only the others.
   # http1|tchannel|h2c. Default http1: most apps speak HTTP/1.1.
@@ -207,9 +213,6 @@ app:
     # passes, except 503 from an app that has just started.
     # PATH. Default "": an app without a health page works too.
     path: ""
-    # Host header of health checks.
-    # HOST. Default localhost: most apps accept any host or localhost.
-    host: localhost
     # What shows that the app is healthy: an answer, or an accepted connection. An app that answers
     # requests is only checked while there are none.
     # answer|connection. Default answer: an app that hangs still accepts connections, and so does

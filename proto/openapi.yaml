@@ -964,13 +964,13 @@ paths:
               properties:
                 id: {type: string, maxLength: 63, description: "name of the app, instead of app.id"}
                 address: {type: string, description: "host:port, or unix:/path"}
+                origin: {type: string, description: "public origin of the app, instead of app.origin"}
                 protocol: {type: string, enum: [http1, h2c, tchannel]}
                 health:
                   type: object
                   additionalProperties: false
                   properties:
                     path: {type: string, description: "empty: any answer to GET / is enough"}
-                    host: {type: string}
                     check: {type: string, enum: [answer, connection]}
                     interval: {type: string}
                     timeout: {type: string}
@@ -1707,16 +1707,16 @@ components:
         state: {$ref: "#/components/schemas/AppState"}
         since: {type: string, format: date-time}
         reason: {type: string, description: why the last probe failed}
+        origin: {type: string, description: "the site that ringside's own requests appear to come from (app.origin)"}
         protocol: {type: string, enum: [http1, tchannel, h2c]}
         in_ring: {type: boolean}
         grace: {type: string}
         health:
           type: object
           additionalProperties: false
-          required: [path, host, check, interval, timeout, fail, pass, required]
+          required: [path, check, interval, timeout, fail, pass, required]
           properties:
             path: {type: string, description: empty if any answer to GET / is enough}
-            host: {type: string, description: Host field of these requests}
             check: {type: string, enum: [answer, connection], description: what counts as a successful probe}
             interval: {type: string}
             timeout: {type: string}

@@ -51,11 +51,12 @@ struct Field {
   std::string_view name;
   Is is;
 };
-constexpr std::array app_fields{Field{"address", Is::text}, Field{"protocol", Is::text}};
-constexpr std::array health_fields{Field{"path", Is::text},    Field{"host", Is::text},
-                                   Field{"check", Is::text},   Field{"interval", Is::text},
-                                   Field{"timeout", Is::text}, Field{"fail", Is::number},
-                                   Field{"pass", Is::number},  Field{"required", Is::flag}};
+constexpr std::array app_fields{Field{"address", Is::text}, Field{"origin", Is::text},
+                                Field{"protocol", Is::text}};
+constexpr std::array health_fields{Field{"path", Is::text},     Field{"check", Is::text},
+                                   Field{"interval", Is::text}, Field{"timeout", Is::text},
+                                   Field{"fail", Is::number},   Field{"pass", Is::number},
+                                   Field{"required", Is::flag}};
 
 std::string read_field(std::span<const Field> fields, const std::string& folder, const std::string& name,
                        const Json& value, AppOverrides& into) {

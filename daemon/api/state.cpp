@@ -216,12 +216,12 @@ Response app_answer(const Context& context, int status) {
   const View& view = context.view;
   Json body = app_json(view);
   if (const auto id = app_id_of(view); !id.empty()) body["id"] = id;
+  body["origin"] = view.app_settings.origin;
   body["protocol"] = protocol_names.at(static_cast<std::size_t>(view.app_settings.protocol));
   body["in_ring"] = view.ring->find_address(view.address).has_value();
   body["grace"] = print_duration(view.app_settings.grace);
   const auto& health = view.app_settings.health;
   body["health"] = {{"path", health.path},
-                    {"host", health.host},
                     {"check", health.check == config::AppCheck::answer ? "answer" : "connection"},
                     {"interval", print_duration(health.interval)},
                     {"timeout", print_duration(health.timeout)},

@@ -345,7 +345,7 @@ Result<StreamRead, Problem> parse_stream_read(const http::RequestHead& head) {
   if (live && live != "sse" && live != "long-poll") return malformed_call("live is sse or long-poll");
   if (query->all("offset").size() > 1 || (live && !query->get("offset") && !query->get("last")))
     return malformed_call("offset must be there once; -1 is the start of the stream");
-  const bool is_browser = http::is_event_stream(http::find(head.fields, http::Name::accept).value_or(""));
+  const bool is_browser = http::accepts_event_stream(head.fields);
   StreamRead read{.mode = live == "long-poll"  ? long_poll
                           : live || is_browser ? events
                                                : catch_up,

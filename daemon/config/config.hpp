@@ -52,6 +52,7 @@ struct GossipSettings : swim::Settings {
 struct AppSettings {
   std::string id;       // the app's name, which requests give in the header Ringside-App; empty: none
   std::string address;  // host:port or unix:/path; empty: this node has no app and owns no key
+  std::string origin = "https://localhost";  // the site that ringside's own requests appear to come from
   AppProtocol protocol = AppProtocol::http1;
   Millis connect_timeout{500};
   int max_concurrency = 0;            // most concurrent requests at the app, from all workers; 0: no limit
@@ -61,7 +62,6 @@ struct AppSettings {
   Millis grace{5000};                 // time for an app to restart before its keys move
   struct Health {
     std::string path;  // path of an HTTP GET that must succeed; empty: any response passes
-    std::string host = "localhost";
     AppCheck check = AppCheck::answer;
     Millis interval{2000};
     Millis timeout{1000};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <cerrno>
 #include <cstdio>
 #include <iterator>
@@ -59,6 +60,14 @@ void apply_profile(GossipSettings& gossip) {
   gossip.label_nonce = false;
 }
 
+// The default of app.origin: the first exact name, or else a subdomain that the first wildcard covers.
+std::string origin_from_hosts(const std::vector<std::string>& hosts) {
+  const auto exact = std::ranges::find_if(hosts, [](const auto& host) { return !host.starts_with('*'); });
+  std::string origin = "https://" + (exact != hosts.end() ? *exact : "www" + hosts.front().substr(1));
+  for (char& c : origin) c = static_cast<char>(std::tolower(c));
+  return origin;
+}
+
 Findings read_config_file(const std::string& path, const FileReader& reader) {
   auto text = reader(path);
   if (text) return read_yaml(path, *text);
@@ -92,6 +101,8 @@ Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments
   apply_profile(config.gossip);
   if (!config.listen.ingress.empty() && loader.loaded.origin_of("drain.notice").source == Source::built_in)
     config.drain.notice = limits::ingress_notice;
+  if (!config.ingress.hosts.empty() && loader.loaded.origin_of("app.origin").source == Source::built_in)
+    config.app.origin = origin_from_hosts(config.ingress.hosts);
   return std::move(loader.loaded);
 }
 

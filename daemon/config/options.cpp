@@ -197,6 +197,13 @@ const auto option_table = std::to_array<Option>({
      .syntax = {"ADDRESS", check_app_address},
      .alias = {.name = "app-port", .prefix = "localhost:"},
      .per_member = true},
+    {.path = RINGSIDE_OPTION(app.origin),
+     .help =
+         "Public origin of the app, such as https://shop.example. Jobs, alarms, health checks and ringside's "
+         "other requests to the app take their Host, Origin and X-Forwarded-Proto from it. If ingress.hosts "
+         "is set, the default is https:// and its first name.",
+     .reason = "an app without a list of allowed hosts accepts localhost, and production apps expect HTTPS.",
+     .syntax = {"ORIGIN", check_app_origin}},
     {.path = RINGSIDE_OPTION(app.protocol),
      .help = "Protocol of the app: HTTP/1.1, HTTP/2 without TLS (gRPC), or TChannel. TChannel calls reach "
              "only TChannel apps, HTTP requests only the others.",
@@ -239,10 +246,6 @@ const auto option_table = std::to_array<Option>({
              "passes, except 503 from an app that has just started.",
      .reason = "an app without a health page works too.",
      .syntax = {"PATH", check_path}},
-    {.path = RINGSIDE_OPTION(app.health.host),
-     .help = "Host header of health checks.",
-     .reason = "most apps accept any host or localhost.",
-     .syntax = {"HOST", check_host_field}},
     {.path = RINGSIDE_OPTION(app.health.check),
      .help = "What shows that the app is healthy: an answer, or an accepted connection. An app that answers "
              "requests is only checked while there are none.",

@@ -46,7 +46,7 @@ std::string set_field(Rule& rule, const std::string& name, const std::string& te
   if (name == "spill") return set_switch(text, rule.spill);
   if (name == "abort") return set_switch(text, rule.abort);
   if (name == "socket") return set_switch(text, rule.socket);
-  if (name == "origins") return rule.origins.emplace_back(text) == "*" ? "" : check_origin(text);
+  if (name == "origins") return check_origin_pattern(rule.origins.emplace_back(text));
   if (name == "stay") return set_stay(text, rule.stay);
   if (name == "match") rule.match = text;
   if (name == "methods") rule.methods.push_back(text);

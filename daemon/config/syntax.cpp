@@ -45,11 +45,6 @@ std::string check_path(const std::string& text) {
   return quote(text) + " is not a path: it begins with / and has neither spaces nor #, e.g. /health";
 }
 
-std::string check_host_field(const std::string& text) {
-  if (text.starts_with('*')) return quote(text) + " is not a host, e.g. shop.example or shop.example:8080";
-  return check_api_host(text);
-}
-
 std::string check_name(const std::string& text) {
   if (is_plain_name(text, limits::name_bytes)) return "";
   if (text.find(':') != text.npos) return quote(text) + " looks like an address; a name must not contain ':'";
@@ -154,6 +149,26 @@ std::string check_origin(const std::string& text) {
       (text.starts_with("https://") && text.ends_with(":443")))
     return quote(text) + ": browsers leave out the port that belongs to the scheme";
   return "";
+}
+
+std::string check_app_origin(const std::string& text) {
+  if (!text.starts_with("http://") && !text.starts_with("https://"))
+    return quote(text) + " must begin with https:// or http://, as in https://shop.example";
+  // Frameworks compare Origin byte by byte with a URL that they have normalized.
+  if (std::ranges::any_of(text, [](char c) { return c >= 'A' && c <= 'Z'; }))
+    return quote(text) + ": write it in lower case, as browsers do";
+  return check_origin(text);
+}
+
+std::string check_origin_pattern(const std::string& text) {
+  if (text == "*") return "";
+  const auto wildcard = text.find("://*.");
+  if (wildcard == text.npos && text.find('*') == text.npos) return check_origin(text);
+  if (wildcard != text.npos && check_origin(std::string(text).replace(wildcard + 3, 1, "a")).empty())
+    return "";
+  return quote(text) +
+         " is not a pattern of origins, such as https://*.shop.example or "
+         "https://*.shop.example:8443; leave out the scheme's default port";
 }
 
 std::string check_network(const std::string& text) {

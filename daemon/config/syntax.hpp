@@ -17,13 +17,14 @@ std::string check_listen_tchannel(const std::string&);
 std::string check_listen_peer(const std::string&);
 std::string check_advertise(const std::string&);
 std::string check_app_address(const std::string&);
-std::string check_host_field(const std::string& text);
 std::string check_path(const std::string&);
 std::string check_other_app(const std::string& name_equals_address);
 std::string check_seed(const std::string&);
 std::string check_host_name(const std::string&);
 std::string check_api_host(const std::string&);
 std::string check_origin(const std::string&);
+std::string check_app_origin(const std::string&);
+std::string check_origin_pattern(const std::string&);  // an origin, one with a wildcard subdomain, or *
 std::string check_network(const std::string&);
 std::string check_cidr(const std::string&);
 std::string check_statsd_address(const std::string&);

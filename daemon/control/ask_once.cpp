@@ -6,6 +6,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/security/secret.hpp"
+#include "proto/http/origin.hpp"
 #include "proto/http1/parser.hpp"
 
 namespace ringside::control {
@@ -92,12 +93,21 @@ Result<security::TlsPtr, std::string> client_tls(const std::string& ca_file) {
   return security::Tls::of_client(read->text, ca_file);
 }
 
-std::string http_post(const std::string& host, const std::string& path, const std::string& fields,
+std::string http_post(std::string_view host, const std::string& path, const std::string& fields,
                       const std::string& body, const std::string& type) {
-  return "POST " + path + " HTTP/1.1\r\nHost: " + host +
+  return "POST " + path + " HTTP/1.1\r\nHost: " + std::string(host) +
          "\r\nUser-Agent: ringside/" RINGSIDE_VERSION "\r\nContent-Type: " + type +
          "\r\nConnection: close\r\nContent-Length: " + std::to_string(body.size()) + "\r\n" + fields +
          "\r\n" + body;
+}
+
+std::string internal_header_lines(std::string_view origin) {
+  http::RequestHead head;
+  http::make_internal(head, origin);
+  std::string lines;
+  for (const http::Field& field : head.fields)
+    lines.append(field.name).append(": ").append(field.value).append("\r\n");
+  return lines;
 }
 
 AskOnce::Reader http_answer(std::size_t body_bytes, bool always) {

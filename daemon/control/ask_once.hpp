@@ -64,9 +64,11 @@ class AskOnce final : public net::StreamEvents {
 [[nodiscard]] Result<security::TlsPtr, std::string> client_tls(const std::string& ca_file);
 
 // A POST as HTTP/1.1. `fields`: more header lines, each with its CRLF.
-[[nodiscard]] std::string http_post(const std::string& host, const std::string& path,
-                                    const std::string& fields, const std::string& body,
-                                    const std::string& type = "application/json");
+[[nodiscard]] std::string http_post(std::string_view host, const std::string& path, const std::string& fields,
+                                    const std::string& body, const std::string& type = "application/json");
+
+// Header lines for a request to this node's app, except for Host (see http::make_internal).
+[[nodiscard]] std::string internal_header_lines(std::string_view origin);
 
 // Reads an HTTP/1 response: its status and the first `body_bytes` of its body. Unless `always` is set, the
 // body is read only if the status is outside 200 to 399.

@@ -5,6 +5,7 @@
 #include "daemon/control/control_plane.hpp"
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/obs/log.hpp"
+#include "proto/http/origin.hpp"
 
 namespace ringside::control {
 namespace {
@@ -86,20 +87,26 @@ void ControlPlane::tell_app() {
 void ControlPlane::send_notice(const std::vector<std::string>& keys, bool complete) {
   const Millis limit = config.drain.app_timeout;
   const std::string body = api::drain_notice(*view, keys, complete, now().wall + limit);
-  const std::string token = app_token ? "Ringside-App-Token: " + *app_token + "\r\n" : "";
+  const std::string& origin = app->settings().origin;
+  const std::string fields =
+      internal_header_lines(origin) + (app_token ? "Ringside-App-Token: " + *app_token + "\r\n" : "");
   drain_notice.emplace(
       io, timers,
-      AskOnce::Question{.at = app->addresses(),
-                        .bytes = http_post(app->settings().health.host, config.drain.app_path, token, body),
-                        .read = http_answer(),
-                        .connect_timeout = app->settings().connect_timeout,
-                        .timeout = limit},
+      AskOnce::Question{
+          .at = app->addresses(),
+          .bytes = http_post(http::Origin(origin).authority, config.drain.app_path, fields, body),
+          .read = http_answer(),
+          .connect_timeout = app->settings().connect_timeout,
+          .timeout = limit},
       [this, count = keys.size()](AskOnce::Answer answer) {
         const bool good = answer.status >= 200 && answer.status < 300;
+        std::string outcome = answer.status == 0 ? answer.error : std::to_string(answer.status);
+        if (const auto hint = http::internal_request_hint(answer.status); !hint.empty())
+          outcome.append("; ").append(hint);
         obs::log(good ? Level::info : Level::warn, good ? "app_prepared" : "app_not_prepared",
                  {{"path", config.drain.app_path},
                   {"keys", std::uint64_t{count}},
-                  {"answer", answer.status == 0 ? answer.error : std::to_string(answer.status)},
+                  {"answer", outcome},
                   {"meaning", "its keys go to other members now"}});
         app_ready = true;
         advance_drain();

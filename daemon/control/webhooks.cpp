@@ -14,6 +14,7 @@
 #include "daemon/obs/log.hpp"
 #include "daemon/security/secret.hpp"
 #include "daemon/security/tls.hpp"
+#include "proto/http/origin.hpp"
 
 namespace ringside::control {
 
@@ -49,14 +50,13 @@ struct Webhooks::Hook {
       return try_again("the app does not speak HTTP/1.1; a URL with a host can lead to something that does");
     const auto& at = url.at_app() ? owner.view_->app_at : host.addresses();
     if (at.empty()) return try_again(url.at_app() ? "the app's address is not known yet" : host.trouble());
-    const std::string authority = !url.at_app()          ? url.authority
-                                  : at.front().is_unix() ? "localhost"
-                                                         : app.address;
+    const std::string_view authority = url.at_app() ? http::Origin(app.origin).authority : url.authority;
+    const std::string lines = (url.at_app() ? internal_header_lines(app.origin) : "") + fields(*next, now);
     const security::TlsPtr& tls = owner.secrets_[index].tls;
     post = std::make_unique<AskOnce>(
         owner.io_, owner.timers_,
         AskOnce::Question{.at = at,
-                          .bytes = http_post(authority, url.path, fields(*next, now), next->body),
+                          .bytes = http_post(authority, url.path, lines, next->body),
                           .read = http_answer(),
                           .connect_timeout = limits::webhook_time,
                           .timeout = limits::webhook_time,
@@ -77,7 +77,9 @@ struct Webhooks::Hook {
     finished = std::move(post);  // keeps the AskOnce alive, because on_answer() runs inside its callback
     if (answer.at == Address{}) host.doubt();
     const auto verdict = judge_webhook_answer(answer.status);
-    const std::string cause = answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status);
+    std::string cause = answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status);
+    if (const auto hint = http::internal_request_hint(answer.status); url.at_app() && !hint.empty())
+      cause.append("; ").append(hint);
     if (verdict == WebhookVerdict::again) return try_again(cause);
     const bool refused = verdict == WebhookVerdict::refused;
     (refused ? owner.metrics_.webhook_refused : owner.metrics_.webhook_delivered).add();

@@ -62,7 +62,7 @@ struct Rule {
   bool spill = false;                // a request may go to another member while its key's owner is busy
   bool abort = false;                // a turn ends when its client leaves
   bool socket = false;  // ringside holds its WebSockets and EventSources, and the app gets their events
-  std::vector<std::string> origins{};  // of other pages that may open them; "*": any
+  std::vector<std::string> origins{};  // of other pages that may open them; may have wildcards
   [[nodiscard]] bool keeps_keys() const { return stay || !learn.empty(); }
   [[nodiscard]] Millis stay_time() const { return stay.value_or(limits::learned_idle); }  // if keeps_keys()
   [[nodiscard]] bool takes_upgrades() const { return upgrade || keeps_keys() || session; }

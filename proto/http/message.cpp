@@ -23,6 +23,27 @@ std::vector<std::string_view> nominated(const std::vector<Field>& fields, std::s
   return names;
 }
 
+// Removes and returns the text before the first `separator` that is outside a quoted string (RFC 9110 5.6.4).
+std::string_view take_unquoted(std::string_view& text, char separator) noexcept {
+  std::size_t at = 0;
+  for (bool is_quoted = false; at < text.size() && (is_quoted || text[at] != separator); ++at) {
+    if (text[at] == '"') is_quoted = !is_quoted;
+    if (text[at] == '\\' && is_quoted) ++at;
+  }
+  const std::string_view part = text.substr(0, at);
+  text.remove_prefix(std::min(at + 1, text.size()));
+  return trim(part);
+}
+
+bool has_zero_weight(std::string_view parameters) noexcept {
+  while (!parameters.empty()) {
+    const std::string_view parameter = take_unquoted(parameters, ';');
+    if (equals_ignore_case(parameter.substr(0, 3), "q=0"))
+      return parameter.find_first_not_of("0.", 3) == parameter.npos;
+  }
+  return false;
+}
+
 // Sets `out` to `text`, with each byte that fails `is_plain` written as %XX.
 template <class IsPlain>
 void escape(std::string_view text, std::string& out, IsPlain is_plain) {
@@ -64,6 +85,20 @@ std::optional<std::string_view> find(const std::vector<Field>& fields, Name name
 bool list_contains(std::string_view list, std::string_view token) noexcept {
   while (!list.empty()) {
     if (equals_ignore_case(next_element(list), token)) return true;
+  }
+  return false;
+}
+
+bool accepts_event_stream(const std::vector<Field>& fields) noexcept {
+  constexpr std::string_view type = "text/event-stream";
+  for (const Field& field : fields) {
+    if (field.known != Name::accept) continue;
+    // This runs for every GET, and the usual lists have no hyphen, so most need not be parsed.
+    if (field.value.find('-') == field.value.npos) continue;
+    for (std::string_view list = field.value; !list.empty();) {
+      std::string_view range = take_unquoted(list, ',');
+      if (equals_ignore_case(take_unquoted(range, ';'), type) && !has_zero_weight(range)) return true;
+    }
   }
   return false;
 }

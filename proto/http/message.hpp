@@ -88,12 +88,14 @@ struct ResponseHead {
 [[nodiscard]] std::optional<std::string_view> find(const std::vector<Field>&, Name name) noexcept;
 // Whether a comma list (e.g. a Connection value) holds the token, any case.
 [[nodiscard]] bool list_contains(std::string_view list, std::string_view token) noexcept;
-// Whether a value of Content-Type or Accept begins with the media type of server-sent events, in any case
-// (RFC 9110 8.3.1).
+// Whether a Content-Type begins with the media type of server-sent events, in any case (RFC 9110 8.3.1).
 [[nodiscard]] inline bool is_event_stream(std::string_view value) noexcept {
   constexpr std::string_view type = "text/event-stream";
   return value.size() >= type.size() && equals_ignore_case(value.substr(0, type.size()), type);
 }
+// Whether Accept names text/event-stream with a weight above zero (RFC 9110 12.5.1). Wildcards do not count,
+// because nearly every client sends one.
+[[nodiscard]] bool accepts_event_stream(const std::vector<Field>&) noexcept;
 
 // RFC 9110 9.2: methods that may be repeated without changing the outcome.
 [[nodiscard]] bool is_idempotent(std::string_view method) noexcept;

@@ -57,10 +57,11 @@ class Host:
     """One ringside and at most one app."""
 
     def __init__(self, binary, folder, name, app_command=None, app_address=None, flags=(), keep=False,
-                 environment=None):
+                 environment=None, checks_health=False):
         self.binary, self.folder, self.name = binary, pathlib.Path(folder), name
         self.app_command, self.flags, self.keep = app_command, list(flags), keep
         self.environment = environment or {}  # additional variables of the daemon
+        self.checks_health = checks_health  # even though the test runs the app itself
         self.api_port, self.peer_port = free_port(), free_port()
         self.app_port = free_port() if app_command and not app_address else None
         self.app_address = app_address or (f"127.0.0.1:{self.app_port}" if app_command else None)
@@ -103,7 +104,8 @@ class Host:
             command += ["--join", seed]
         if self.app_address:
             command += ["--app-address", self.app_address]
-            if not self.app_command:  # the test has its own app, or none: health checks must neither reach it nor move keys
+            # The test has its own app, or none: health checks must neither reach it nor move keys.
+            if not self.app_command and not self.checks_health:
                 command += ["--app-health-required", "false", "--app-health-check", "connection"]
         return command + self.flags
 

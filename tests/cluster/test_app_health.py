@@ -313,8 +313,9 @@ class AppHealth(ClusterTest):
         a.start_app()
         a.start_daemon()
         wait_until(lambda: "GET /up was answered 400: no site is called localhost" in a.daemon.log(), 10, "it says why", [a.daemon])
+        self.assertIn("set app.origin", a.daemon.log())
         a.daemon.stop()
-        a.flags += ["--app-health-host", "shop.example"]
+        a.flags += ["--app-origin", "https://shop.example"]
         a.start_daemon()
         self.cluster.wait_ready(a)
 

@@ -209,6 +209,7 @@ class Reading:
     def file(self, block, name):
         """Writes the content of a block as a file into the shell's folder."""
         path = self.shell.folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(block.text, encoding="utf-8")
         return str(path)
 

@@ -13,6 +13,7 @@
 #include "daemon/net/tchannel_handshake.hpp"
 #include "daemon/obs/log.hpp"
 #include "daemon/ring/hash.hpp"
+#include "proto/http/origin.hpp"
 #include "proto/tchannel/message.hpp"
 
 namespace ringside::control {
@@ -24,10 +25,12 @@ using obs::Level;
 
 std::string http_question(const config::AppSettings& settings, const security::AppTokenPtr& token) {
   const auto& health = settings.health;
-  return "GET " + (health.path.empty() ? "/" : health.path) + " HTTP/1.1\r\nHost: " + health.host +
+  return "GET " + (health.path.empty() ? "/" : health.path) +
+         " HTTP/1.1\r\nHost: " + std::string(http::Origin(settings.origin).authority) +
          "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
          " (health check)\r\nAccept: */*\r\nConnection: close\r\n" +
-         (token ? "Ringside-App-Token: " + *token + "\r\n" : "") + "\r\n";
+         internal_header_lines(settings.origin) + (token ? "Ringside-App-Token: " + *token + "\r\n" : "") +
+         "\r\n";
 }
 
 // Returns a reader that succeeds if the first frame has this type. `type_at`: the type's offset in the frame.
@@ -135,6 +138,8 @@ class AppProbe {
       probed.result = Result::failed;
       probed.why = "GET " + path + " was answered " + std::to_string(answer.status) +
                    (answer.start.empty() ? "" : ": " + in_one_line(std::move(answer.start)));
+      if (const auto hint = http::internal_request_hint(answer.status); !hint.empty())
+        probed.why.append("; ").append(hint);
     } else if (answer.status == 503) {
       probed.result = Result::unavailable;
       probed.why =

@@ -4,6 +4,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
+#include "proto/http/origin.hpp"
 
 namespace ringside::dapr {
 
@@ -28,17 +29,19 @@ void ActorTypes::on_app() {
 void ActorTypes::ask() {
   if (!up_) return;
   spent_.reset();
+  const std::string& origin = app_.settings().origin;
   question_ = std::make_unique<AskOnce>(
       io_, timers_,
-      AskOnce::Question{.at = app_.addresses(),
-                        .bytes = "GET /dapr/config HTTP/1.1\r\nHost: " + app_.settings().health.host +
-                                 "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
-                                 "\r\nAccept: application/json\r\nConnection: close\r\n" +
-                                 (app_.token() ? "Ringside-App-Token: " + *app_.token() + "\r\n" : "") +
-                                 "\r\n",
-                        .read = control::http_answer(limits::actor_config_bytes, true),
-                        .connect_timeout = app_.settings().connect_timeout,
-                        .timeout = limits::app_answer_time},
+      AskOnce::Question{
+          .at = app_.addresses(),
+          .bytes = "GET /dapr/config HTTP/1.1\r\nHost: " + std::string(http::Origin(origin).authority) +
+                   "\r\nUser-Agent: ringside/" RINGSIDE_VERSION
+                   "\r\nAccept: application/json\r\nConnection: close\r\n" +
+                   control::internal_header_lines(origin) +
+                   (app_.token() ? "Ringside-App-Token: " + *app_.token() + "\r\n" : "") + "\r\n",
+          .read = control::http_answer(limits::actor_config_bytes, true),
+          .connect_timeout = app_.settings().connect_timeout,
+          .timeout = limits::app_answer_time},
       [this](const AskOnce::Answer& answer) { take(answer); });
 }
 

@@ -9,6 +9,7 @@
 #include "daemon/worker/request/handshake.hpp"
 #include "daemon/worker/sockets/held_sockets.hpp"
 #include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/socket_log.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -76,6 +77,7 @@ void ClientRequest::begin_socket(const http::RequestHead& head, const Client& cl
   Route wanted = context_.route;
   if (record_) record_->subject.kind = obs::RequestKind::socket_open;
   auto objection = objection_to_handshake(head, wanted.matched->rule, client, !end);
+  if (objection) log_refused_handshake(context_, client, *objection);
   if (context_.sockets == nullptr) objection = no_store();  // a reload cannot add one
   const auto added = objection ? *objection : context_.sockets->add(head, wanted, connection_);
   if (!added) {

@@ -142,6 +142,7 @@ struct Credentials {
 // Rate limits for log lines that untrusted parties can trigger.
 struct StrangersLog {
   obs::LogPace bad_proxy_headers, bad_handshakes, turned_away, large_heads, unlearned_keys, unannounced_keys;
+  obs::LogPace wrong_origins, refused_socket_messages;
   std::array<obs::LogPace, 256> response_fields;  // for response fields; indexed by a hash of name and cause
 };
 

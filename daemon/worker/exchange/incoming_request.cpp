@@ -151,7 +151,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   http::RequestHead own;
   own.method = request.method;
   own.target = request.target;
-  own.authority = context.view->app_settings.health.host;
+  own.authority = "localhost";  // the member that serves the request replaces it, by its own app.origin
   own.framing = {http::BodyKind::length, request.body.size()};
   own.takes_trailers = is_grpc_type(request.type);
   if (!request.type.empty()) own.fields.push_back({"Content-Type", request.type, http::Name::content_type});
@@ -203,11 +203,8 @@ int IncomingRequest::retries(const Context& context) const {
   return metadata.retries >= 0 ? std::min(most, metadata.retries) : most;
 }
 
-// A browser that requests an event stream puts text/event-stream first in Accept (HTML, server-sent events).
 bool IncomingRequest::is_event_stream() const {
-  if (http().method != "GET") return false;
-  const auto accept = http::find(http().fields, http::Name::accept);
-  return accept && http::is_event_stream(*accept);
+  return http().method == "GET" && http::accepts_event_stream(http().fields);
 }
 
 bool IncomingRequest::reads_stream(const Context& context) const {

@@ -5,6 +5,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/worker/request/grpc.hpp"
+#include "proto/http/origin.hpp"
 
 namespace ringside::worker {
 
@@ -143,6 +144,9 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
                                const forward::Request& state, bool body_ended) {
   const api::View& view = *context.view;
   const forward::Routing& routing = state.routing();
+  // The events of a socket get these headers from SocketStage, which knows the site that the client connected to.
+  if ((request.is_own() || request.is_delivery()) && request.metadata.socket.empty())
+    http::make_internal(head_, view.app_settings.origin);
   if (key_ != request.key && is_grpc(request.http().fields)) {
     binary_key_ = encode_base64(request.key);
     head_.fields.push_back({"Ringside-Key-Bin", binary_key_});

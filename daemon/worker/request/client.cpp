@@ -67,6 +67,7 @@ Client client_of_ingress(const config::Config& config, std::string address) {
   return {.listener = Listener::ingress,
           .forwarded = forwarded,
           .address = std::move(address),
+          .trusted = trusted,
           .announced = config.ingress.proxy_protocol && trusted};
 }
 

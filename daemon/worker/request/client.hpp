@@ -66,6 +66,7 @@ struct Client {
   config::ForwardedFields forwarded =
       config::ForwardedFields::replace;  // how the client's X-Forwarded-* fields are treated
   std::string address;                   // "unix" for a unix socket, "unknown" if a PROXY header has none
+  bool trusted = false;                  // the address is in ingress.trusted
   bool announced = false;                // the connection begins with a PROXY header
   bool secured = false;                  // the connection uses TLS
   const WebGuard* guard = nullptr;       // refuses foreign web pages; null: every request is allowed

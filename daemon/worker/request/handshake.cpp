@@ -1,36 +1,112 @@
 #include "daemon/worker/request/handshake.hpp"
 
 #include "daemon/base/text.hpp"
+#include "daemon/routes/host_names.hpp"
 #include "daemon/security/secret.hpp"
+#include "daemon/worker/request/fields.hpp"
+#include "proto/http/origin.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
 namespace {
 
 constexpr std::string_view nonce_field = "sec-websocket-key";
-constexpr std::array client_fields{"X-Forwarded-Proto", "X-Forwarded-For", "X-Forwarded-Host", "Forwarded"};
+// The headers of the handshake that later events repeat unchanged.
+constexpr std::array<std::pair<std::string_view, http::Name>, 3> client_fields{
+    {{"X-Forwarded-For", http::Name::x_forwarded},
+     {"X-Forwarded-Host", http::Name::x_forwarded},
+     {"Forwarded", http::Name::forwarded}}};
 
 bool is_among(std::string_view word, std::initializer_list<std::string_view> words) {
   return std::ranges::any_of(words,
                              [word](std::string_view each) { return http::equals_ignore_case(word, each); });
 }
 
-// TLS may have ended at a load balancer, so a plain connection takes both schemes.
-bool allows_origin(const http::RequestHead& head, const routes::Rule& rule, const Client& client) {
-  if (std::ranges::count(rule.origins, "*") > 0) return true;
+// A proxy that appends to such a header leaves the value that is closest to the client in front.
+std::string_view first_element_of(const http::RequestHead& head, std::string_view name) {
+  std::string_view list = http::find(head.fields, name).value_or("");
+  return http::next_element(list);
+}
+
+// The host that the client asked for, according to X-Forwarded-Host or Forwarded. Empty if neither tells.
+std::string_view forwarded_host(const http::RequestHead& head) {
+  if (const auto host = first_element_of(head, "x-forwarded-host"); !host.empty()) return host;
+  for (auto pairs = first_element_of(head, "forwarded"); !pairs.empty();) {
+    std::string_view value = http::trim(take_until(pairs, ';'));
+    if (!http::equals_ignore_case(take_until(value, '='), "host")) continue;
+    return take_prefix(value, "\"") ? take_until(value, '"') : value;
+  }
+  return {};
+}
+
+// Splits an authority, and leaves the port empty if it is the default of the scheme.
+routes::HostAndPort site_at(std::string_view scheme, std::string_view authority) {
+  auto site = routes::host_and_port(authority);
+  if (site.port == (http::equals_ignore_case(scheme, "https") ? "443" : "80")) site.port = {};
+  return site;
+}
+
+// Whether the page belongs to the site that the request was sent to. The scheme is not compared.
+bool is_own_page(const http::Origin& page, const http::RequestHead& head, bool trusts_proxy) {
+  if (page.scheme != "https" && page.scheme != "http") return false;
+  const auto own = site_at(page.scheme, page.authority), direct = site_at(page.scheme, head.authority);
+  const auto forwarded = trusts_proxy ? forwarded_host(head) : "";
+  const auto site = forwarded.empty() ? direct : site_at(page.scheme, forwarded);
+  if (own.host.empty() || !http::equals_ignore_case(own.host, site.host)) return false;
+  if (own.port == site.port) return true;
+  // Proxies often drop the port from the name (nginx's $host), and pass it in another header.
+  if (!trusts_proxy || !site.port.empty()) return false;
+  return own.port == first_element_of(head, "x-forwarded-port") ||
+         (own.port == direct.port && http::equals_ignore_case(own.host, direct.host));
+}
+
+bool matches_origin(const http::Origin& page, const http::Origin& pattern) {
+  const auto own = site_at(page.scheme, page.authority), listed = site_at(pattern.scheme, pattern.authority);
+  return http::equals_ignore_case(page.scheme, pattern.scheme) && own.port == listed.port &&
+         http::is_authority(page.authority) && routes::is_host(own.host, listed.host);
+}
+
+// Returns why the page may not open the socket, or an empty string if it may.
+std::string origin_refusal(const http::RequestHead& head, const routes::Rule& rule, const Client& client) {
+  if (std::ranges::count(rule.origins, "*") > 0) return "";
   // A page can leave Origin out of a fetch() whose response it will not see.
-  if (!http::find(head.fields, http::Name::origin))
-    return !is_among(http::find(head.fields, http::Name::sec_fetch_site).value_or(""),
-                     {"cross-site", "same-site"});
-  return std::ranges::all_of(head.fields, [&](const http::Field& field) {
-    if (field.known != http::Name::origin) return true;
-    std::string_view host = field.value;
-    const bool has_scheme =
-        take_prefix(host, "https://") || (!client.secured && take_prefix(host, "http://"));
-    return (has_scheme && http::equals_ignore_case(host, head.authority)) ||
-           std::ranges::any_of(rule.origins,
-                               [&](const auto& each) { return http::equals_ignore_case(field.value, each); });
-  });
+  if (!http::find(head.fields, http::Name::origin) &&
+      is_among(http::find(head.fields, http::Name::sec_fetch_site).value_or(""), {"cross-site", "same-site"}))
+    return "Sec-Fetch-Site shows that a page of another origin opens the socket, and there is no Origin";
+  // TLS may have ended at a load balancer that we know nothing about, so a plain connection takes both schemes.
+  const bool is_tls = client.secured || (client.trusted && is_forwarded_from_tls(head));
+  const auto shown = [](std::string_view text) { return quote(text.substr(0, limits::message_field_bytes)); };
+  for (const http::Field& field : head.fields) {
+    if (field.known != http::Name::origin) continue;
+    const http::Origin page(field.value);
+    if (is_own_page(page, head, client.trusted) && (page.scheme == "https" || !is_tls)) continue;
+    const auto is_listed = [&page](const auto& each) { return matches_origin(page, http::Origin(each)); };
+    if (std::ranges::any_of(rule.origins, is_listed)) continue;
+    const auto forwarded = client.trusted ? forwarded_host(head) : "";
+    return "a page at " + shown(field.value) + " may not open a socket to " +
+           shown(forwarded.empty() ? head.authority : forwarded) + (is_tls ? " over TLS" : "");
+  }
+  return "";
+}
+
+// The origin of the site that a handshake was sent to, as its own pages would name it in a POST. It follows the
+// handshake rather than app.origin, because an app with several names compares Origin with the request's host.
+std::string origin_of_site(const http::RequestHead& for_app, std::string_view app_origin) {
+  const http::Origin page(http::find(for_app.fields, http::Name::origin).value_or("")), app(app_origin);
+  const auto forwarded = forwarded_host(for_app);
+  std::string_view scheme = "http", authority = forwarded.empty() ? for_app.authority : forwarded;
+  if (!http::is_authority(authority) || authority.size() > limits::message_field_bytes ||
+      matches_origin(page, app))
+    return std::string(app_origin);
+  if (is_own_page(page, for_app, true) && page.authority.size() <= limits::message_field_bytes)
+    std::tie(scheme, authority) = std::pair(page.scheme, page.authority);
+  else if (http::equals_ignore_case(authority, app.authority))
+    scheme = app.scheme;
+  if (is_forwarded_from_tls(for_app)) scheme = "https";
+  if (site_at(scheme, authority).port.empty()) authority = routes::host_and_port(authority).host;
+  std::string origin = std::string(scheme).append("://").append(authority);
+  std::ranges::transform(origin, origin.begin(), http::lower);
+  return origin;
 }
 
 }  // namespace
@@ -42,19 +118,19 @@ bool asks_for_websocket(const http::RequestHead& head) {
 }
 
 bool is_handshake(const http::RequestHead& head) {
-  return head.method == "GET" &&
-         (asks_for_websocket(head) ||
-          http::is_event_stream(http::find(head.fields, http::Name::accept).value_or("")));
+  return head.method == "GET" && (asks_for_websocket(head) || http::accepts_event_stream(head.fields));
 }
 
 std::optional<api::Problem> objection_to_handshake(const http::RequestHead& head, const routes::Rule& rule,
                                                    const Client& client, bool has_body) {
   using api::Code;
-  if (!allows_origin(head, rule, client))
+  if (auto refusal = origin_refusal(head, rule, client); !refusal.empty())
     return api::Problem{
         .code = Code::wrong_origin,
-        .detail = "the page that opens the socket has another origin than Host",
-        .remedy = "If the page may open this socket, add its origin to `origins` of the route."};
+        .detail = std::move(refusal),
+        .remedy =
+            "If the page may open this socket, add its origin to `origins` of the route. If a "
+            "proxy rewrites Host, let it send X-Forwarded-Host, and add it to ingress.trusted."};
   if (has_body) return api::Problem{Code::bad_request, "the request that opens a socket has no body"};
   if (head.target.size() > limits::message_target_bytes)
     return api::Problem{
@@ -101,25 +177,32 @@ api::Response accepting_response(const http::RequestHead& open, const http::Resp
   return response;
 }
 
-std::string describe_client(const http::RequestHead& for_app) {
+// The text has a line for Host, one for the origin, and one for each of client_fields.
+std::string describe_client(const http::RequestHead& for_app, std::string_view app_origin) {
   const auto kept = [](std::string_view value) {
     return value.size() <= limits::message_field_bytes ? value : "";
   };
   std::string lines(kept(for_app.authority));
-  for (const std::string_view name : client_fields) {
+  lines.append("\n").append(origin_of_site(for_app, app_origin));
+  for (const auto& [name, known] : client_fields) {
     std::string values;
     for (const http::Field& field : for_app.fields)
-      if (http::equals_ignore_case(field.name, name))
+      if (field.known == known && http::equals_ignore_case(field.name, name))
         values.append(values.empty() ? "" : ", ").append(field.value);
     lines.append("\n").append(kept(values));
   }
   return lines;
 }
 
-void restore_client(http::RequestHead& for_app, std::string_view client) {
-  if (const auto host = take_until(client, '\n'); !host.empty()) for_app.authority = host;
-  for (const std::string_view name : client_fields)
-    if (const auto value = take_until(client, '\n'); !value.empty()) for_app.fields.emplace_back(name, value);
+void restore_client(http::RequestHead& for_app, std::string_view client, std::string_view app_origin) {
+  const auto host = take_until(client, '\n'), stored = take_until(client, '\n');
+  // Sockets that 1.0.0 has stored have only a scheme in place of the origin.
+  const auto origin = http::Origin(stored).scheme.empty() ? app_origin : stored;
+  for_app.authority = host.empty() ? http::Origin(origin).authority : host;
+  http::add_internal_fields(for_app.fields, origin);
+  for (const auto& [name, known] : client_fields)
+    if (const auto value = take_until(client, '\n'); !value.empty())
+      for_app.fields.emplace_back(name, value, known);
 }
 
 }  // namespace ringside::worker

@@ -19,9 +19,10 @@ namespace ringside::worker {
 [[nodiscard]] api::Response accepting_response(const http::RequestHead& open,
                                                const http::ResponseHead& of_app);
 
-// Later events have the open's Host and forwarding fields, by which an app checks its name and the client's TLS. The
-// first function makes a text of them. After the second the head points into that text.
-[[nodiscard]] std::string describe_client(const http::RequestHead& for_app);
-void restore_client(http::RequestHead& for_app, std::string_view client);
+// A socket's later events must pass the app's host and CSRF checks, so they get the handshake's Host and forwarding
+// headers, and the origin of that site. describe_client() works these out once, as a text that is stored with the
+// socket. restore_client() adds them to an event's head, which then points into `client` and `app_origin`.
+[[nodiscard]] std::string describe_client(const http::RequestHead& for_app, std::string_view app_origin);
+void restore_client(http::RequestHead& for_app, std::string_view client, std::string_view app_origin);
 
 }  // namespace ringside::worker

@@ -259,13 +259,7 @@ class AffinityStage final : public Stage {
   [[nodiscard]] Direct direct_way() const {
     if (!request_.stays() && !stay_.may_name_stay()) return Direct::no;
     if (!request_.http().upgrade.empty()) return Direct::wanted;
-    const auto accepts_events = [](const http::Field& field) {
-      return field.known == http::Name::accept &&
-             !std::ranges::search(field.value, std::string_view("text/event-stream"), {}, http::lower)
-                  .empty();
-    };
-    const bool lasts =
-        request_.metadata.awaits_news || std::ranges::any_of(request_.http().fields, accepts_events);
+    const bool lasts = request_.metadata.awaits_news || http::accepts_event_stream(request_.http().fields);
     // Short requests of other routes are not marked, because the field costs 4 % of their instructions.
     if ((!lasts && !request_.stays()) || !exchange_.can_resend_body()) return Direct::no;
     return lasts ? Direct::wanted : Direct::possible;

@@ -6,6 +6,7 @@
 #include "daemon/worker/stages/stream.hpp"
 #include "daemon/worker/stages/turn.hpp"
 #include "daemon/worker/state/socket_call.hpp"
+#include "daemon/worker/state/socket_log.hpp"
 #include "proto/websocket/codes.hpp"
 
 namespace ringside::worker {
@@ -69,9 +70,9 @@ class SocketStage final : public Stage {
 
   void on_send(UpstreamHead& head) override {
     if (event_.kind == Kind::open)
-      client_ = describe_client(head.get());
+      client_ = describe_client(head.get(), head.app_origin());
     else
-      restore_client(head.get(), socket_ ? socket_->client : event_.client);
+      restore_client(head.get(), socket_ ? socket_->client : event_.client, head.app_origin());
     head.add("Ringside-Socket-Event", event_.word());
     if (event_.kind == Kind::resume) return;
     head.add("Ringside-Socket", id_ = to_string(event_.id));
@@ -187,6 +188,7 @@ class SocketStage final : public Stage {
       return refuse(state_field, std::string(state_field) + " is one value of at most " +
                                      print_size(limits::socket_state_bytes) + ", in ASCII or JSON");
     const bool is_success = head.status / 100 == 2;
+    if (!is_success) log_refused_message(context_, head.status);
     std::vector<keys::SocketChange> changes;
     if (event_.kind == Kind::open) {
       keys::Socket socket{

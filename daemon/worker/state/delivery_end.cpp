@@ -4,6 +4,7 @@
 
 #include "daemon/api/problem.hpp"
 #include "daemon/base/retry_after.hpp"
+#include "proto/http/origin.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -66,11 +67,11 @@ OwnResult result_of(const http::ResponseHead& head, const std::function<WallTime
       location && head.status / 100 == 3) {
     failure.cause.append(", a redirect to ").append(location->substr(0, location->find('?')));
     failure.remedy =
-        "ringside calls this path by plain HTTP and follows no redirect; exempt it from the redirect";
-  } else if (head.status == 401 || head.status == 403) {
-    failure.remedy =
-        "ringside calls this path without a login or a CSRF token; exempt it, and check Ringside-App-Token "
-        "instead";
+        "ringside follows no redirects; check the path and app.origin, and let the app trust "
+        "X-Forwarded-Proto "
+        "if it redirects to HTTPS (config/guide/host-and-csrf.md)";
+  } else if (const auto hint = http::internal_request_hint(head.status); !hint.empty()) {
+    failure.remedy = hint;
   } else if (head.status == 404 || head.status == 405 || head.status == 415) {
     failure.remedy = "let the app serve this path, or correct it in the configuration";
   }

@@ -273,8 +273,10 @@ TEST_CASE("an option with a required format names the format in its error") {
       {"app-health-path", "health",
        "app.health.path: 'health' is not a path: it begins with / and has neither spaces nor #, e.g. "
        "/health"},
-      {"app-health-host", "*", "app.health.host: '*' is not a host, e.g. shop.example or shop.example:8080"},
-      {"app-health-host", "a b", "app.health.host: 'a b': 'a b' is not a host name or address"},
+      {"app-origin", "shop.example",
+       "app.origin: 'shop.example' must begin with https:// or http://, as in https://shop.example"},
+      {"app-origin", "https://Shop.example",
+       "app.origin: 'https://Shop.example': write it in lower case, as browsers do"},
       {"app-health-path", "/a b",
        "app.health.path: '/a b' is not a path: it begins with / and has neither spaces nor #, e.g. /health"},
       {"join", "http://a:1",

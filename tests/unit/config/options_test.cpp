@@ -75,7 +75,7 @@ const std::vector<Sample> samples = {
     {"app.grace", "2s"},
     {"app.alarm_path", "/due"},
     {"app.health.path", "/health?deep=1"},
-    {"app.health.host", "shop.example:8080"},
+    {"app.origin", "http://shop.example:8080"},
     {"app.health.check", "connection"},
     {"app.health.interval", "10s"},
     {"app.health.timeout", "250ms"},
