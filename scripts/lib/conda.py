@@ -11,12 +11,13 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / "
 # The conda project's own library. Unlike conda and micromamba, it is on PyPI.
 INSTALLER = "py-rattler==0.30.0"
 INSTALL = """
-import asyncio, sys, rattler
+import asyncio, os, sys, rattler
 async def install(target, cache, *packages):
     records = await rattler.solve(["conda-forge"], packages, gateway=rattler.Gateway(cache_dir=cache),
                                   virtual_packages=rattler.VirtualPackage.detect())
     await rattler.install(records, target, cache_dir=cache, show_progress=False)
 asyncio.run(install(*sys.argv[1:]))
+os._exit(0)  # rattler's threads may still run, and can crash an interpreter that is shutting down
 """
 
 

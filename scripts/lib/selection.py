@@ -36,6 +36,8 @@ GROUPS = {
     "app servers": Group("proto/http1/ daemon/worker/upstream/ tests/interop/app_servers/", "interop/test_app_servers", heavy=True),
     "frameworks": Group("proto/websocket/ daemon/routes/ config/guide/frameworks tests/interop/frameworks/", "interop/test_frameworks",
                         heavy=True),
+    "production": Group("proto/http/origin daemon/worker/request/handshake daemon/worker/exchange/upstream_head config/guide/host-and-csrf "
+                        "tests/interop/production/", "interop/test_production"),
     "nemesis": Group("daemon/store/ daemon/key_service/ scripts/lib/postgres tests/interop/nemesis_", "interop/test_nemesis", heavy=True),
     "backup faults": Group("daemon/store/ daemon/cli/", "cluster/test_backup_faults"),
     "browser": Group("daemon/api/ config/examples/ scripts/cmake/embed_page tests/browser/", "browser/test_*"),

@@ -1,0 +1,4 @@
+import {handle} from "../../handle.js";
+
+export const GET = handle;
+export const POST = handle;

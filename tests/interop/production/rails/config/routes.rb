@@ -1,0 +1,3 @@
+Rails.application.routes.draw do
+  match "*path", to: "events#handle", via: [:get, :post]
+end

@@ -1,0 +1,4 @@
+import {handle} from "../../../handle.js";
+
+export const GET = ({request}) => handle(request);
+export const POST = GET;
