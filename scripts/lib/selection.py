@@ -43,7 +43,7 @@ GROUPS = {
     "stream clients": Group("daemon/keys/stream daemon/worker/state/stream tests/interop/streams/", "interop/test_stream_*"),
     "socket clients": Group("proto/websocket/ daemon/worker/sockets/ tests/interop/sockets/", "interop/test_socket_clients"),
     "libraries": Group("proto/clients/ proto/vectors/clients/ config/examples/ daemon/worker/state/ tests/interop/libraries/ "
-                       "tests/interop/example_apps", "interop/test_libraries interop/test_example_apps"),
+                       "tests/interop/example_apps", "interop/test_libraries* interop/test_example_apps"),
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),
     "cron": Group("daemon/calendar/ tests/interop/cron_ tests/interop/frameworks/packages/cronsim", "interop/test_cron"),
     "stopped agent": Group("daemon/key_service/delivery_ daemon/worker/stages/delivery daemon/worker/exchange/http_exchange "

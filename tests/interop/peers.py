@@ -92,13 +92,13 @@ def _build_testpop_go():
     return binary
 
 
-def _build_checker():
-    """From Go's module proxy, in the version that linearizable/go.sum names."""
+def _build_go(source):
+    """Its dependencies come from Go's module proxy, in the versions that its go.sum names."""
     if not shutil.which("go"):
         raise Missing("there is no Go compiler")
     BUILD.mkdir(parents=True, exist_ok=True)
-    binary = BUILD / "linearizable"
-    _run(["go", "build", "-o", binary, "."], timeout=300, cwd=HERE / "linearizable")
+    binary = BUILD / source.name
+    _run(["go", "build", "-o", binary, "."], timeout=300, cwd=source)
     return binary
 
 
@@ -162,7 +162,9 @@ def _find_tomcat():
     return os.pathsep.join(map(str, jars))
 
 
-_recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin": _fetch_admin, "porcupine": _build_checker,
+_recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin": _fetch_admin,
+            "porcupine": functools.partial(_build_go, HERE / "linearizable"),
+            "libraries/go": functools.partial(_build_go, HERE / "libraries" / "handlers"),
             "otlp": functools.partial(_install_frameworks, "otlp"), "frameworks/tomcat": _find_tomcat,
             "bench/centrifugo": _build_centrifugo,
             "bench/socket_peers": functools.partial(_install_npm, ROOT / "tests" / "bench" / "socket_peers", optional=True),

@@ -2,7 +2,9 @@
 
 Each library is installed from a copy of its folder, by the command of its README.
 """
+import contextlib
 import gzip
+import http.client
 import http.server
 import json
 import os
@@ -184,6 +186,7 @@ class Turns:
         self.check_streams()
         self.check_messages()
         self.check_sockets(ingress)
+        self.check_socket_ends_and_named_events(ingress)
 
     def check_values(self):
         for value in (["é"], ["ж" * 500_000], ["small"], ["x" * 5000], None, "x" * (2 ** 20 - 2)):
@@ -263,6 +266,25 @@ class Turns:
                              [(text, "é".encode()), (binary, b"A"), (text, b""), (close, (4000).to_bytes(2) + reason.encode())])
             self.assertEqual(eve.next(), (text, b"[1]"))
 
+    def check_socket_ends_and_named_events(self, ingress):
+        def connect():
+            client = self.enterContext(WebSocket(ingress, "unused", "/run?key=room"))
+            return client, json.loads(client.next()[1])[0][1]
+
+        close = 8
+        for filler in ([], BY_API):
+            (eve, eve_id), (bob, _) = connect(), connect()
+            self.turn(["disconnect_all", 4001, "", {"except": eve_id}], *filler, key="room")
+            self.assertEqual(bob.next(), (close, (4001).to_bytes(2)))
+            eve.say(json.dumps({"steps": [["socket_ttl", "100ms"]]}).encode())
+            self.assertEqual((json.loads(eve.next()[1]), eve.next()[1][:2]), ([], (1012).to_bytes(2)))
+
+            source = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", ingress, timeout=WAIT_SECONDS)))
+            source.request("GET", "/run?key=room", headers={"Accept": "text/event-stream"})
+            events = source.getresponse()
+            self.turn(["broadcast", "a\nb", {"event": "patch"}], ["disconnect_all", 1000, "", {}], *filler, key="room")
+            self.assertIn(b"\n\nevent: patch\ndata: a\ndata: b\n\n", events.read())
+
     def test_a_send_waits_for_a_daemon_that_starts_on_a_unix_socket(self):
         self.start_app(f"unix://{self.folder}/api")
         script = json.dumps({"steps": [["outside", "job", "/run", None, {"name": "nightly", "cron": "0 2 * * *"}]]})
@@ -286,9 +308,17 @@ class FastApi(Python, Turns, ClusterTest):
         self.shell(f"{sys.executable} -m mypy --strict clone/ringside && {sys.executable} -m mypy shop.py")
         self.shell(f"{sys.executable} -m pytest test_shop.py")
 
-    def test_a_misspelt_field_is_refused(self):
-        with self.assertRaisesRegex(AssertionError, "AttributeError"):
-            self.shell(f"""{sys.executable} -c 'import ringside; ringside.Turn("k").state = 1'""")
+    def test_what_only_python_has(self):
+        self.shell(f"{sys.executable} -B -m unittest only_python")
+
+    def test_a_job_whose_dependency_fails_after_its_yield_is_retried(self):
+        host = self.cluster.add("a", flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+        host.app = self.start_app(f"http://{host.api_address}")
+        host.app_address = f"127.0.0.1:{self.port}"
+        self.cluster.start()
+        host.get("/v1/send/order/invoice", method="POST")
+        wait_until(lambda: not host.get("/v1/messages").json()["messages"], WAIT_SECONDS, "the job is done")
+        self.assertEqual(host.get("/v1/state/order").json(), ["attempt 2"])
 
 
 class Flask(Python, Turns, ClusterTest):

@@ -2,8 +2,10 @@
 package ringside
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,8 +15,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"reflect"
 	"regexp"
-	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -25,6 +27,9 @@ import (
 )
 
 const stateBytes, effectsBytes = 4096, 32768 // what ringside accepts in the headers of a response
+
+// Handle buffers this much of a client's response before it starts to stream, and at most that much of an event's.
+const bufferBytes, heldBytes = 32 << 10, 16 << 20
 
 // An Error is ringside's refusal of a call. Its text is a code of config/reference.md.
 type Error string
@@ -43,13 +48,15 @@ type Options map[string]any
 var optionHeaders = map[string]map[string]string{
 	"send": {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
 		"timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead"},
-	"append":    {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
-	"cancel":    {"receiver": "", "if_exists": ""},
-	"broadcast": {"except": ""},
+	"append":     {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
+	"cancel":     {"receiver": "", "if_exists": ""},
+	"broadcast":  {"except": "", "event": ""},
+	"socket":     {"event": ""},
+	"disconnect": {"except": ""},
 }
 
 // A Turn is what one request reads and changes. A test makes one as a literal, and needs no daemon.
-// Its methods panic if data cannot become JSON, and if they change the turn after the head of the response has left.
+// Its methods panic if data would not survive as JSON, and if they change the turn after the head of the response has left.
 type Turn[V any] struct {
 	Key               string           // empty in a request without a key
 	Sender, MessageID string           // of a message
@@ -64,11 +71,13 @@ type Turn[V any] struct {
 	Event      string          // of a socket: "open", "message", "close" or "resume"; empty in other requests
 	Socket     string          // its id; empty in "resume"
 	Attachment json.RawMessage // that socket's own value, which Attach sets; nil: it has none
+	SocketTTL  string          // in "open" and "message": closes that socket after this time, such as "15m"
 	CloseCode  int             // in "close"
 	Presence   map[string]any  // only in tests: what Sockets decodes
 
 	chain, stored, attached string
-	sent                    [4]string // the value, the lifetime, the alarm and the attachment when the head left
+	original                json.RawMessage // the value as ringside sent it, which may have more than V can hold
+	sent                    [5]string       // the result of snapshot when the head left
 	isServed, hasLeft       bool
 }
 
@@ -107,23 +116,25 @@ func (t *Turn[V]) Attach(value any) {
 
 // Broadcast sends to all sockets of this key if the turn is stored. The option {"except": ID} leaves one out.
 // A string is text, a []byte is binary, and the rest becomes JSON.
+// The option {"event": NAME} makes it a server-sent event with that name, for an EventSource.
 func (t *Turn[V]) Broadcast(data any, options ...Options) {
-	effect := Effect{"broadcast": true}.withFrame(data).with("broadcast", options)
-	if effect["except"] == "" { // Socket is empty in "resume"
-		delete(effect, "except")
-	}
-	t.add(effect)
+	t.add(Effect{"broadcast": true}.with("broadcast", options).withFrame(data))
 }
 
 // Emit is like Broadcast, but sends to one socket. One that is gone is no error. An empty id panics.
-func (t *Turn[V]) Emit(socket string, data any) {
-	t.add(Effect{"socket": socketID(socket)}.withFrame(data))
+func (t *Turn[V]) Emit(socket string, data any, options ...Options) {
+	t.add(Effect{"socket": socketID(socket)}.with("socket", options).withFrame(data))
 }
 
 // Disconnect closes a socket of this key if the turn is stored. The normal code is 1000, and an app's own are 4000 to 4999.
 // The reason has up to 123 bytes. An empty id panics.
 func (t *Turn[V]) Disconnect(socket string, code int, reason string) {
 	t.add(Effect{"disconnect": socketID(socket), "code": code, "reason": reason})
+}
+
+// DisconnectAll is like Disconnect, but closes all sockets of this key. The option {"except": ID} leaves one open.
+func (t *Turn[V]) DisconnectAll(code int, reason string, options ...Options) {
+	t.add(Effect{"disconnect": true, "code": code, "reason": reason}.with("disconnect", options))
 }
 
 // Sockets decodes the stored attachments of this key's sockets into a pointer to a map, by id.
@@ -147,7 +158,7 @@ func (t *Turn[V]) Sockets(into any) error {
 		}
 		path = page.Next
 	}
-	return json.Unmarshal(encode(found), into)
+	return decode(encode(found), into)
 }
 
 // AppendLive appends at once, to a stream of any key. The error wraps ErrTurnAborted once the turn has ended.
@@ -165,7 +176,7 @@ func (t *Turn[V]) AppendLive(key, stream string, data any, options ...Options) e
 		t.Streams = map[string][]any{}
 	}
 	var entries []any
-	err := json.Unmarshal(text, &entries)
+	err := decode(text, &entries)
 	t.Streams[key+"/"+stream] = append(t.Streams[key+"/"+stream], entries...)
 	return err
 }
@@ -183,7 +194,7 @@ func (t *Turn[V]) Read(key, stream string, last int, into any) error {
 	} else if last > 0 && last < len(entries) {
 		entries = entries[len(entries)-last:]
 	}
-	return json.Unmarshal(encode(entries), into)
+	return decode(encode(entries), into)
 }
 
 // Send stores a message outside any turn. It waits up to 10 seconds for a ringside that is starting.
@@ -196,30 +207,45 @@ func Send(key, path string, body any, options ...Options) error {
 	}
 }
 
-// Handle gives each request a turn. The response is held until the handler returns or flushes.
-// An error or a panic until then is logged, gives 500, and stores nothing. A later one breaks the response off.
+// Handle gives each request a turn. The response is held until the handler returns, flushes, or has written 32 KiB.
+// An error until then is logged, gives 500, and stores nothing. A later one breaks the response off.
+// A panic stores nothing either, and goes on to the server or to a middleware that recovers.
+//
+// ringside takes the response to a job, an alarm or a socket event as its acknowledgement. So that one is always held
+// until the handler returns, and a panic gives 500 too, because a closed connection would look like a crash of the app.
 func Handle[V any](handler func(*Turn[V], http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		t := &Turn[V]{isServed: true}
-		held := &heldResponse{ResponseWriter: w, finish: t.finish}
+		t, earlier := &Turn[V]{isServed: true}, w.Header().Clone()
+		held := &heldResponse{inner: w, turn: t}
+		held.isEvent = r.Header.Get("Ringside-Message-Id")+r.Header.Get("Ringside-Alarm")+r.Header.Get("Ringside-Socket-Event") != ""
+		hasReturned := false
 		defer func() {
-			if cause := recover(); cause != nil {
-				log.Printf("ringside: %s %q: %v", r.Method, r.URL.Path, cause)
-				if _, isBug := cause.(runtime.Error); isBug {
-					debug.PrintStack()
-				}
-				if held.isReleased {
-					panic(http.ErrAbortHandler)
-				}
-				http.Error(w, "the handler has failed", http.StatusInternalServerError)
+			if hasReturned {
+				return
+			} else if held.isEvent {
+				log.Printf("ringside: %s %q: panic: %v\n%s", r.Method, r.URL.Path, recover(), debug.Stack())
+				held.fail(earlier)
+			} else if !t.hasChanges() {
+				held.release() // nothing is at stake, so whoever recovers finds the response as the handler left it
+			} else if !held.isReleased {
+				replaceHeader(w.Header(), earlier)
 			}
 		}()
-		must(t.begin(r.Header))
-		must(handler(t, held, r))
-		if held.isReleased && held.status < 500 && t.sent != [4]string{ascii(t.Value), t.TTL, t.Alarm, ascii(t.Attachment)} {
-			log.Printf("ringside: the key %q has changed after the head of the response; the change is not stored", t.Key)
+		err := try(func() {
+			must(t.begin(r.Header))
+			must(handler(t, held.withInterfaces(), r))
+			if t.hasLateChange() {
+				log.Printf("ringside: the key %q has changed after the head of the response; the change is not stored", t.Key)
+				if !held.isFlushed {
+					must(errors.New("change the turn before writing a large response"))
+				}
+			}
+			must(held.release())
+		})
+		if hasReturned = true; err != nil {
+			log.Printf("ringside: %s %q: %v", r.Method, r.URL.Path, err)
+			held.fail(earlier)
 		}
-		held.release()
 	}
 }
 
@@ -232,7 +258,12 @@ func HandleJSON[V, B any](handler func(*Turn[V], B) error) http.HandlerFunc {
 			w.Header().Set("Allow", "POST")
 			w.WriteHeader(http.StatusMethodNotAllowed)
 			return nil
-		} else if err := json.NewDecoder(io.LimitReader(r.Body, 1<<20)).Decode(&body); err != nil && err != io.EOF {
+		}
+		text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
+		if err == nil && len(bytes.TrimSpace(text)) > 0 {
+			err = decode(text, &body)
+		}
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return nil
 		}
@@ -242,12 +273,13 @@ func HandleJSON[V, B any](handler func(*Turn[V], B) error) http.HandlerFunc {
 
 func (t *Turn[V]) checkOpen() {
 	if t.hasLeft {
-		panic("the head of the response has left, so the turn cannot change")
+		refuse("the head of the response has left, so the turn cannot change")
 	}
 }
 
 func (t *Turn[V]) add(effect Effect) {
 	t.checkOpen()
+	checkLossless(reflect.ValueOf(effect))
 	t.Effects = append(t.Effects, effect)
 }
 
@@ -259,30 +291,45 @@ func (t *Turn[V]) begin(header http.Header) (err error) {
 	t.Socket, t.Event = header.Get("Ringside-Socket"), header.Get("Ringside-Socket-Event")
 	t.CloseCode, _ = strconv.Atoi(header.Get("Ringside-Socket-Code"))
 	t.Attachment = rawJSON(header.Get("Ringside-Socket-State"))
-	t.attached = ascii(t.Attachment)
+	t.stored, t.attached = "null", ascii(t.Attachment)
 	if !utf8.ValidString(t.Key) || !utf8.ValidString(t.Sender) {
 		return errors.New("a key is not UTF-8") // JSON would turn it into another key
 	} else if header.Get("Ringside-State-Length") != "" {
-		err = call("GET", pathOf("state", t.Key, ""), t.chain, nil, nil, &t.Value)
-	} else if state := header.Get("Ringside-State"); state != "" {
-		err = json.Unmarshal([]byte(state), &t.Value)
+		err = except(call("GET", pathOf("state", t.Key, ""), t.chain, nil, nil, &t.original), "no_state")
+	} else {
+		t.original = rawJSON(header.Get("Ringside-State"))
 	}
-	t.stored = ascii(t.Value) // another writer's spelling of the same value is no change
-	return except(err, "no_state")
+	if err == nil && t.original != nil {
+		err = decode(t.original, &t.Value)
+		t.stored = ascii(t.Value) // another writer's spelling of the same value is no change
+	}
+	return err
 }
+
+// snapshot returns the fields that a handler can assign. It is empty if they are not JSON.
+func (t *Turn[V]) snapshot() (state [5]string) {
+	try(func() { state = [5]string{ascii(t.Value), ascii(t.Attachment), t.TTL, t.Alarm, t.SocketTTL} })
+	return state
+}
+
+func (t *Turn[V]) hasChanges() bool {
+	return t.snapshot() != [5]string{t.stored, t.attached} || t.Effects != nil || t.Followed != nil
+}
+
+func (t *Turn[V]) hasLateChange() bool { return t.sent != [5]string{} && t.sent != t.snapshot() }
 
 // finish makes the calls that must precede the response, and sets its headers.
 func (t *Turn[V]) finish(status int, header http.Header) {
 	if t.hasLeft = true; status >= 500 {
 		return
 	}
-	state, added := ascii(t.Value), fields{"Ringside-State-TTL": t.TTL, "Ringside-Alarm": t.Alarm}
-	attached := ascii(t.Attachment)
-	t.sent = [4]string{state, t.TTL, t.Alarm, attached}
+	state, attached := ascii(t.Value), ascii(t.Attachment)
+	t.sent = [5]string{state, attached, t.TTL, t.Alarm, t.SocketTTL}
+	added := fields{"Ringside-State-TTL": t.TTL, "Ringside-Alarm": t.Alarm, "Ringside-Socket-TTL": t.SocketTTL}
 	switch {
+	case (attached != t.attached || t.SocketTTL != "") && t.Event != "open" && t.Event != "message":
+		refuse("only the events open and message can change a socket's attachment or TTL")
 	case attached == t.attached:
-	case t.Event != "open" && t.Event != "message":
-		panic("only the events open and message can change an attachment")
 	case attached == "null":
 		header.Set("Ringside-Socket-State", "")
 	default:
@@ -290,15 +337,17 @@ func (t *Turn[V]) finish(status int, header http.Header) {
 	}
 	switch {
 	case t.Key == "" && (state != t.stored || t.TTL+t.Alarm != "" || t.Effects != nil || t.Followed != nil):
-		panic("the request has no Ringside-Key, so it cannot change a key")
+		refuse("the request has no Ringside-Key, so it cannot change a key")
 	case state == t.stored:
 	case state == "null":
 		header.Set("Ringside-State", "")
-	case len(state) <= stateBytes:
-		added["Ringside-State"] = state
 	default:
-		must(call("PUT", pathOf("state", t.Key, ""), t.chain, encode(t.Value), fields{"Ringside-State-TTL": t.TTL}, nil))
-		delete(added, "Ringside-State-TTL")
+		if value := t.merged(); len(ascii(value)) <= stateBytes {
+			added["Ringside-State"] = ascii(value)
+		} else {
+			must(call("PUT", pathOf("state", t.Key, ""), t.chain, value, fields{"Ringside-State-TTL": t.TTL}, nil))
+			delete(added, "Ringside-State-TTL")
+		}
 	}
 	// ringside applies the header after the calls, so the header gets the last effects.
 	rest := t.Effects
@@ -316,41 +365,338 @@ func (t *Turn[V]) finish(status int, header http.Header) {
 	added.addTo(header)
 }
 
-type heldResponse struct {
-	http.ResponseWriter
-	finish     func(int, http.Header)
-	status     int
-	body       bytes.Buffer
-	isReleased bool
+// merged returns the new value, with the parts of the stored one that V cannot hold. Those may be the fields of a newer
+// version of the app during a deploy, or digits that a float64 has rounded away.
+func (t *Turn[V]) merged() json.RawMessage {
+	value := encode(t.Value)
+	if t.original == nil || ascii(t.original) == t.stored {
+		return value
+	}
+	var m merger
+	result := encode(m.merge(tree(t.original), tree([]byte(t.stored)), tree(value)))
+	if m.hasDropped && m.hasAdded { // what is gone may have been edited or moved, and we cannot tell into what
+		refuse("the change would drop members or digits of the stored value that %T cannot hold; add fields for them", t.Value)
+	}
+	var intended, actual *V
+	must(decode(value, &intended))
+	must(decode(result, &actual))
+	if !reflect.DeepEqual(tree(encode(actual)), tree(encode(intended))) {
+		refuse("the stored value has members that %T does not write, and they override the change; add fields for them", t.Value)
+	}
+	return result
 }
 
-func (h *heldResponse) WriteHeader(status int) {
-	if h.status < 200 {
-		h.status = status
+type merger struct {
+	hasDropped bool // the handler has removed something of which it saw only a part
+	hasAdded   bool
+}
+
+// merge applies the handler's change, from before to after, to the original.
+func (m *merger) merge(original, before, after any) any {
+	if reflect.DeepEqual(before, after) {
+		return original
 	}
+	switch after := after.(type) {
+	case map[string]any:
+		original, _ := original.(map[string]any)
+		before, _ := before.(map[string]any)
+		for field := range after {
+			_, wasKnown := before[field]
+			m.hasAdded = m.hasAdded || !wasKnown
+		}
+		unknown := map[string]any{}
+		for name, member := range original {
+			field := fieldFor(name, before, after)
+			old, wasKnown := before[field]
+			if changed, isKnown := after[field]; isKnown && wasKnown {
+				after[field] = m.merge(member, old, changed)
+			} else if wasKnown {
+				m.hasDropped = m.hasDropped || !holds(old, member)
+			} else if !isKnown {
+				unknown[name] = member
+			}
+		}
+		for name, member := range unknown {
+			after[name] = member
+		}
+	case []any:
+		original, _ := original.([]any)
+		before, _ := before.([]any)
+		if len(original) > len(before) {
+			refuse("a stored array has more elements than its Go type; use a slice")
+		}
+		m.mergeElements(original, before[:len(original)], after)
+	case nil:
+		m.hasDropped = m.hasDropped || !holds(before, original)
+	}
+	return after
+}
+
+// fieldFor returns the name under which a stored member is written back. encoding/json ignores case when it reads.
+func fieldFor(name string, objects ...map[string]any) string {
+	if _, isExact := objects[0][name]; !isExact {
+		for _, object := range objects {
+			for field := range object {
+				if strings.EqualFold(field, name) {
+					return field
+				}
+			}
+		}
+	}
+	return name
+}
+
+// mergeElements recognizes elements by their content, because they may have moved.
+func (m *merger) mergeElements(original, before, after []any) {
+	unmatched := map[string][]int{}
+	for index, element := range before {
+		text := string(encode(element))
+		unmatched[text] = append(unmatched[text], index)
+	}
+	for index, element := range after {
+		text := string(encode(element))
+		if places := unmatched[text]; len(places) > 0 {
+			after[index], unmatched[text] = original[places[0]], places[1:]
+		} else {
+			m.hasAdded = true
+		}
+	}
+	for _, places := range unmatched {
+		for _, index := range places {
+			m.hasDropped = m.hasDropped || !holds(before[index], original[index])
+		}
+	}
+}
+
+// holds reports whether decoding has kept every member and digit of the original. omitempty accounts for empty members.
+func holds(decoded, original any) bool {
+	switch original := original.(type) {
+	case map[string]any:
+		decoded, _ := decoded.(map[string]any)
+		for name, member := range original {
+			if !holds(decoded[fieldFor(name, decoded)], member) {
+				return false
+			}
+		}
+	case []any:
+		decoded, _ := decoded.([]any)
+		for index, element := range original {
+			if index >= len(decoded) || !holds(decoded[index], element) {
+				return false
+			}
+		}
+	case json.Number:
+		decoded, _ := decoded.(json.Number)
+		return significant(string(decoded)) == significant(string(original))
+	default:
+		return decoded != nil || original == nil || original == "" || original == false
+	}
+	return true
+}
+
+// A heldResponse records a handler's output, and replays it once the turn's headers are known.
+type heldResponse struct {
+	inner http.ResponseWriter
+	turn  interface {
+		finish(int, http.Header)
+		hasChanges() bool
+	}
+	status, size                   int
+	head                           http.Header // the headers at the first write; net/http ignores later ones, except trailers
+	added                          http.Header // the turn's headers, once it is finished
+	output                         []func()
+	err                            error // why the turn cannot be stored
+	isEvent, isFlushed, isReleased bool
+}
+
+type flusher struct{ *heldResponse }
+type hijacker struct{ *heldResponse }
+
+// withInterfaces offers Flush and Hijack only if the server does, because handlers decide what to do by testing for them.
+// Hijack also counts behind Unwrap, or a ResponseController would go past us to find it.
+func (h *heldResponse) withInterfaces() http.ResponseWriter {
+	_, canFlush := h.inner.(http.Flusher)
+	_, canHijack := find[http.Hijacker](h.inner)
+	switch {
+	case canFlush && canHijack:
+		return struct {
+			*heldResponse
+			http.Flusher
+			http.Hijacker
+		}{h, flusher{h}, hijacker{h}}
+	case canFlush:
+		return flusher{h}
+	case canHijack:
+		return hijacker{h}
+	}
+	return h
+}
+
+// find looks for an optional interface as http.ResponseController does, which Go 1.19 lacks.
+func find[T any](w http.ResponseWriter) (T, bool) {
+	found, ok := w.(T)
+	if wrapper, isWrapper := w.(interface{ Unwrap() http.ResponseWriter }); !ok && isWrapper {
+		return find[T](wrapper.Unwrap())
+	}
+	return found, ok
+}
+
+func (h *heldResponse) Unwrap() http.ResponseWriter { return h.inner }
+func (h *heldResponse) Header() http.Header         { return h.inner.Header() }
+
+func (h *heldResponse) WriteHeader(status int) {
+	if isInterim := status/100 == 1 && status != http.StatusSwitchingProtocols; h.isReleased || isInterim && h.status == 0 {
+		h.inner.WriteHeader(status)
+		return
+	}
+	h.start(status)
+	h.output = append(h.output, func() { h.inner.WriteHeader(status) })
 }
 
 func (h *heldResponse) Write(data []byte) (int, error) {
+	h.start(http.StatusOK)
+	if h.size += len(data); h.size > bufferBytes && !h.isEvent {
+		h.release()
+	} else if h.size > heldBytes {
+		h.err = fmt.Errorf("the response to a job, an alarm or a socket event exceeds %d bytes", heldBytes)
+	}
+	switch {
+	case h.err != nil:
+		return 0, h.err
+	case h.isReleased:
+		return h.inner.Write(data)
+	case len(data) > 0 && (h.status == http.StatusNoContent || h.status == http.StatusNotModified):
+		return 0, http.ErrBodyNotAllowed
+	}
+	data = append([]byte{}, data...)
+	h.output = append(h.output, func() { h.inner.Write(data) })
+	return len(data), nil
+}
+
+// ReadFrom lets the server use sendfile for all but the beginning of a file.
+func (h *heldResponse) ReadFrom(source io.Reader) (size int64, err error) {
+	plain := struct{ io.Writer }{h}
+	direct, ok := h.inner.(io.ReaderFrom)
+	if !ok || h.isEvent {
+		return io.Copy(plain, source)
+	} else if !h.isReleased {
+		if size, err = io.Copy(plain, io.LimitReader(source, bufferBytes+1)); err != nil || !h.isReleased {
+			return size, err
+		}
+	}
+	rest, err := direct.ReadFrom(source)
+	return size + rest, err
+}
+
+func (f flusher) Flush() { f.FlushError() }
+
+// FlushError is what a ResponseController calls.
+func (h *heldResponse) FlushError() error {
+	reporting, canReport := find[interface{ FlushError() error }](h.inner)
+	plain, canFlush := find[http.Flusher](h.inner)
+	if !canReport && !canFlush {
+		return http.ErrNotSupported
+	}
+	flush := func() error {
+		if _, isReporting := plain.(interface{ FlushError() error }); isReporting || !canFlush {
+			return reporting.FlushError()
+		}
+		plain.Flush() // it comes first in the chain, and may have a buffer of its own, as for compression
+		return nil
+	}
+	h.start(http.StatusOK)
+	if h.isFlushed = true; h.isEvent && !h.isReleased {
+		h.output = append(h.output, func() { flush() })
+		return h.finish()
+	} else if err := h.release(); err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (h hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	if h.status == 0 && h.turn.hasChanges() {
+		h.err = errors.New("the turn's changes leave with the head of the response; call WriteHeader before Hijack")
+	}
+	if err := h.release(); err != nil {
+		return nil, nil, err
+	}
+	h.isFlushed = true
+	inner, _ := find[http.Hijacker](h.inner)
+	return inner.Hijack()
+}
+
+func (h *heldResponse) Push(target string, options *http.PushOptions) error {
+	if inner, ok := find[http.Pusher](h.inner); ok {
+		return inner.Push(target, options)
+	}
+	return http.ErrNotSupported
+}
+
+// CloseNotify is deprecated, but Gin's Stream still requires it.
+func (h *heldResponse) CloseNotify() <-chan bool {
+	if inner, ok := find[http.CloseNotifier](h.inner); ok {
+		return inner.CloseNotify()
+	}
+	return nil
+}
+
+func (h *heldResponse) start(status int) {
+	if h.status == 0 {
+		h.status, h.head = status, h.Header().Clone()
+	}
+}
+
+// finish never panics, because Write and Flush may run in a goroutine that nobody recovers, as in a ReverseProxy.
+func (h *heldResponse) finish() error {
+	if h.added == nil && h.err == nil {
+		h.added = http.Header{}
+		h.err = try(func() { h.turn.finish(h.status, h.added) })
+	}
+	return h.err
+}
+
+func (h *heldResponse) release() error {
+	if h.isReleased || h.finish() != nil {
+		return h.err
+	}
+	h.isReleased = true
+	header, latest := h.Header(), h.Header().Clone()
+	if h.head == nil {
+		h.head = latest
+	}
+	// The output is replayed with the headers that it had. Then the later ones return, because trailers are among them.
+	for _, version := range []http.Header{h.head, latest} {
+		replaceHeader(header, version)
+		for name, texts := range h.added {
+			if name == "Ringside-Effects" {
+				texts = append(header[name], texts...)
+			}
+			header[name] = texts
+		}
+		for _, write := range h.output {
+			write()
+		}
+		h.output = nil
+	}
+	return nil
+}
+
+// fail responds with 500, and only the headers from before the handler. If it is too late, it breaks the response off.
+func (h *heldResponse) fail(earlier http.Header) {
 	if h.isReleased {
-		return h.ResponseWriter.Write(data)
+		panic(http.ErrAbortHandler)
 	}
-	return h.body.Write(data)
+	replaceHeader(h.Header(), earlier)
+	http.Error(h.inner, "the handler has failed", http.StatusInternalServerError)
 }
 
-func (h *heldResponse) Flush() {
-	h.release()
-	if flusher, ok := h.ResponseWriter.(http.Flusher); ok {
-		flusher.Flush()
+func replaceHeader(header, with http.Header) {
+	for name := range header {
+		delete(header, name)
 	}
-}
-
-func (h *heldResponse) release() {
-	if !h.isReleased {
-		h.WriteHeader(http.StatusOK)
-		h.finish(h.status, h.Header())
-		h.isReleased = true
-		h.ResponseWriter.WriteHeader(h.status)
-		h.body.WriteTo(h.ResponseWriter)
+	for name, texts := range with {
+		header[name] = texts
 	}
 }
 
@@ -358,7 +704,7 @@ var validPath = regexp.MustCompile(`^/[!"$-~]*$`)
 
 func message(key, path string, body any, options []Options) Effect {
 	if !validPath.MatchString(path) {
-		panic(fmt.Sprintf("the path %q must begin with / and be percent-encoded", path))
+		refuse("the path %q must begin with / and be percent-encoded", path)
 	}
 	effect := Effect{"send": key, "path": path}.with("send", options)
 	if body != nil {
@@ -371,17 +717,32 @@ func (e Effect) with(kind string, options []Options) Effect {
 	for _, each := range options {
 		for name, option := range each {
 			if _, isKnown := optionHeaders[kind][name]; !isKnown {
-				panic("unknown option: " + name)
+				refuse("unknown option: %s", name)
 			} else if duration, ok := option.(time.Duration); ok {
 				option = duration.String() // JSON would have nanoseconds
 			}
-			e[name] = option
+			if e[name] = option; name == "except" && option == "" { // Socket is empty in "resume"
+				delete(e, name)
+			}
 		}
 	}
 	return e
 }
 
+var lineBreak = regexp.MustCompile(`\r\n|\r|\n`)
+
 func (e Effect) withFrame(data any) Effect {
+	event := e["event"]
+	if delete(e, "event"); event != nil && event != "" {
+		name := fmt.Sprint(event)
+		text, isText := data.(string)
+		if _, isBinary := data.([]byte); isBinary || lineBreak.MatchString(name) {
+			refuse("a named event needs text or JSON, and a name without a line break")
+		} else if !isText {
+			text = string(encode(data))
+		}
+		data, e["type"] = "event: "+name+"\ndata: "+lineBreak.ReplaceAllString(text, "\ndata: ")+"\n\n", "text/event-stream"
+	}
 	switch data := data.(type) {
 	case string:
 		e["text"] = data
@@ -395,7 +756,7 @@ func (e Effect) withFrame(data any) Effect {
 
 func socketID(socket string) string {
 	if socket == "" { // a call of the API without an id would reach all sockets
-		panic("the id of the socket is empty")
+		refuse("the id of the socket is missing")
 	}
 	return socket
 }
@@ -410,6 +771,9 @@ func (e Effect) apply(key, chain string, header fields) error {
 	body, _ := e["json"].(json.RawMessage)
 	if text, ok := e["text"].(string); ok {
 		body, header["Content-Type"] = []byte(text), "text/plain"
+		if kind, ok := e["type"].(string); ok {
+			header["Content-Type"] = kind
+		}
 	} else if data, ok := e["base64"].([]byte); ok {
 		body, header["Content-Type"] = data, "application/octet-stream"
 	}
@@ -425,10 +789,13 @@ func (e Effect) apply(key, chain string, header fields) error {
 			path += "?except=" + escape(other)
 		}
 		return call("POST", path, chain, body, header, nil)
-	} else if socket, ok := e["disconnect"].(string); ok {
+	} else if socket, ok := e["disconnect"].(string); ok || e["disconnect"] == true {
 		query := fmt.Sprintf("?code=%d", e["code"])
 		if reason := e["reason"].(string); reason != "" {
 			query += "&reason=" + escape(reason)
+		}
+		if other, ok := e["except"].(string); ok {
+			query += "&except=" + escape(other)
 		}
 		return call("DELETE", pathOf("sockets", key, socket)+query, chain, nil, nil, nil)
 	}
@@ -483,7 +850,7 @@ func call(method, path, chain string, body []byte, header fields, into any) erro
 	if response.StatusCode >= 300 {
 		err = fmt.Errorf("%d %w: %s", response.StatusCode, Error(response.Header.Get("Ringside-Error")), data)
 	} else if err == nil && into != nil && len(data) > 0 {
-		err = json.Unmarshal(data, into)
+		err = decode(data, into)
 	}
 	return err
 }
@@ -499,10 +866,28 @@ func (f fields) addTo(header http.Header) {
 	}
 }
 
+// A failure is a panic of this package. Handle turns it into a 500, and lets the app's own panics pass.
+type failure struct{ error }
+
 func must(err error) {
 	if err != nil {
-		panic(err)
+		panic(failure{err})
 	}
+}
+
+func refuse(format string, arguments ...any) { must(fmt.Errorf(format, arguments...)) }
+
+func try(action func()) (err error) {
+	defer func() {
+		cause := recover()
+		if own, ok := cause.(failure); ok {
+			err = own.error
+		} else if cause != nil {
+			panic(cause)
+		}
+	}()
+	action()
+	return nil
 }
 
 func except(err error, accepted Error) error {
@@ -517,7 +902,119 @@ func encode(value any) json.RawMessage {
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false) // would count six bytes for each < toward the limits
 	must(encoder.Encode(value))
+	checkLossless(reflect.ValueOf(value))
 	return bytes.TrimSpace(text.Bytes())
+}
+
+var jsonMarshaler, textMarshaler = reflect.TypeOf((*json.Marshaler)(nil)).Elem(), reflect.TypeOf((*encoding.TextMarshaler)(nil)).Elem()
+
+// checkLossless refuses what encoding/json silently damages: it drops unexported fields, and replaces invalid UTF-8.
+func checkLossless(value reflect.Value) {
+	if !value.IsValid() {
+		return
+	}
+	methods := value.Type()
+	if value.CanAddr() && value.Kind() != reflect.Pointer && value.Kind() != reflect.Interface {
+		methods = reflect.PointerTo(methods)
+	}
+	if methods.Implements(jsonMarshaler) || methods.Implements(textMarshaler) {
+		return
+	}
+	switch value.Kind() {
+	case reflect.String:
+		if !utf8.ValidString(value.String()) {
+			refuse("a string that is not UTF-8 would not survive as JSON; use a []byte")
+		}
+	case reflect.Pointer, reflect.Interface:
+		checkLossless(value.Elem())
+	case reflect.Slice, reflect.Array:
+		for index := 0; index < value.Len() && value.Type().Elem().Kind() != reflect.Uint8; index++ {
+			checkLossless(value.Index(index))
+		}
+	case reflect.Map:
+		for each := value.MapRange(); each.Next(); {
+			checkLossless(each.Key())
+			checkLossless(each.Value())
+		}
+	case reflect.Struct:
+		for index := 0; index < value.NumField(); index++ {
+			field, member := value.Type().Field(index), value.Field(index)
+			switch {
+			case field.Tag.Get("json") == "-":
+			case field.IsExported() || field.Anonymous && reflect.Indirect(member).Kind() == reflect.Struct:
+				checkLossless(member)
+			case !member.IsZero():
+				refuse(`the field %s of %s would not survive as JSON; export it, or tag it with json:"-"`, field.Name, value.Type())
+			}
+		}
+	}
+}
+
+// decode is json.Unmarshal, except that an `any` gets a json.Number where a float64 would round.
+func decode(text []byte, into any) error {
+	if !json.Valid(text) {
+		return json.Unmarshal(text, into) // for its error, because a Decoder ignores whatever follows the value
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	err := decoder.Decode(into)
+	useFloats(reflect.ValueOf(into))
+	return err
+}
+
+func useFloats(value reflect.Value) {
+	switch value.Kind() {
+	case reflect.Interface:
+		if inner := value.Elem(); !value.CanSet() || !inner.IsValid() || inner.Type() != reflect.TypeOf(json.Number("")) {
+			useFloats(inner)
+		} else if number, ok := exactFloat(inner.String()); ok && value.NumMethod() == 0 {
+			value.Set(reflect.ValueOf(number))
+		}
+	case reflect.Pointer:
+		useFloats(value.Elem())
+	case reflect.Slice, reflect.Array:
+		for index := 0; index < value.Len() && value.Type().Elem().Kind() != reflect.Uint8; index++ {
+			useFloats(value.Index(index))
+		}
+	case reflect.Map:
+		for each := value.MapRange(); value.CanInterface() && each.Next(); {
+			element := reflect.New(value.Type().Elem()).Elem() // those in a map cannot be set
+			element.Set(each.Value())
+			useFloats(element)
+			value.SetMapIndex(each.Key(), element)
+		}
+	case reflect.Struct:
+		for index := 0; index < value.NumField(); index++ {
+			if field := value.Type().Field(index); field.IsExported() && field.Tag.Get("json") != "-" || field.Anonymous {
+				useFloats(value.Field(index))
+			}
+		}
+	}
+}
+
+func exactFloat(digits string) (float64, bool) {
+	number, err := strconv.ParseFloat(digits, 64)
+	if !strings.ContainsAny(digits, ".eE") {
+		return number, -1<<53 < number && number < 1<<53
+	}
+	isSpelling := func(precision int) bool {
+		return significant(strconv.FormatFloat(number, 'e', precision, 64)) == significant(digits)
+	}
+	return number, err == nil && (isSpelling(-1) || isSpelling(16))
+}
+
+// significant returns a number's digits without its sign, point, exponent and outer zeros.
+func significant(number string) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")
+	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
+}
+
+// tree decodes valid JSON without a type, and keeps the digits of every number.
+func tree(text []byte) (value any) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	must(decoder.Decode(&value))
+	return value
 }
 
 func ascii(value any) string {

@@ -38,7 +38,10 @@ export class Turn<Value = any> {
   readonly messageId: string;
   /** From 1 in a message, otherwise 0. */
   readonly attempt: number;
-  /** Up to 1 MiB as JSON. Assign it, or change it in place. `undefined`: the key has no value. */
+  /**
+   * Up to 1 MiB as JSON. Assign it, or change it in place. `undefined`: the key has no value.
+   * Integers beyond 2^53 are BigInts. Anything that JSON would alter, such as a Set, a Date or NaN, fails the turn.
+   */
   value: Value | undefined;
   /** The lifetime of the value: "30m". Set it with each change. */
   ttl: string;
@@ -56,6 +59,8 @@ export class Turn<Value = any> {
   readonly socket: string;
   /** That socket's own value: up to 1 KiB as JSON, which "open" and "message" can change. `undefined`: it has none. */
   attachment: any;
+  /** In "open" and "message": closes that socket after this time, such as "15m", unless a later message sets it again. */
+  socketTtl: string;
   /** The code in "close", otherwise 0. */
   readonly closeCode: number;
   /** Only in tests: what `sockets` returns. */
@@ -74,12 +79,15 @@ export class Turn<Value = any> {
   /**
    * Sends to all sockets of this key, or all but one, if the turn is stored.
    * A string is text, an ArrayBuffer or a view such as a Buffer is binary, and the rest becomes JSON.
+   * `event` makes it a server-sent event with that name, for an EventSource.
    */
-  broadcast(data: unknown, options?: {except?: string}): void;
+  broadcast(data: unknown, options?: {except?: string; event?: string}): void;
   /** Like `broadcast`, but to one socket. One that is gone is no error. */
-  emit(socket: string, data: unknown): void;
+  emit(socket: string, data: unknown, options?: {event?: string}): void;
   /** Closes a socket of this key if the turn is stored, by default with 1000. An app's own codes are 4000 to 4999. `reason` has up to 123 bytes. */
   disconnect(socket: string, code?: number, reason?: string): void;
+  /** Like `disconnect`, but closes all sockets of this key, or all but one. */
+  disconnectAll(code?: number, reason?: string, options?: {except?: string}): void;
   /** The stored attachments of this key's sockets, by id. A socket is not listed in its own "open" and "close". */
   sockets<Attachment = any>(): Promise<Record<string, Attachment | null>>;
   /** Appends at once, to a stream of any key. Rejects with TurnAborted once the turn has ended. */

@@ -1,8 +1,13 @@
 // What the vectors cannot say, because only the library for JavaScript has it.
 import assert from "node:assert/strict";
+import {once} from "node:events";
+import {createServer} from "node:http";
+import http2 from "node:http2";
+import {text} from "node:stream/consumers";
 import test from "node:test";
 import {setImmediate} from "node:timers/promises";
-import {Turn, fetchHandler} from "ringside";
+import {runInNewContext} from "node:vm";
+import {Turn, fetchHandler, listener} from "ringside";
 
 test("a misspelt field is refused", () => {
   assert.throws(() => Object.assign(new Turn("k"), {state: 1}), TypeError);
@@ -26,4 +31,77 @@ test("a change after the end of the response is logged once", async (context) =>
   turns[0].value.push(2);
   await setImmediate();
   assert.equal(log.callCount(), 1);
+});
+
+// Runs one turn, and returns the value that it stores.
+async function store(state, change) {
+  const headers = {"Ringside-Key": "k", "Ringside-Socket-Event": "message", "Ringside-State": state};
+  const response = await fetchHandler((_, turn) => {
+    change(turn);
+    return new Response();
+  })(new Request("http://localhost", {headers}));
+  return response.headers.get("Ringside-State");
+}
+
+async function listen(context, server) {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  context.after(() => server.close());
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+test("data that JSON would alter is refused, wherever it is put", async () => {
+  const circle = {};
+  circle.self = circle;
+  const altered = [
+    new Set([1]), new Map([["a", 1]]), new Date(), /a/, new Error("a"), new URL("http://a"), Buffer.from("a"), new class Cart {}, new Number(1),
+    class extends Array {}.of(1), NaN, Infinity, 5n, [undefined], new Array(1), "a".match(/a/), () => {}, Symbol(), {[Symbol()]: 1},
+    {toJSON: () => 1}, Promise.resolve(), circle,
+  ];
+  const uses = [
+    (turn, data) => turn.value = data, (turn, data) => turn.attachment = data, (turn, data) => turn.send("b", "/", data),
+    (turn, data) => turn.append("s", data), (turn, data) => turn.broadcast(data), (turn, data) => turn.emit("a", data, {event: "e"}),
+  ];
+  for (const each of altered) {
+    for (const use of uses) await assert.rejects(store("", (turn) => use(turn, {at: [each]})), /at (json\.)?at\.0.* would not survive as JSON/);
+    await assert.rejects(new Turn("k").appendLive("s", [each]), /would not survive as JSON/);
+  }
+  assert.throws(() => new Turn("k").broadcast("\ud83d"), /surrogate/);
+});
+
+test("any other data comes back as it was", async () => {
+  const shared = {n: 1};
+  const value = [2n ** 63n, -(2n ** 53n), 2 ** 53 - 1, 2 ** 60, 1e21, 5e-324, 0.1 + 0.2, -0, "12345678901234567890", '\\"1e999', "\ud83d",
+                 shared, shared, JSON.parse('{"__proto__": 1}')];
+  await store(await store("", (turn) => turn.value = value), (turn) => assert.deepEqual(turn.value, value));
+  const plain = [{gone: undefined}, Object.create(null), runInNewContext("({a: []})")];
+  assert.equal(await store("", (turn) => turn.value = plain), '[{},{},{"a":[]}]');
+});
+
+test("a number with too many digits calculates like the nearest double", async () => {
+  assert.equal(await store("[0.50000000000000000001,0.10000000000000001]", ({value}) => value.push(value[0] * 2)), "[0.50000000000000000001,0.1,1]");
+});
+
+test("effects of the app's own header are kept", async (context) => {
+  const url = await listen(context, createServer(listener((_, response, turn) => {
+    turn.close("b");
+    response.setHeader("Ringside-Effects", '[{"close":"a"}]').end();
+  })));
+  const response = await fetch(url, {headers: {"Ringside-Key": "k"}});
+  assert.equal(response.headers.get("Ringside-Effects"), '[{"close":"a"}], [{"close":"b"}]');
+});
+
+test("a response of node:http2 waits for the turn's calls", async (context) => {
+  context.mock.method(console, "error", () => {});
+  const statuses = [202, 409];
+  process.env.RINGSIDE_ADDR = await listen(context, createServer((_, response) => response.writeHead(statuses.shift(), {Connection: "close"}).end()));
+  const client = http2.connect(await listen(context, http2.createServer(listener((_, response, turn) => {
+    turn.value = "x".repeat(5000);
+    response.write("a");
+    response.end("b");
+  }))));
+  for (const expected of [[200, "ab"], [500, ""]]) {
+    const stream = client.request({"ringside-key": "k"});
+    assert.deepEqual([(await once(stream, "response"))[0][":status"], await text(stream)], expected);
+  }
+  client.close();
 });

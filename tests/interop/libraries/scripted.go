@@ -76,6 +76,23 @@ func run(t *ringside.Turn[any], steps [][]any) (results []any, err error) {
 			t.Emit(text(1), frame(step[2]))
 		case "disconnect":
 			t.Disconnect(text(1), int(step[2].(float64)), text(3))
+		case "emit_event":
+			t.Emit(text(1), step[2], ringside.Options{"event": step[3]})
+		case "disconnect_all":
+			t.DisconnectAll(int(step[1].(float64)), text(2), options)
+		case "socket_ttl":
+			t.SocketTTL = text(1)
+		case "forward":
+			t.Send("b", "/", t.Value)
+		case "forward_attachment":
+			t.Broadcast(t.Attachment)
+		case "keep_read":
+			var entries, sockets any
+			if err = t.Read(t.Key, "s", 0, &entries); err == nil {
+				err = t.Sockets(&sockets)
+			}
+			var value any = []any{entries, sockets}
+			t.Value = &value
 		case "sockets":
 			var sockets map[string]any
 			err = t.Sockets(&sockets)

@@ -37,6 +37,12 @@ async function run(turn, steps) {
     broadcast: (data, options) => turn.broadcast(frame(data), options),
     emit: (socket, data) => turn.emit(socket, frame(data)),
     disconnect: (socket, code, reason) => turn.disconnect(socket, code, reason),
+    emit_event: (socket, data, event) => turn.emit(socket, data, {event}),
+    disconnect_all: (code, reason, options) => turn.disconnectAll(code, reason, options),
+    socket_ttl: (time) => turn.socketTtl = time,
+    forward: () => turn.send("b", "/", turn.value),
+    forward_attachment: () => turn.broadcast(turn.attachment),
+    keep_read: async () => turn.value = [await turn.read("s"), await turn.sockets()],
     sockets: async () => results.push(await turn.sockets()),
     fail: () => Promise.reject(new Error("the script fails")),
   };

@@ -13,7 +13,7 @@ def run(turn, steps):
     results = []
     for step in steps:
         match step:
-            case ["value" | "ttl" | "alarm" | "attachment" | "presence" as field, value]:
+            case ["value" | "ttl" | "alarm" | "attachment" | "socket_ttl" | "presence" as field, value]:
                 setattr(turn, field, value)
             case ["push", value]:
                 turn.value.append(value)
@@ -39,7 +39,17 @@ def run(turn, steps):
             case ["event"]:
                 results.append([turn.event, turn.socket, turn.attachment, turn.close_code])
             case ["broadcast", data, options]:
-                turn.broadcast(frame(data), except_=options.get("except", ""))
+                turn.broadcast(frame(data), except_=options.get("except", ""), event=options.get("event", ""))
+            case ["emit_event", socket, data, event]:
+                turn.emit(socket, data, event=event)
+            case ["disconnect_all", code, reason, options]:
+                turn.disconnect_all(code, reason, except_=options.get("except", ""))
+            case ["forward"]:
+                turn.send("b", "/", turn.value)
+            case ["forward_attachment"]:
+                turn.broadcast(turn.attachment)
+            case ["keep_read"]:
+                turn.value = [turn.read("s"), turn.sockets()]
             case ["emit", socket, data]:
                 turn.emit(socket, frame(data))
             case ["disconnect", *arguments]:
@@ -91,6 +101,15 @@ def with_fastapi():
     async def view(request: Request, turn: ringside.Turn = Depends(ringside.current)):
         script, turn = prepare(await request.body(), turn)
         return responses.StreamingResponse(output(turn, script, await run_async(turn, script["steps"])), script.get("respond", 200))
+
+    def database(turn: ringside.Turn = Depends(ringside.current)):
+        yield
+        if turn.attempt == 1:
+            raise ConnectionError("the commit fails")
+
+    @app.post("/invoice", dependencies=[Depends(database)])
+    def invoice(turn: ringside.Turn = Depends(ringside.current)):
+        turn.value = [*(turn.value or []), f"attempt {turn.attempt}"]
 
     return app
 
