@@ -41,7 +41,8 @@ GROUPS = {
     "browser": Group("daemon/api/ config/examples/ scripts/cmake/embed_page tests/browser/", "browser/test_*"),
     "Dapr's SDKs": Group("daemon/dapr/ tests/interop/dapr/", "interop/test_dapr_apps"),
     "stream clients": Group("daemon/keys/stream daemon/worker/state/stream tests/interop/streams/", "interop/test_stream_*"),
-    "socket clients": Group("proto/websocket/ daemon/worker/sockets/ tests/interop/sockets/", "interop/test_socket_clients"),
+    "socket clients": Group("proto/websocket/ daemon/forward/socket daemon/worker/sockets/ config/balancers/haproxy "
+                            "config/guide/socket-clients tests/interop/sockets/", "interop/test_socket_clients interop/test_socket_matrix"),
     "libraries": Group("proto/clients/ proto/vectors/clients/ config/examples/ daemon/worker/state/ tests/interop/libraries/ "
                        "tests/interop/example_apps", "interop/test_libraries interop/test_example_apps"),
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),

@@ -1,0 +1,300 @@
+"""Real socket clients behind HAProxy, through a long job, an app restart and a rolling restart of three members.
+
+All clients go through the phases together, which takes about three minutes. Each test then checks one client in one phase. The routes
+and the proxy settings are read from config/guide/socket-clients.md, and its table must match what is expected here.
+The app and the clients are in sockets/matrix.
+"""
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import sys
+import tempfile
+import time
+import unittest
+from typing import NamedTuple
+
+import pytest
+
+import peers
+
+sys.path += [str(peers.ROOT / "tests" / name) for name in ("cluster", "browser")]
+from processes import Process, accepts  # noqa: E402
+from support import BINARY, Cluster, Timeout, fetch, free_port, wait_until  # noqa: E402
+from test_example_pages import Tab  # noqa: E402
+from test_page import MISSING  # noqa: E402
+
+pytestmark = [pytest.mark.early, pytest.mark.release_only]
+
+SOCKETS = peers.HERE / "sockets"
+GUIDE = (peers.ROOT / "config" / "guide" / "socket-clients.md").read_text(encoding="utf-8")
+JOB_SECONDS = 50
+OUTAGE_SECONDS = 35  # longer than the proxy's idle timeout, and than SignalR's wait for a sign of life
+DRAIN_SECONDS = 8  # longer than HAProxy's default health checks need to notice a drain
+WAIT_SECONDS = 60  # a bound, not an expectation
+
+KEPT, EITHER, BACK = "stays connected", "may reconnect", "reconnects"
+PHASES = {"a_long_job": f"{JOB_SECONDS} s job", "an_app_restart": "app restart", "a_rolling_restart": "rolling restart"}  # and their columns
+
+
+class Client(NamedTuple):
+    title: str  # in the guide's table; {} is the version of its package
+    package: str = ""
+    sends: bool = True
+    expected: tuple = (KEPT, KEPT, BACK)  # in the order of PHASES
+    settings: str = "defaults"
+
+
+# A client's name is also that of its room, and of its page in sockets/matrix.
+CLIENTS = {
+    "eventsource": Client("`EventSource` in Chromium", sends=False),
+    "graphql_ws": Client("graphql-ws {}", "graphql-ws"),
+    "actioncable": Client("ActionCable {}", "@rails/actioncable"),
+    "phoenix": Client("Phoenix {}", "phoenix", expected=(EITHER, EITHER, BACK)),
+    "signalr": Client("SignalR {}", "@microsoft/signalr", settings="`withAutomaticReconnect()`"),
+    "htmx2_ws": Client("htmx {}, WebSocket extension", "htmx2"),
+    "htmx2_sse": Client("htmx {}, SSE extension", "htmx2", sends=False),
+    "htmx4_ws": Client("htmx {}, WebSocket extension", "htmx4"),
+    "htmx4_sse": Client("htmx {}, SSE extension", "htmx4", sends=False),
+    "websockets": Client("Python's websockets {}", "websockets", settings="`async for ... in connect(url)`"),
+}
+
+
+def guide_block(kind):
+    (text,) = re.findall(rf"^```{kind}\b.*?\n(.*?)^```", GUIDE, re.MULTILINE | re.DOTALL)
+    return text
+
+
+def haproxy_config(port, hosts):
+    """The shipped file, with our addresses and the settings that the guide lists."""
+    text = (peers.ROOT / "config" / "balancers" / "haproxy.cfg").read_text(encoding="utf-8")
+
+    def replace(pattern, replacement):
+        nonlocal text
+        text, count = re.subn(pattern, replacement, text, flags=re.MULTILINE)
+        assert count, f"haproxy.cfg has no {pattern}"
+
+    for line in guide_block("text").splitlines():
+        setting = line.partition("#")[0].strip()
+        replace(rf"^ +{' '.join(setting.split()[:2])} .*", f"    {setting}")
+    replace(r"bind :80$", f"bind 127.0.0.1:{port}\n    log stdout format raw local0\n    option httplog\n"
+                          "    capture response header Ringside-Error len 32")
+    for number, host in enumerate(hosts, 1):
+        replace(rf"10\.0\.0\.{number}:8080", f"127.0.0.1:{host.ingress} port {host.telemetry}")
+    # With plain round robin, it would be down to chance which of the reconnecting clients meet the draining member.
+    replace(r"^backend ringsides$", "backend ringsides\n    stick-table type string len 64 size 1k\n    stick on path")
+    return text
+
+
+class Frame:
+    """A client in a frame of the browser's page."""
+
+    def __init__(self, tab, name):
+        self.tab, self.index = tab, tab.run("return frames.length")
+        tab.run("document.body.append(Object.assign(document.createElement('iframe'), {src: arguments[0]}))", f"/{name}.html")
+
+    def say(self, text):
+        self.tab.run("frames[arguments[0]].say(arguments[1])", self.index, text)
+
+    def lines(self):
+        return self.tab.run("return [...frames[arguments[0]].document.querySelectorAll('li')].map(each => each.textContent)", self.index)
+
+
+class PythonClient(Process):
+    def __init__(self, url, pipe):
+        os.mkfifo(pipe)
+        self.pipe = pipe
+        super().__init__("websockets", [sys.executable, SOCKETS / "matrix" / "websockets_chat.py", url, pipe], pipe.with_suffix(".log"),
+                         env={"PYTHONPATH": str(peers.need("sockets/python"))})
+
+    def say(self, text):
+        if self.running():  # opening a pipe without a reader would block
+            self.pipe.write_text(text)
+
+    def lines(self):
+        return self.log().splitlines()
+
+
+def heard(client):
+    """Maps each text that the client has heard to the id of the socket over which it came last."""
+    return {text: socket for socket, _, text in (line.partition(" ") for line in client.lines())}
+
+
+class Matrix(unittest.TestCase):
+    """Each room has a client that only listens. If that kind of client can send, a second one speaks in each phase."""
+
+    @classmethod
+    def setUpClass(cls):
+        if missing := MISSING + ([] if shutil.which("haproxy") else ["haproxy"]):
+            raise unittest.SkipTest(f"not installed: {', '.join(missing)}")
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="ringside-test-")))
+        cls.start_servers()
+        cls.start_clients()
+        cls.sockets = [cls.roll_call("start")]  # before and after each phase
+        for phase, disrupt in zip(PHASES, (cls.run_jobs, cls.restart_apps, cls.restart_members)):
+            disrupt(f"during {phase}")
+            cls.sockets.append(cls.roll_call(phase))
+
+    @classmethod
+    def start_servers(cls):
+        cls.cluster, routes = cls.enterClassContext(Cluster(BINARY, cls.folder)), cls.folder / "ringside.yaml"
+        routes.write_text(guide_block("yaml"), encoding="utf-8")
+        app = [sys.executable, SOCKETS / "matrix" / "app.py", peers.need("sockets/js") / "node_modules"]
+        for name in "abc":
+            host = cls.cluster.add(name, app_command=app)
+            host.ingress, host.telemetry = free_port(), free_port()
+            host.flags = ["-c", routes, "--listen-ingress", f"127.0.0.1:{host.ingress}", "--listen-telemetry", f"127.0.0.1:{host.telemetry}",
+                          "--state-store", f"file:{cls.folder}/state.db", "--workers", "1",
+                          "--drain-notice", "0s"]  # otherwise HAProxy would know of a drain before the first socket is closed
+        cls.cluster.start()
+        cls.cluster.wait_agreed(WAIT_SECONDS)
+        cls.port, config = free_port(), cls.folder / "haproxy.cfg"
+        config.write_text(haproxy_config(cls.port, cls.cluster.hosts), encoding="utf-8")
+        cls.haproxy = Process("haproxy", ["haproxy", "-db", "-f", config], cls.folder / "haproxy.log")
+        cls.addClassCleanup(cls.haproxy.stop)
+        cls.wait(lambda: accepts(cls.port) and fetch(cls.port, "/").status == 200, "HAProxy serves")
+
+    @classmethod
+    def start_clients(cls):
+        class Cleaner:
+            addCleanup = cls.addClassCleanup
+
+        def start(name, role):
+            if name != "websockets":
+                return Frame(cls.tab, name)
+            client = PythonClient(f"ws://127.0.0.1:{cls.port}/rooms/{name}", cls.folder / role)
+            cls.addClassCleanup(client.stop)
+            return client
+
+        cls.tab = Tab(Cleaner, f"http://127.0.0.1:{cls.port}/")
+        cls.clients = {(name, role): start(name, role) for name, client in CLIENTS.items()
+                       for role in (["listener", "speaker"] if client.sends else ["listener"])}
+
+    @classmethod
+    def wait(cls, condition, what):
+        wait_until(condition, WAIT_SECONDS, what, [cls.haproxy, *cls.cluster.processes()], pause=0.5)
+
+    @classmethod
+    def post(cls, path, body, headers=None):
+        response = cls.cluster.hosts[0].get(path, method="POST", body=body, headers=headers, timeout=WAIT_SECONDS)
+        assert response.status // 100 == 2, response.body
+
+    @classmethod
+    def app_logs(cls):
+        return "".join(host.app.log() for host in cls.cluster.hosts)
+
+    @classmethod
+    def speak(cls, text, clients):
+        for name, role in clients:
+            if role == "speaker":
+                cls.clients[name, role].say(text)
+
+    @classmethod
+    def roll_call(cls, label):
+        """Returns the socket ids of the clients that are connected. The others fail only their own tests."""
+        def everyone_has_heard():
+            missing = {name for (name, _), client in cls.clients.items() if call not in heard(client)}
+            for name in missing:
+                cls.post(f"/v1/route/room:{name}/say", call)
+            return not missing
+
+        call = f"call after {label}"
+        with contextlib.suppress(Timeout):
+            cls.wait(everyone_has_heard, "all clients are in their rooms")
+        sockets = {key: socket for key, client in cls.clients.items() if (socket := heard(client).get(call))}
+        cls.speak(f"answer after {label}", sockets)
+        with contextlib.suppress(Timeout):
+            cls.wait(lambda: all(f"answer after {label}" in heard(cls.clients[name, role]) for name, role in sockets if role == "speaker"),
+                     "the speakers are heard")
+        return sockets
+
+    @classmethod
+    def schedule_for_event_streams(cls, text):
+        """These clients can't send, so their waiting message is one that becomes due in the middle of the phase."""
+        for name, client in CLIENTS.items():
+            if not client.sends:
+                cls.post(f"/v1/send/room:{name}/say", text, {"Ringside-Delay": f"{OUTAGE_SECONDS - 5}s"})
+
+    @classmethod
+    def run_jobs(cls, text):
+        cls.schedule_for_event_streams(text)
+        for name in CLIENTS:
+            cls.post(f"/v1/send/room:{name}/job", str(JOB_SECONDS))
+        cls.wait(lambda: cls.app_logs().count("job started") >= len(CLIENTS), "each room runs its job")
+        cls.speak(text, cls.sockets[-1])
+        cls.wait(lambda: cls.app_logs().count("job finished") >= len(CLIENTS), "all jobs have finished")
+
+    @classmethod
+    def restart_apps(cls, text):
+        """All apps are down at once, so no other member can take over a room."""
+        cls.schedule_for_event_streams(text)
+        for host in cls.cluster.hosts:
+            host.app.stop()
+        cls.speak(text, cls.sockets[-1])
+        time.sleep(OUTAGE_SECONDS)
+        for host in cls.cluster.hosts:
+            host.start_app()
+        cls.cluster.wait_agreed(WAIT_SECONDS)
+
+    @classmethod
+    def restart_members(cls, _):
+        """A slow request keeps each member draining after it has closed its sockets, while HAProxy still sends it clients."""
+        for host in cls.cluster.hosts:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", host.ingress)) as slow:
+                slow.request("POST", "/slow", str(DRAIN_SECONDS))
+                cls.wait(lambda: "slow request started" in host.app.log(), "the slow request runs")
+                host.daemon.kill(signal.SIGTERM)
+                assert host.daemon.wait(WAIT_SECONDS) == 0, host.daemon.tail()
+            host.app.stop()
+            cls.cluster.start([host])
+            cls.cluster.wait_agreed(WAIT_SECONDS)
+
+    def history(self, name):
+        """What HAProxy, the app and the clients have seen of a room."""
+        proxied = [line for line in self.haproxy.log().splitlines() if re.search(rf"/{name}[/? ]", line)]
+        handled = [line for line in self.app_logs().splitlines() if line.startswith(f"room:{name} ")]
+        clients = [f"{role}: {heard(client)}" for (room, role), client in self.clients.items() if room == name]
+        return "\n".join(["", *proxied[:10], *proxied[10:][-10:], *handled[-30:], *clients])
+
+    def check(self, name, phase):
+        number, sends = list(PHASES).index(phase), CLIENTS[name].sends
+        expected, before, after = CLIENTS[name].expected[number], self.sockets[number], self.sockets[number + 1]
+        history = self.history(name)
+        for key in [key for key in self.clients if key[0] == name]:
+            self.assertTrue(key in before, f"the {key[1]} was not connected before this phase{history}")
+            self.assertTrue(key in after, f"the {key[1]} is not connected after this phase{history}")
+            texts = heard(self.clients[key])
+            if sends:
+                self.assertIn(f"answer after {phase}", texts, history)
+            if expected == KEPT:
+                self.assertEqual(after[key], before[key], f"the {key[1]} has reconnected{history}")
+                self.assertEqual(texts.get(f"during {phase}"), before[key], f"the {key[1]} has missed the waiting message{history}")
+            elif expected == BACK:
+                self.assertNotEqual(after[key], before[key], history)
+        if expected == EITHER:  # a client that is reconnecting can miss the broadcast, but its message must not be lost
+            self.assertIn(f"room:{name} said during {phase}", self.app_logs(), history)
+
+    def test_reconnecting_clients_have_met_each_draining_member(self):
+        self.assertEqual(set(re.findall(r" ringsides/(\w) .*\{draining\}", self.haproxy.log())), {"a", "b", "c"})
+
+
+for _name, _client in CLIENTS.items():
+    for _phase, _expected in zip(PHASES, _client.expected):
+        setattr(Matrix, f"test_{_name}_{_expected.replace(' ', '_')}_{'after' if _expected == BACK else 'during'}_{_phase}",
+                lambda self, name=_name, phase=_phase: self.check(name, phase))
+
+
+class Guide(unittest.TestCase):
+    def test_the_table_shows_the_versions_and_the_results_that_are_tested(self):
+        pins = json.loads((SOCKETS / "package.json").read_text(encoding="utf-8"))["dependencies"]
+        pins |= dict(line.split("==") for line in (SOCKETS / "sockets-python.txt").read_text(encoding="utf-8").split())
+        rows = [["client", "client settings", *PHASES.values()]]
+        for client in CLIENTS.values():
+            version = client.package and ".".join(pins[client.package].rpartition("@")[2].split(".")[:2])
+            rows.append([client.title.format(version), client.settings, *client.expected])
+        table = GUIDE[GUIDE.index("| client |"):].partition("\n\n")[0].splitlines()
+        self.assertEqual([line.strip("| ").split(" | ") for line in table if not line.startswith("|-")], rows)
