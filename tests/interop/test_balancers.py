@@ -21,13 +21,17 @@ COMMANDS = {"haproxy.cfg": ["haproxy", "-db", "-f"], "nginx.conf": ["nginx", "-g
 
 
 class App:
-    """Answers with its name, and sends it first in each WebSocket."""
+    """Answers with its name, and sends it first in each WebSocket. It adds the body of a POST to `posted`, and then fails with 503,
+    as it does for /busy."""
 
-    def __init__(self, test, name):
+    def __init__(self, test, name, posted):
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
             def do_GET(self):
+                if self.path == "/busy":
+                    self.send_error(503)
+                    return
                 if self.headers.get("Upgrade") != "websocket":
                     self.send_response(200)
                     self.send_header("Content-Length", str(len(name)))
@@ -39,6 +43,10 @@ class App:
                                  + f"Sec-WebSocket-Accept: {accept}\r\n\r\n".encode() + frame(1, name.encode(), masked=False))
                 self.rfile.read()
                 self.close_connection = True
+
+            def do_POST(self):
+                posted.append(self.rfile.read(int(self.headers["Content-Length"])))
+                self.send_error(503)
 
             def log_message(self, *_):
                 pass
@@ -59,10 +67,11 @@ class Balancers(ClusterTest):
             self.skipTest(f"{command[0]} is missing here")
         settings = self.folder / "ringside.yaml"
         settings.write_text(ROUTES, encoding="utf-8")
-        ports = {}
+        ports = self.ports = {}
+        self.posted = []
         for number, name in enumerate("abc", 1):
             ports[f"10.0.0.{number}"] = port, health = free_port(), free_port()
-            self.cluster.add(name, app_address=f"127.0.0.1:{App(self, name).port}",
+            self.cluster.add(name, app_address=f"127.0.0.1:{App(self, name, self.posted).port}",
                              flags=["-c", settings, "--listen-ingress", f"127.0.0.1:{port}", "--listen-telemetry", f"127.0.0.1:{health}"])
         self.cluster.start()
         self.cluster.wait_agreed()
@@ -70,7 +79,7 @@ class Balancers(ClusterTest):
         text = (ROOT / "config" / "balancers" / file).read_text(encoding="utf-8")
         text = re.sub(r"(bind :|listen )80\b", rf"\g<1>{port}" if file == "haproxy.cfg" else f"listen 127.0.0.1:{port}", text)
         text = re.sub(r" port 7610", "", text)
-        text = re.sub(r"(server a?b?c? ?)(10\.0\.0\.\d):8080",
+        text = re.sub(r"(server [\w-]* ?)(10\.0\.0\.\d):8080",
                       lambda found: f"{found[1]}127.0.0.1:{ports[found[2]][0]}"
                       + (f" port {ports[found[2]][1]}" if file == "haproxy.cfg" else ""), text)
         if file == "nginx.conf":
@@ -111,6 +120,16 @@ class Balancers(ClusterTest):
             visitor.join()
         self.assertGreater(len(answers), len(ROOMS))
         self.assertEqual(set(answers), {200})
+
+        # Each host is tried, and responds with 503. That must not make the balancer refuse other requests.
+        self.assertEqual([fetch(port, path).status for path in ("/busy", "/busy", "/busy", ROOMS[0])], [503, 503, 503, 200])
+
+        # A POST goes to another host if its connection is refused, but never once an app may have run it.
+        self.cluster.hosts[0].kill()
+        wait_until(lambda: not accepts(self.ports["10.0.0.1"][0]), 15, "the host refuses connections")
+        bodies = [b"1", b"2", b"3"]
+        self.assertEqual([fetch(port, "/form", "POST", body=body).status for body in bodies], [503] * 3)
+        self.assertEqual(self.posted, bodies)
 
     def test_haproxy_serves_rooms_and_loses_nothing_in_a_rolling_restart(self):
         self.check("haproxy.cfg")
