@@ -6,6 +6,7 @@ The app and the clients are in sockets/matrix.
 """
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -62,6 +63,7 @@ CLIENTS = {
     "htmx4_sse": Client("htmx {}, SSE extension", "htmx4", sends=False),
     "websockets": Client("Python's websockets {}", "websockets", settings="`async for ... in connect(url)`"),
 }
+GIVE_UP_AFTER_AN_ERROR = ("eventsource", "graphql_ws")  # never try again after a response with an error status
 
 
 def guide_block(kind):
@@ -93,9 +95,12 @@ def haproxy_config(port, hosts):
 class Frame:
     """A client in a frame of the browser's page."""
 
-    def __init__(self, tab, name):
+    def __init__(self, tab, page):
         self.tab, self.index = tab, tab.run("return frames.length")
-        tab.run("document.body.append(Object.assign(document.createElement('iframe'), {src: arguments[0]}))", f"/{name}.html")
+        tab.run("document.body.append(Object.assign(document.createElement('iframe'), {src: arguments[0]}))", page)
+
+    def connect(self):
+        self.tab.run("frames[arguments[0]].connect()", self.index)
 
     def say(self, text):
         self.tab.run("frames[arguments[0]].say(arguments[1])", self.index, text)
@@ -113,7 +118,7 @@ class PythonClient(Process):
 
     def say(self, text):
         if self.running():  # opening a pipe without a reader would block
-            self.pipe.write_text(text)
+            self.pipe.write_text(f"{text}\n")
 
     def lines(self):
         return self.log().splitlines()
@@ -122,6 +127,11 @@ class PythonClient(Process):
 def heard(client):
     """Maps each text that the client has heard to the id of the socket over which it came last."""
     return {text: socket for socket, _, text in (line.partition(" ") for line in client.lines())}
+
+
+def waiting_texts(phase):
+    """There are several, so that a client's pings arrive behind messages that ringside hasn't begun to deliver."""
+    return [f"message {number} during {phase}" for number in (1, 2, 3)]
 
 
 class Matrix(unittest.TestCase):
@@ -136,7 +146,7 @@ class Matrix(unittest.TestCase):
         cls.start_clients()
         cls.sockets = [cls.roll_call("start")]  # before and after each phase
         for phase, disrupt in zip(PHASES, (cls.run_jobs, cls.restart_apps, cls.restart_members)):
-            disrupt(f"during {phase}")
+            disrupt(waiting_texts(phase))
             cls.sockets.append(cls.roll_call(phase))
 
     @classmethod
@@ -165,7 +175,7 @@ class Matrix(unittest.TestCase):
 
         def start(name, role):
             if name != "websockets":
-                return Frame(cls.tab, name)
+                return Frame(cls.tab, f"/{name}.html")
             client = PythonClient(f"ws://127.0.0.1:{cls.port}/rooms/{name}", cls.folder / role)
             cls.addClassCleanup(client.stop)
             return client
@@ -173,6 +183,7 @@ class Matrix(unittest.TestCase):
         cls.tab = Tab(Cleaner, f"http://127.0.0.1:{cls.port}/")
         cls.clients = {(name, role): start(name, role) for name, client in CLIENTS.items()
                        for role in (["listener", "speaker"] if client.sends else ["listener"])}
+        cls.latecomers = {name: Frame(cls.tab, f"/{name}.html#later") for name in GIVE_UP_AFTER_AN_ERROR}
 
     @classmethod
     def wait(cls, condition, what):
@@ -188,8 +199,8 @@ class Matrix(unittest.TestCase):
         return "".join(host.app.log() for host in cls.cluster.hosts)
 
     @classmethod
-    def speak(cls, text, clients):
-        for name, role in clients:
+    def speak(cls, clients, *texts):
+        for (name, role), text in itertools.product(clients, texts):
             if role == "speaker":
                 cls.clients[name, role].say(text)
 
@@ -206,36 +217,40 @@ class Matrix(unittest.TestCase):
         with contextlib.suppress(Timeout):
             cls.wait(everyone_has_heard, "all clients are in their rooms")
         sockets = {key: socket for key, client in cls.clients.items() if (socket := heard(client).get(call))}
-        cls.speak(f"answer after {label}", sockets)
+        cls.speak(sockets, f"answer after {label}")
         with contextlib.suppress(Timeout):
-            cls.wait(lambda: all(f"answer after {label}" in heard(cls.clients[name, role]) for name, role in sockets if role == "speaker"),
-                     "the speakers are heard")
+            cls.wait(lambda: all(f"answer after {label}" in heard(cls.clients[name, role]) for name, role in sockets
+                                 if (name, "speaker") in sockets), "the speakers are heard")
         return sockets
 
     @classmethod
-    def schedule_for_event_streams(cls, text):
-        """These clients can't send, so their waiting message is one that becomes due in the middle of the phase."""
-        for name, client in CLIENTS.items():
+    def schedule_for_event_streams(cls, texts):
+        """These clients can't send, so their waiting messages are scheduled ones that become due before the phase ends."""
+        for (name, client), text in itertools.product(CLIENTS.items(), texts):
             if not client.sends:
                 cls.post(f"/v1/send/room:{name}/say", text, {"Ringside-Delay": f"{OUTAGE_SECONDS - 5}s"})
 
     @classmethod
-    def run_jobs(cls, text):
-        cls.schedule_for_event_streams(text)
+    def run_jobs(cls, texts):
+        cls.schedule_for_event_streams(texts)
         for name in CLIENTS:
             cls.post(f"/v1/send/room:{name}/job", str(JOB_SECONDS))
         cls.wait(lambda: cls.app_logs().count("job started") >= len(CLIENTS), "each room runs its job")
-        cls.speak(text, cls.sockets[-1])
+        cls.speak(cls.sockets[-1], *texts)
         cls.wait(lambda: cls.app_logs().count("job finished") >= len(CLIENTS), "all jobs have finished")
 
     @classmethod
-    def restart_apps(cls, text):
+    def restart_apps(cls, texts):
         """All apps are down at once, so no other member can take over a room."""
-        cls.schedule_for_event_streams(text)
+        cls.schedule_for_event_streams(texts)
         for host in cls.cluster.hosts:
             host.app.stop()
-        cls.speak(text, cls.sockets[-1])
-        time.sleep(OUTAGE_SECONDS)
+        cls.speak(cls.sockets[-1], *texts)
+        time.sleep(OUTAGE_SECONDS - 10)
+        cls.wait(lambda: all(f"Server ringsides/{name} is DOWN" in cls.haproxy.log() for name in "abc"), "all health checks fail")
+        for client in cls.latecomers.values():
+            client.connect()
+        time.sleep(10)
         for host in cls.cluster.hosts:
             host.start_app()
         cls.cluster.wait_agreed(WAIT_SECONDS)
@@ -263,20 +278,27 @@ class Matrix(unittest.TestCase):
     def check(self, name, phase):
         number, sends = list(PHASES).index(phase), CLIENTS[name].sends
         expected, before, after = CLIENTS[name].expected[number], self.sockets[number], self.sockets[number + 1]
-        history = self.history(name)
-        for key in [key for key in self.clients if key[0] == name]:
+        history, waiting = self.history(name), waiting_texts(phase)
+        keys = [key for key in self.clients if key[0] == name]
+        for key in keys:
             self.assertTrue(key in before, f"the {key[1]} was not connected before this phase{history}")
             self.assertTrue(key in after, f"the {key[1]} is not connected after this phase{history}")
+        for key in keys:
             texts = heard(self.clients[key])
             if sends:
                 self.assertIn(f"answer after {phase}", texts, history)
             if expected == KEPT:
                 self.assertEqual(after[key], before[key], f"the {key[1]} has reconnected{history}")
-                self.assertEqual(texts.get(f"during {phase}"), before[key], f"the {key[1]} has missed the waiting message{history}")
+                self.assertEqual([text for text in texts if text in waiting], waiting, f"the {key[1]} has missed messages{history}")
             elif expected == BACK:
                 self.assertNotEqual(after[key], before[key], history)
-        if expected == EITHER:  # a client that is reconnecting can miss the broadcast, but its message must not be lost
-            self.assertIn(f"room:{name} said during {phase}", self.app_logs(), history)
+        if expected == EITHER:  # a client that is reconnecting can miss the broadcast, but its messages must reach the app
+            self.assertEqual([text for text in waiting if f"room:{name} said {text}" not in self.app_logs()], [], history)
+
+    def test_clients_that_connect_while_all_apps_are_down_do_not_give_up(self):
+        for name, client in self.latecomers.items():
+            with self.subTest(name):
+                self.wait(lambda: self.post(f"/v1/route/room:{name}/say", "welcome") or "welcome" in heard(client), f"{name} has connected")
 
     def test_reconnecting_clients_have_met_each_draining_member(self):
         self.assertEqual(set(re.findall(r" ringsides/(\w) .*\{draining\}", self.haproxy.log())), {"a", "b", "c"})
