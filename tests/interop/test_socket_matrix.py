@@ -144,10 +144,11 @@ class Matrix(unittest.TestCase):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="ringside-test-")))
         cls.start_servers()
         cls.start_clients()
-        cls.sockets = [cls.roll_call("start")]  # before and after each phase
+        cls.sockets = [cls.roll_call("start", cls.clients)]  # before and after each phase
         for phase, disrupt in zip(PHASES, (cls.run_jobs, cls.restart_apps, cls.restart_members)):
             disrupt(waiting_texts(phase))
-            cls.sockets.append(cls.roll_call(phase))
+            cls.wait(lambda: not cls.cluster.hosts[0].get("/v1/messages").json()["messages"], "no stored message is waiting")
+            cls.sockets.append(cls.roll_call(phase, cls.sockets[-1]))
 
     @classmethod
     def start_servers(cls):
@@ -205,22 +206,24 @@ class Matrix(unittest.TestCase):
                 cls.clients[name, role].say(text)
 
     @classmethod
-    def roll_call(cls, label):
-        """Returns the socket ids of the clients that are connected. The others fail only their own tests."""
-        def everyone_has_heard():
-            missing = {name for (name, _), client in cls.clients.items() if call not in heard(client)}
-            for name in missing:
-                cls.post(f"/v1/route/room:{name}/say", call)
-            return not missing
+    def roll_call(cls, label, clients):
+        """Returns the socket ids of those clients that are connected. The others fail only their own tests."""
+        def missing(text, among):
+            return {name for name, role in among if text not in heard(cls.clients[name, role])}
 
-        call = f"call after {label}"
+        def everyone_has_heard_the_call():
+            rooms = missing(call, clients)
+            for name in rooms:  # again and again, because a client misses what is said before it has subscribed
+                cls.post(f"/v1/route/room:{name}/say", call)
+            return not rooms
+
+        call, answer = f"call after {label}", f"answer after {label}"
         with contextlib.suppress(Timeout):
-            cls.wait(everyone_has_heard, "all clients are in their rooms")
-        sockets = {key: socket for key, client in cls.clients.items() if (socket := heard(client).get(call))}
-        cls.speak(sockets, f"answer after {label}")
+            cls.wait(everyone_has_heard_the_call, "all clients are in their rooms")
+        sockets = {key: socket for key in clients if (socket := heard(cls.clients[key]).get(call))}
+        cls.speak(sockets, answer)
         with contextlib.suppress(Timeout):
-            cls.wait(lambda: all(f"answer after {label}" in heard(cls.clients[name, role]) for name, role in sockets
-                                 if (name, "speaker") in sockets), "the speakers are heard")
+            cls.wait(lambda: not missing(answer, [key for key in sockets if (key[0], "speaker") in sockets]), "the speakers are heard")
         return sockets
 
     @classmethod
