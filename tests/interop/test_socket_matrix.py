@@ -39,7 +39,8 @@ DRAIN_SECONDS = 8  # longer than HAProxy's default health checks need to notice 
 WAIT_SECONDS = 60  # a bound, not an expectation
 
 KEPT, EITHER, BACK = "stays connected", "may reconnect", "reconnects"
-PHASES = {"a_long_job": f"{JOB_SECONDS} s job", "an_app_restart": "app restart", "a_rolling_restart": "rolling restart"}  # and their columns
+# Each phase, and its column in the guide's table.
+PHASES = {"a_long_job": f"{JOB_SECONDS} s job", "an_app_restart": "app restart", "a_rolling_restart": "rolling restart"}
 
 
 class Client(NamedTuple):
@@ -158,8 +159,8 @@ class Matrix(unittest.TestCase):
         for name in "abc":
             host = cls.cluster.add(name, app_command=app)
             host.ingress, host.telemetry = free_port(), free_port()
-            host.flags = ["-c", routes, "--listen-ingress", f"127.0.0.1:{host.ingress}", "--listen-telemetry", f"127.0.0.1:{host.telemetry}",
-                          "--state-store", f"file:{cls.folder}/state.db", "--workers", "1",
+            host.flags = ["-c", routes, "--state-store", f"file:{cls.folder}/state.db", "--workers", "1",
+                          "--listen-ingress", f"127.0.0.1:{host.ingress}", "--listen-telemetry", f"127.0.0.1:{host.telemetry}",
                           "--drain-notice", "0s"]  # otherwise HAProxy would know of a drain before the first socket is closed
         cls.cluster.start()
         cls.cluster.wait_agreed(WAIT_SECONDS)
