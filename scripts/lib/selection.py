@@ -25,6 +25,7 @@ GROUPS = {
     "slow": Group("*", rotates=False, files="""
         cluster/test_app_health cluster/test_backups cluster/test_dapr_* cluster/test_dev cluster/test_faults cluster/test_hostile_peers
         cluster/test_dead_messages cluster/test_job_tools cluster/test_poison cluster/test_sockets_faults cluster/test_sockets_surroundings
+        cluster/test_sockets_closes cluster/test_sockets_keepalive cluster/test_sockets_recovery cluster/test_sockets_retries
         cluster/test_moves* cluster/test_remembered_members cluster/test_replacement cluster/test_rolling* cluster/test_run cluster/test_sessions
         cluster/test_slow_* cluster/test_state_* cluster/test_stay cluster/test_store_* cluster/test_stream_faults
         cluster/test_stream_stores cluster/test_traces cluster/test_transfers interop/test_balancers interop/test_grpc

@@ -201,7 +201,7 @@ def main():
     parser.add_argument("--sockets", type=int, default=5000, help="memory: the number of sockets (default 5,000)")
     parser.add_argument("--settle", type=float, default=5, help="memory, idle: seconds after the last open (default %(default)s)")
     parser.add_argument("--idle", type=int, default=15_000, help="idle: the number of sockets (default 15,000)")
-    parser.add_argument("--watch", type=float, default=82, help="idle: seconds. A socket gets a ping after 40 s (default %(default)s)")
+    parser.add_argument("--watch", type=float, default=77, help="idle: seconds. A socket gets a ping every 25 s (default %(default)s)")
     parser.set_defaults(seconds=1.5, warmup=0.3)
     options, parts = measure.parse_parts(parser, PARTS, "clients", "listeners", "sockets", "idle", "watch")
     options.binary = (options.binary or options.build / "ringside").resolve()

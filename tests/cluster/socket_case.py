@@ -1,15 +1,18 @@
 """Shared by the tests of held sockets (test_sockets*.py): a client of raw frames, a reader of events, and members with a gateway."""
 import collections
+import contextlib
 import fcntl
 import http.client
+import io
 import json
 import os
 import signal
 import socket
+import struct
 
 from followers import StreamSteps
 from keyed import WAIT_SECONDS
-from senders import PATIENT, Apps, OwnMembers, SharedMembers, call
+from senders import PATIENT, Apps, Hold, OwnMembers, SharedMembers, call, send
 from stores import store_of
 from support import free_port, wait_until
 
@@ -17,6 +20,7 @@ CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
 MASK = b"\x91\x07\xe4\x5a"
 # The key is that of the example in RFC 6455, section 1.3.
 UPGRADE = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
+EVENT_SOURCE = {"Accept": "text/event-stream", "Cache-Control": "no-cache", "Sec-Fetch-Dest": "empty", "Sec-Fetch-Mode": "cors"}  # as in a browser
 ROUTES = """routes:
   - {match: "/rooms/{room}/ws", key: "{room}", socket: true, origins: ["https://app.example"]}
   - {match: "/rooms/{room}/public", key: "{room}", socket: true, origins: ["*"]}
@@ -111,9 +115,22 @@ class WebSocket:
         self.send(message)
         self.expect(message)
 
+    def is_close_confirmed(self):
+        """Call this after sending a Close frame. Returns True if the server answers with its own, and False if it just disconnects."""
+        with contextlib.suppress(ConnectionResetError):
+            while self.file.peek(1):
+                if self.read_frame()[0] == CLOSE:
+                    return True
+        return False
+
     def vanish(self):
         self.file.close()
         self.socket.close()
+
+    def reset(self):
+        """Ends the connection with a TCP reset."""
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.vanish()
 
 
 def read_event(file):
@@ -128,6 +145,11 @@ def read_event(file):
         if field == "data":
             data.append(value.removeprefix(" "))
     return None
+
+
+def read_events(file):
+    """Returns all events up to the end of the stream."""
+    return list(iter(lambda: read_event(file), None))
 
 
 def respond(*effects, status=200, body=b"", **headers):
@@ -154,12 +176,12 @@ def total(host, name):
     return sum(float(line.rpartition(" ")[2]) for line in lines if line.startswith((name + "{", name + " ")))
 
 
-def with_ingress(host):
-    """Gives a host that has not started ROUTES, and the port `host.ingress`."""
-    routes = host.folder / f"{host.name}.yaml"
-    routes.write_text(ROUTES)
+def with_ingress(host, routes=ROUTES):
+    """Gives a host that has not started these routes, and the port `host.ingress`."""
+    file = host.folder / f"{host.name}.yaml"
+    file.write_text(routes)
     host.ingress = free_port()
-    host.flags += ["-c", routes, "--listen-ingress", f"127.0.0.1:{host.ingress}"]
+    host.flags += ["-c", file, "--listen-ingress", f"127.0.0.1:{host.ingress}"]
     return host
 
 
@@ -173,6 +195,7 @@ def stop_daemon(host):
 
 class SocketSteps(StreamSteps):
     """Adds to senders.Steps. Clients connect to self.entry, unless a test names another host."""
+    routes = ROUTES
 
     def room(self, **handlers):
         """Returns a new key of self.a, with the handlers of on()."""
@@ -184,6 +207,14 @@ class SocketSteps(StreamSteps):
         """Replaces the key's handlers. They have the names of the events, or `plain`. A message is echoed by default."""
         self.apps.handlers[key] = lambda request: {"message": echo, **handlers}.get(event_of(request), respond())(request)
 
+    def occupy(self, key):
+        """Starts a job that keeps the key's turn. Returns its Hold."""
+        hold, former = Hold(self, after=respond()), self.apps.handlers[key]
+        self.apps.handlers[key] = lambda request: (hold if request.path == "/job" else former)(request)
+        self.sent(send(self.a, key, path="/job"))
+        hold.arrived()
+        return hold
+
     def dial(self, key, host=None, end="ws", **headers):
         fields = {name.replace("_", "-"): value for name, value in headers.items()}
         return WebSocket(self, (host or self.entry).ingress, f"/rooms/{key}/{end}", fields)
@@ -193,14 +224,19 @@ class SocketSteps(StreamSteps):
         self.assertEqual(client.response(), (101, None), client.body)
         return self.identified(client, key)
 
-    def listen(self, key, end="ws", **headers):
-        """Returns the response to an EventSource."""
+    def dial_events(self, key, end="ws", **headers):
+        """Returns the response to an EventSource, whatever its status."""
         connection = http.client.HTTPConnection("127.0.0.1", self.entry.ingress, timeout=WAIT_SECONDS)
         self.addCleanup(connection.close)
-        connection.request("GET", f"/rooms/{key}/{end}", headers={"Accept": "text/event-stream", **headers})
+        connection.request("GET", f"/rooms/{key}/{end}", headers=EVENT_SOURCE | headers)
         response = self.enterContext(connection.getresponse())
-        self.assertEqual((response.status, response.headers["Content-Type"]), (200, "text/event-stream"))
         response.vanish = connection.close
+        return response
+
+    def listen(self, key, end="ws", **headers):
+        """Returns the response to an EventSource that the app has accepted."""
+        response = self.dial_events(key, end, **headers)
+        self.assertEqual((response.status, response.headers["Content-Type"]), (200, "text/event-stream"))
         return self.identified(response, key)
 
     def identified(self, client, key):
@@ -210,6 +246,10 @@ class SocketSteps(StreamSteps):
 
     def events(self, key, name):
         return [request for request in list(self.apps.requests[key]) if event_of(request) == name]
+
+    def messages(self, key):
+        """The body of each attempt to deliver a socket message."""
+        return [request.body for request in self.events(key, "message")]
 
     def sockets(self, key, field="id"):
         return [each[field] for each in call(self.a, "GET", f"/v1/sockets/{key}").json()["sockets"]]
@@ -237,6 +277,22 @@ class SocketSteps(StreamSteps):
         client.vanish()
         self.assertEqual((last.code, self.close_of(client).code), (code, code), last.reason)
 
+    def assert_turned_away(self, client, code=1013):
+        """The handshake succeeds, and the first frame invites the client to reconnect. Returns Ringside-Error."""
+        status, error = client.response()
+        self.assertEqual(status, 101, client.body)
+        opcode, payload = client.read_frame()
+        self.assertEqual((opcode, int.from_bytes(payload[:2])), (CLOSE, code), payload)
+        return error
+
+    def assert_told_to_retry(self, response):
+        """An EventSource reconnects after a 200 that ends, but never after an error status. Returns Ringside-Error."""
+        self.assertEqual((response.status, response.headers["Content-Type"]), (200, "text/event-stream"))
+        body = response.read()
+        self.assertRegex(body, rb"(?m)^retry: ?[1-9]\d*\n")
+        self.assertNotIn("message", [name for name, _ in read_events(io.BytesIO(body))])
+        return response.headers["Ringside-Error"]
+
 
 class SharedRooms(SocketSteps, SharedMembers):
     """The tests of a class share the members a and b and a gateway, which have several workers."""
@@ -246,16 +302,16 @@ class SharedRooms(SocketSteps, SharedMembers):
         class Cleaner:
             addCleanup = cls.addClassCleanup
 
-        cls.apps, flags = Apps(), ["--state-store", cls.store(), "--workers", "2", *PATIENT]
-        cls.a, cls.b = (with_ingress(cls.apps.add(Cleaner, cluster, name, *flags)) for name in "ab")
-        cls.entry = cls.gateway = with_ingress(cluster.add("gateway", flags=flags))
+        cls.apps, flags = Apps(), ["--state-store", cls.store(), "--workers", "2", *PATIENT, *cls.flags]
+        cls.a, cls.b = (with_ingress(cls.apps.add(Cleaner, cluster, name, *flags), cls.routes) for name in "ab")
+        cls.entry = cls.gateway = with_ingress(cluster.add("gateway", flags=flags), cls.routes)
 
 
 class OwnRooms(SocketSteps, OwnMembers):
     def start(self, names="a", *flags, **options):
         """Starts members with these names, and returns them. self.entry becomes a gateway with one worker."""
-        hosts = [with_ingress(self.add(name, *flags, **options)) for name in names]
+        hosts = [with_ingress(self.add(name, *flags, **options), self.routes) for name in names]
         self.a = hosts[0]
         self.entry = self.cluster.add("gateway", flags=["--state-store", store_of(self.folder), "--workers", "1", *flags], **options)
-        self.restart(*hosts, with_ingress(self.entry))
+        self.restart(*hosts, with_ingress(self.entry, self.routes))
         return hosts

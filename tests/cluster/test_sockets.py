@@ -160,11 +160,12 @@ class Handshakes(SharedRooms):
         self.assertEqual(self.events(key, "open")[0].headers["Sec-WebSocket-Protocol"], "one, two")
 
     def test_a_refusal_of_the_app_goes_to_the_client_and_has_no_close(self):
-        for status in (302, 401, 500):
+        for status in (302, 401, 403, 404, 500):
             with self.subTest(status):
                 key = self.room(open=respond(status=status, body=b"no", Location="/login"))
                 client = self.dial(key)
                 self.assertEqual((client.response(), client.body, client.headers["Location"]), ((status, None), b"no", "/login"))
+                self.assertEqual(self.dial_events(key).status, status)
                 self.assertEqual((self.sockets(key), self.listed(key), self.events(key, "close")), ([], [], []))
 
     def test_another_origin_needs_the_permission_of_the_route(self):
@@ -226,6 +227,17 @@ class Messages(SharedRooms):
                 client.send("m")
                 client.expect(expected)
 
+    def test_a_reply_without_a_type_has_the_kind_of_frame_of_its_message(self):
+        cases = [(b"m", {}, b"ok", b"ok"), ("m", {}, b"ok", "ok"), (b"m", {}, b"\xff", b"\xff"), ("m", {}, b"\xff", b"\xff"),
+                 (b"m", {"Content_Type": JSON}, b"1", "1"), (b"", {}, b"ok", b"ok")]
+        for host in (self.a, self.gateway):
+            client = self.connect(self.room(), host)
+            for message, headers, body, expected in cases:
+                with self.subTest(host.name, sent=message, body=body):
+                    self.on(client.key, message=respond(broadcast("text"), body=body, **headers))
+                    client.send(message)
+                    self.assertEqual([client.next(), client.next()], [expected, "text"])
+
     def test_4xx_stores_the_turn_and_closes_with_1008(self):
         key = self.room(message=respond(broadcast("foul"), status=403, body=b"r" * 123, Ringside_State="v"))
         client, other = self.connect(key), self.connect(key)
@@ -238,7 +250,7 @@ class Messages(SharedRooms):
         other.expect(Closed(1008))
 
     def test_a_failed_turn_stores_and_sends_nothing_and_closes_with_1011(self):
-        failures = {"5xx": ([], {"status": 503}), "effect": ([{"disconnect": NOBODY, "code": 1006}], {}),
+        failures = {"5xx": ([], {"status": 500}), "effect": ([{"disconnect": NOBODY, "code": 1006}], {}),
                     "attachment": ([], {"Ringside_Socket_State": "x" * 1025}), "reply": ([], {"body": bytes(MIB + 1)})}
         for name, (effects, options) in failures.items():
             with self.subTest(name):
@@ -472,6 +484,26 @@ class EventSources(SharedRooms):
                 self.assertEqual(events, [("message", text), ("message", "a\nevent: close"), ("binary", "AP8=")])
                 self.assertEqual((name, json.loads(data)), ("close", {"code": 4000, "reason": '"out"'}))
                 self.assertEqual(self.close_of(reader), (4000, '"out"'))
+
+    def test_a_body_that_is_already_an_event_stream_keeps_its_names_and_ids(self):
+        events = b"event: patch\nid: 7\ndata: <p>\ndata: </p>\n\nevent: count\ndata: 1\n\n"
+        for listen in (self.listen, self.over_http2):
+            with self.subTest(listen.__name__):
+                reader = listen(self.room(open=respond(body=events, Content_Type="text/event-stream")))
+                self.assertEqual([reader.readline() for _ in events.splitlines()], events.splitlines(keepends=True))
+                client = self.connect(reader.key, self.b)
+                self.push(reader.key, b"event: all\ndata: 2\n\n", Content_Type="Text/Event-Stream; charset=utf-8")
+                self.push(f"{reader.key}/{reader.id}", b"event: one\ndata: 3\n\n", Content_Type="text/event-stream")
+                self.push(reader.key, b"event: text\n\n", Content_Type="text/plain")
+                self.assertEqual([read_event(reader) for _ in range(3)], [("all", "2"), ("one", "3"), ("message", "event: text\n\n")])
+                client.expect(events.decode(), "event: all\ndata: 2\n\n")
+
+    def test_an_unterminated_event_does_not_swallow_the_next_one(self):
+        reader = self.listen(self.room())
+        for ending in (b"", b"\n"):
+            self.push(reader.key, b"event: named\ndata: 1" + ending, Content_Type="text/event-stream")
+            self.push(reader.key, b"next")
+            self.assertEqual([read_event(reader), read_event(reader)], [("named", "1"), ("message", "next")])
 
     def test_a_reader_that_leaves_gets_its_close(self):
         for listen in (self.listen, self.over_http2):

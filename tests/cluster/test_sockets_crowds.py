@@ -1,8 +1,6 @@
 """Held sockets beside each other and beside other work: one socket or room must not spoil the rest."""
 import contextlib
 import signal
-import socket
-import struct
 import threading
 
 import pytest
@@ -65,8 +63,7 @@ class Crowds(OwnRooms):
         client = self.connect(key)
         client.send(*["m"] * 20000)
         self.wait_for_messages(1)
-        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        client.vanish()
+        client.reset()
         free.set()
         self.assertEqual(self.close_of(client).code, 1006)
         self.assertLess(len(self.events(key, "message")), 5000)

@@ -303,7 +303,7 @@ class Entries(Rooms):
         self.wait(lambda: all(each.id or each.end for each in late), "each late handshake has a response")
         # An owner drops its output for an entry until it learns of the entry's return. A resume follows.
         self.wait(lambda: all(each.got["snapshot"] or each.end for each in late), "each late socket has a snapshot, or is closed")
-        self.assertLessEqual({each.end for each in doomed}, {1001, "broken"})
+        self.assertLessEqual({each.end for each in doomed}, {1012, "broken"})
         self.assert_open(spared)
         for each in late:
             with contextlib.suppress(OSError):

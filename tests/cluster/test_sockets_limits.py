@@ -4,16 +4,18 @@ import json
 import resource
 import select
 import subprocess
+import time
 
 import pytest
 
 from followers import MIB
-from senders import PATIENT, Hold, append
-from socket_case import BINARY, PING, PONG, OwnRooms, broadcast, close_frame, echo, frame, read_event, respond, total
+from senders import PATIENT, Hold, append, call
+from socket_case import BINARY, PING, PONG, OwnRooms, broadcast, close_frame, echo, frame, read_events, respond, total
 from support import ROOT, metric
+from processes import anonymous_bytes
 
 pytestmark = [pytest.mark.keyed, pytest.mark.data_plane]
-OVERLOADED = (503, "overloaded")
+RELEASE_SECONDS = 5  # how often the daemon returns free memory to the kernel
 
 
 class Limits(OwnRooms):
@@ -80,7 +82,7 @@ class Limits(OwnRooms):
             client.expect(text)
         self.assertEqual(round((received() - before) / len(text)), 1)
 
-    def test_the_entry_does_not_read_while_an_event_is_in_flight(self):
+    def test_the_entry_reads_only_1_mib_ahead_of_the_event_in_flight(self):
         hold = Hold(self, after=respond())
         client = self.connect(self.room(message=hold))
         client.send("first")
@@ -97,21 +99,47 @@ class Limits(OwnRooms):
         self.assert_closed(client, 1000)
         self.assertEqual(len(self.events(client.key, "message")), sent)
 
-    def test_a_client_that_is_1_mib_behind_is_closed_and_delays_nobody(self):
-        def last_code_of_events(reader):
-            *_, (_, data) = iter(lambda: read_event(reader), None)
-            return json.loads(data)["code"]
-
-        for connect, last_code in ((self.connect, lambda client: client.rest()[-1].code), (self.listen, last_code_of_events)):
-            key, text = self.room(), "t" * (MIB // 4)
-            slow, quick = connect(key), self.connect(key)
-            for _ in range(64):  # more than the buffers of the kernel take
-                self.push(key, text)
-                quick.expect(text)
-            self.assertEqual(self.close_of(slow).code, 1013)
-            self.assertEqual(last_code(slow), 1013)
-        self.wait_totals(open=2)
+    def test_a_client_that_is_1_mib_behind_and_reads_nothing_for_10_s_is_closed_and_delays_nobody(self):
+        key, text = self.room(), "t" * (MIB // 4)
+        client, reader, quick = self.connect(key), self.listen(key), self.connect(key)
+        began = time.monotonic()
+        for _ in range(48):  # more than the kernel's buffers take, but less than 16 MiB
+            self.push(key, text)
+            quick.expect(text)
+        self.wait(lambda: self.closed("overloaded"), "a client is closed")
+        self.assertGreaterEqual(time.monotonic() - began, 10)
+        quick.echo()
+        self.assertEqual([self.close_of(each).code for each in (client, reader)], [1013, 1013])
+        self.assertEqual([client.rest()[-1].code, json.loads(read_events(reader)[-1][1])["code"]], [1013, 1013])
+        self.wait_totals(open=1)
         self.assertEqual(self.closed("overloaded"), 2)
+
+    def test_a_client_that_is_16_mib_behind_is_closed_even_if_it_reads(self):
+        client, text, pushed = self.connect(self.room()), "t" * (MIB // 4), 0
+        while call(self.a, "POST", f"/v1/sockets/{client.key}/{client.id}", text).status == 204:
+            pushed += len(text)
+            self.assertLess(pushed, 64 * MIB)
+            if pushed % MIB == 0 and client.next() != text:
+                break
+        self.assertGreater(pushed * 3 / 4, 16 * MIB)
+        self.assertEqual((self.close_of(client).code, self.closed("overloaded")), (1013, 1))
+
+    @pytest.mark.release_only
+    def test_the_gauge_of_bytes_covers_the_memory_that_waiting_input_takes(self):
+        def usage():
+            return anonymous_bytes(self.entry.daemon.pid), metric(self.entry, "ringside_sockets_bytes")
+
+        key = self.room()
+        groups = {size: [self.connect(key) for _ in range(150)] for size in (100, 1)}
+        self.occupy(key)
+        for size, clients in groups.items():
+            before, burst = usage(), frame(BINARY, bytes(size)) * (300_000 // (size + 6))
+            for client in clients:
+                client.socket.setblocking(False)
+                client.socket.send(burst)
+            time.sleep(RELEASE_SECONDS + 1)
+            grown, counted = (now - then for now, then in zip(usage(), before))
+            self.assertLess(grown, 2 * counted + 4 * MIB, f"with messages of {size} bytes")
 
     def test_the_pongs_of_a_client_that_does_not_read_are_not_kept(self):
         client, pings = self.connect(self.room()), frame(PING, bytes(125)) * 8000
@@ -140,7 +168,9 @@ class Limits(OwnRooms):
         key, clients = self.room(), []
         while (result := (client := self.dial(key)).response()) == (101, None):
             clients.append(client)
-        self.assertEqual((result, self.refusals(), len(self.events(key, "open"))), (OVERLOADED, 1, len(clients)))
+        self.assertEqual((result, self.refusals(), len(self.events(key, "open"))), ((101, "overloaded"), 1, len(clients)))
+        self.assertEqual(client.next().code, 1013)
+        client.vanish()
         self.assertIn(len(clients), range(250, 321))
         clients[0].echo()
         for client in clients[10:]:
@@ -161,11 +191,11 @@ class Limits(OwnRooms):
         key = self.room(close=respond(status=503))
         client = self.listen(key)
         self.hold_readers([key], 19_999)
-        self.assertEqual((self.dial(key).response(), self.refusals()), (OVERLOADED, 1))
+        self.assertEqual((self.assert_turned_away(self.dial(key)), self.refusals()), ("overloaded", 1))
         self.connect(self.room()).echo()
         client.vanish()
         self.wait_failures(key)
-        self.assertEqual(self.dial(key).response(), OVERLOADED)
+        self.assertEqual(self.assert_turned_away(self.dial(key)), "overloaded")
         self.on(key)
         self.wait_states(key)
         self.connect(key).echo()
@@ -174,23 +204,28 @@ class Limits(OwnRooms):
     @pytest.mark.release_only
     def test_a_worker_has_at_most_50000_sockets(self):
         self.hold_readers([self.room() for _ in range(100)], 500)
-        self.assertEqual((self.dial(self.room()).response(), self.refusals()), (OVERLOADED, 1))
+        self.assertEqual((self.assert_turned_away(self.dial(self.room())), self.refusals()), ("overloaded", 1))
         self.connect(self.room(), self.a).echo()
 
     @pytest.mark.long
     def test_a_silent_client_is_pinged_and_given_up_unless_it_answers(self):
         key, hold = self.room(), Hold(self, after=echo)
-        # The entry does not read this client, so it must not expect its pong.
+        # This client's pong would be stuck behind more input than the entry reads ahead, so the entry must not expect it.
         waiting = self.connect(self.room(message=hold))
-        waiting.send("first", bytes(40_000))
+        flood = ["first", *[bytes(40_000)] * 30]
+        written = self.in_background(waiting.send, *flood)
         hold.arrived()
         alive, reader, silent = self.connect(key), self.listen(key), self.connect(key)
         before = total(self.a, "ringside_state_writes_total")
+        began = time.monotonic()
         opcode, payload = alive.read_frame()
+        self.assertEqual(reader.readline()[:1], b":")
+        self.assertLess(time.monotonic() - began, 30, "by default, a quiet socket survives a proxy with an idle timeout of 30 s")
         alive.write(frame(PONG, payload))
         self.assertEqual((opcode, total(self.a, "ringside_state_writes_total"), silent.read_frame()[0]), (PING, before, PING))
         self.assertEqual(self.close_of(silent).code, 1006)
         alive.echo()
         self.assertCountEqual(self.sockets(key), [alive.id, reader.id])
         hold.release()
-        waiting.expect("first", bytes(40_000))
+        waiting.expect(*flood)
+        written.result()

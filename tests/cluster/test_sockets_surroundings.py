@@ -193,5 +193,5 @@ class Changes(OwnRooms):
         self.wait(lambda: metric(self.a, "ringside_socket_outputs_lost_total"), "the owner gives the output up")
         talker.send("late")
         self.entry.daemon.kill(signal.SIGCONT)
-        self.assertEqual([each.rest()[-1].code for each in (talker, idle)], [1001, 1001])
+        self.assertEqual([each.rest()[-1].code for each in (talker, idle)], [1012, 1012])
         self.assertEqual(([self.close_of(each).code for each in (talker, idle)], self.events(key, "message")), ([1006, 1006], []))

@@ -170,4 +170,5 @@ class Load:
         return [each for each in self.answers if (each["status"], each["said"]) != (200, "end")]
 
     def cut_sockets(self):
-        return [each for each in self.sockets if (each["status"], each["said"]) != (101, "1012")]
+        """Includes the handshakes that ringside turned away, which also end with 101 and 1012, but have a Ringside-Error."""
+        return [each for each in self.sockets if (each["status"], each["code"], each["said"]) != (101, "", "1012")]

@@ -1,0 +1,345 @@
+"""The end of a held socket: its last messages, the order of its close event and later opens, expiry, and closing a whole room."""
+import concurrent.futures
+import fcntl
+import itertools
+import json
+import signal
+import termios
+import threading
+import time
+
+import pytest
+
+from senders import CRASH, SharedMembersOnServer, call, outcome
+from socket_case import (PING, TEXT, Closed, OwnRooms, Pong, SharedRooms, WebSocket, broadcast, close_frame, echo, event_of, frame, read_events,
+                         respond, stop_daemon)
+
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
+EXPIRED = Closed(1012, "the socket has expired")
+NOBODY = "0123456789abcdef" * 2
+
+
+class LastMessages(SharedRooms):
+    def write_all(self, client, data):
+        """Returns when the entry's kernel has the data, because a reset discards whatever the client has not sent yet."""
+        client.write(data)
+        self.wait(lambda: not any(fcntl.ioctl(client.socket, termios.TIOCOUTQ, bytes(4))), "TCP has delivered everything")
+
+    def test_a_ping_is_answered_while_messages_wait(self):
+        key = self.room()
+        batches = {self.connect(key, host): messages for host in (self.gateway, self.a)
+                   for messages in (["a", "b"], [str(number) for number in range(100)], ["t" * 100_000] * 8)}
+        job = self.occupy(key)
+        for client, messages in batches.items():
+            client.send(*messages)
+            client.write(frame(PING, b"alive?"))
+            client.expect(Pong(b"alive?"))
+        job.release()
+        for client, messages in batches.items():
+            client.expect(*messages)
+
+    def check_last_messages(self, count=3, size=1, end="ws", leave=WebSocket.vanish):
+        """Two clients send messages and a Close frame while a job has their key. The room has output for them meanwhile."""
+        messages = [str(number).rjust(size).encode() for number in range(count)]
+        clients = [self.connect(self.room(), host, end=end) for host in (self.gateway, self.a)]
+        jobs = [self.occupy(client.key) for client in clients]
+        for client in clients:
+            self.write_all(client, b"".join(frame(TEXT, each) for each in messages) + close_frame(1001, b"tab closed"))
+            leave(client)
+        for _ in range(4):  # longer than the timeout of the brief route, and than an entry waits for a client that has vanished
+            time.sleep(1)
+            for client in clients:
+                self.push(client.key, b"progress")
+        for job in jobs:
+            job.release()
+        for client in clients:
+            closed = self.close_of(client)
+            self.assertEqual([each.body for each in self.apps.requests[client.key] if event_of(each) in ("message", "close")],
+                             [*messages, b"tab closed"])
+            self.assertEqual(closed.code, 1001)
+
+    def test_messages_before_a_close_frame_reach_the_app_after_the_connection_has_ended(self):
+        self.check_last_messages()
+
+    def test_40_kb_of_messages_before_a_close_frame_survive_a_reset(self):
+        self.check_last_messages(count=40, size=1000, leave=WebSocket.reset)
+
+    def test_messages_before_a_close_frame_wait_for_longer_than_the_timeout_of_their_route(self):
+        self.check_last_messages(end="brief", leave=lambda _: None)
+
+
+class Order(SharedRooms):
+    def visit(self, key, name, host=None):
+        return self.connect(key, host, end=f"ws?{name}")
+
+    def leave(self, *clients):
+        for client in clients:
+            client.write(close_frame(1001))
+        for client in clients:
+            self.assertEqual(client.rest()[-1].code, 1001)
+            client.vanish()
+
+    def history(self, key):
+        """The first attempt of each open and close, as in "open ann"."""
+        events = [each for each in list(self.apps.requests[key]) if event_of(each) in ("open", "close")]
+        return list(dict.fromkeys(f"{event_of(each)} {each.path.partition('?')[2]}" for each in events))
+
+    def test_the_close_of_a_reloaded_page_comes_before_its_new_open(self):
+        for old, new in ((self.gateway, self.gateway), (self.a, self.b)):
+            key = self.room(close=lambda request: time.sleep(0.7) if request.path.endswith("bob") else None)
+            ann, bob = self.visit(key, "ann", old), self.visit(key, "bob")
+            self.leave(bob)
+            self.wait(lambda: self.events(key, "close"), "the app is busy with Bob's close")
+            self.leave(ann)
+            self.visit(key, "ann-again", new)
+            self.assertEqual(self.history(key), ["open ann", "open bob", "close bob", "close ann", "open ann-again"])
+
+    def test_all_closes_of_a_large_room_come_before_a_later_open(self):
+        key = self.room(close=lambda _: time.sleep(0.005))
+        self.leave(*[self.visit(key, number) for number in range(150)])
+        self.visit(key, "late")
+        self.assertEqual(self.history(key).index("open late"), 300)
+
+    def test_the_close_of_a_socket_that_the_app_has_closed_comes_before_a_later_open(self):
+        key = self.room(close=lambda _: time.sleep(0.2))
+        clients = [self.visit(key, number) for number in range(3)]
+        self.turn(key, respond(*({"disconnect": client.id} for client in clients)))
+        clients[-1].expect(Closed(1000))
+        self.visit(key, "late")
+        self.assertEqual(self.history(key).index("open late"), 6)
+
+    def test_a_close_that_fails_delays_neither_opens_nor_other_closes(self):
+        for failure in (500, 404, (503, {"Retry-After": "3600"}), CRASH):
+            with self.subTest(failure):
+                key = self.room(close=lambda request, failure=failure: failure if request.path.endswith("bob") else None)
+                ann, bob = self.visit(key, "ann"), self.visit(key, "bob")
+                self.leave(bob)
+                self.visit(key, "eve").echo()
+                self.leave(ann)
+                self.visit(key, "ann-again").echo()
+                self.assertEqual(self.history(key)[2:], ["close bob", "open eve", "close ann", "open ann-again"])
+                self.on(key)
+
+    def test_a_failing_job_of_the_key_does_not_hold_its_closes_back(self):
+        key = self.room(plain=respond(status=503, Retry_After="3600"))
+        ann = self.visit(key, "ann")
+        self.send_from(key, key, b"job")
+        self.wait_failures(key)
+        self.leave(ann)
+        self.visit(key, "ann-again")
+        self.assertEqual(self.history(key), ["open ann", "close ann", "open ann-again"])
+
+    def test_a_paused_close_does_not_delay_opens(self):
+        key = self.room()
+        ann = self.visit(key, "ann")
+        self.ringside("messages", "--pause", f"/rooms/{key}/*")
+        self.leave(ann)
+        self.visit(key, "ann-again").echo()
+        self.assertEqual(self.events(key, "close"), [])
+        self.ringside("messages", "--resume", f"/rooms/{key}/*")
+        self.assertEqual(self.close_of(ann).code, 1001)
+
+
+class Reconnects(SharedRooms):
+    USERS = 4
+
+    def reconnect(self, key, user, count):
+        """Reloads a page until the server has confirmed `count` closes. Returns the numbers of those visits."""
+        hosts, confirmed = itertools.cycle(host for host in self.cluster.hosts for _ in range(2)), []
+        for visit in range(2 * count):
+            client = self.dial(key, next(hosts), end=f"ws?{user}-{visit}")
+            self.assertEqual(client.response(), (101, None))
+            if len(confirmed) == count:
+                return confirmed
+            client.write(frame(TEXT, b"bye") + close_frame(1001))
+            if client.is_close_confirmed():
+                confirmed.append(visit)
+            client.vanish()
+        self.fail(f"only {len(confirmed)} of {2 * count} closes were confirmed")
+
+    def test_a_confirmed_close_precedes_the_next_open_in_1000_reconnects_to_a_busy_room(self):
+        """Each user alternates between the same entry and another one. A few closes fail, and only their retries may come later."""
+        def close(request):
+            is_first = request.path not in attempted
+            attempted.add(request.path)
+            return 500 if is_first and request.path.endswith("77") else None
+
+        def chat(client):
+            while not over.is_set():
+                client.echo()
+
+        attempted, over = set(), threading.Event()
+        key = self.room(close=close, message=lambda request: (200, {"Ringside-State": int(request.value or 0) + 1}, request.body))
+        self.addCleanup(over.set)
+        chats = [self.in_background(chat, self.connect(key, host)) for host in (self.gateway, self.b)]
+        with concurrent.futures.ThreadPoolExecutor(self.USERS) as pool:
+            confirmed = list(pool.map(lambda user: self.reconnect(key, user, 1000 // self.USERS), range(self.USERS)))
+        over.set()
+        for each in chats:
+            each.result()
+        first = {}
+        for place, request in enumerate(list(self.apps.requests[key])):
+            first.setdefault((event_of(request), request.path.partition("?")[2]), place)
+        late = [(user, visit) for user, visits in enumerate(confirmed) for visit in visits
+                if first.get(("close", f"{user}-{visit}"), float("inf")) > first["open", f"{user}-{visit + 1}"]]
+        self.assertEqual(len(late), 0, late[:10])
+
+
+@pytest.mark.nightly
+class ReconnectsOnServer(Reconnects, SharedMembersOnServer):
+    pass
+
+
+class Unconfirmed(OwnRooms):
+    def test_a_close_frame_is_not_answered_while_the_owner_cannot_store_the_close(self):
+        self.start()
+        client = self.connect(self.room())
+        stop_daemon(self.a)
+        client.write(close_frame(4000, b"bye"))
+        self.assertFalse(client.is_close_confirmed())
+        self.a.daemon.kill(signal.SIGCONT)
+        self.assertEqual(self.close_of(client), (4000, "bye"))
+
+
+class Expiry(SharedRooms):
+    def test_a_socket_expires_after_the_ttl_of_its_open(self):
+        key, began = self.room(), time.monotonic()
+        lasting = self.connect(key)
+        self.on(key, open=respond(Ringside_Socket_TTL="2s"))
+        clients, reader = [self.connect(key, host) for host in (self.gateway, self.a)], self.listen(key)
+        self.assertEqual([each.headers["Ringside-Socket-TTL"] for each in (*clients, reader)], [None] * 3)
+        for client in clients:
+            client.expect(EXPIRED)
+            self.assertGreater(time.monotonic() - began, 2)
+        self.assertEqual([(name, json.loads(data)) for name, data in read_events(reader)], [("close", EXPIRED._asdict())])
+        self.assertEqual([self.close_of(each) for each in (*clients, reader)], [EXPIRED] * 3)
+        lasting.echo()
+
+    def test_the_response_to_a_message_sets_extends_or_shortens_the_ttl(self):
+        def set_ttl(request):
+            return echo(request) if request.body == b"echo" else (200, {"Ringside-Socket-TTL": request.body.decode()})
+
+        key = self.room(message=set_ttl)
+        fresh = self.connect(key)
+        self.on(key, open=respond(Ringside_Socket_TTL="1h"), message=set_ttl)
+        shortened = self.connect(key, self.a)
+        self.on(key, open=respond(Ringside_Socket_TTL="4s"), message=set_ttl)
+        extended = self.connect(key)
+        extended.send("1h")
+        unchanged = self.connect(key)
+        unchanged.echo()
+        for client in (fresh, shortened):
+            client.send("1s")
+        for client in (fresh, shortened, unchanged):
+            client.expect(EXPIRED)
+        extended.echo()
+
+    def test_a_message_that_is_not_committed_does_not_extend_the_ttl(self):
+        client = self.connect(self.room(open=respond(Ringside_Socket_TTL="2s"), message=respond(status=429, Ringside_Socket_TTL="1h")))
+        client.send("refresh")
+        client.expect(EXPIRED)
+
+    def test_a_socket_expires_while_its_key_is_busy(self):
+        client = self.connect(self.room(open=respond(Ringside_Socket_TTL="2s")))
+        job = self.occupy(client.key)
+        client.send("waits")
+        client.expect(EXPIRED)
+        job.release()
+        self.assertEqual(self.close_of(client), EXPIRED)
+
+    def test_a_malformed_ttl_fails_the_turn(self):
+        """Ignoring it would leave a socket open after its token has expired."""
+        for ttl in ("soon", "-1s", "15 minutes", "9" * 30 + "s"):
+            with self.subTest(ttl):
+                bad = respond(Ringside_Socket_TTL=ttl, Ringside_State="never")
+                client = self.connect(self.room(message=bad))
+                client.send("m")
+                self.assert_closed(client, 1011)
+                self.on(client.key, open=bad)
+                refused = self.dial(client.key)
+                status, error = refused.response()
+                self.assertIsNotNone(error, status)
+                self.assertEqual((self.value(client.key), self.sockets(client.key)), (None, []))
+
+
+class WholeRooms(SharedRooms):
+    def setUp(self):
+        super().setUp()
+        self.room_key = self.room()
+        self.path, self.clients = f"/v1/sockets/{self.room_key}", [self.connect(self.room_key, host) for host in self.cluster.hosts]
+        self.stranger = self.connect(self.room())
+
+    def assert_all_closed(self, closed, clients=None):
+        for client in clients or self.clients:
+            client.expect(closed)
+            self.assertEqual(self.close_of(client), closed)
+        self.stranger.echo()
+
+    def test_one_effect_closes_all_sockets_after_the_earlier_output(self):
+        reader = self.listen(self.room_key)
+        answer = self.turn(self.room_key, respond(broadcast("last"), {"disconnect": True}, broadcast("never"), Ringside_State="kept"))
+        self.assertEqual(answer.status, 200, answer.body)
+        for client in self.clients:
+            client.expect("last")
+        self.assert_all_closed(Closed(1000))
+        self.assertEqual(([name for name, _ in read_events(reader)], self.close_of(reader)), (["message", "close"], (1000, "")))
+        self.assertEqual(self.value(self.room_key), b"kept")
+        self.connect(self.room_key).echo()
+
+    def test_an_open_can_close_all_other_sockets(self):
+        self.on(self.room_key, open=lambda request: respond(
+            {"disconnect": True, "except": request.headers["Ringside-Socket"], "code": 4001, "reason": "signed in elsewhere"})(request))
+        newest = self.connect(self.room_key)
+        self.assert_all_closed(Closed(4001, "signed in elsewhere"))
+        newest.echo()
+
+    def test_a_large_room_gets_one_close_event_for_each_socket(self):
+        self.clients += [self.connect(self.room_key) for _ in range(200)]
+        self.assertEqual(self.turn(self.room_key, respond({"disconnect": True, "code": 4000})).status, 200)
+        self.assertEqual({client.next() for client in self.clients}, {Closed(4000)})
+        self.wait(lambda: len(self.events(self.room_key, "close")) >= len(self.clients), "the app has the closes")
+        self.assertCountEqual([each.headers["Ringside-Socket"] for each in self.events(self.room_key, "close")], [each.id for each in self.clients])
+
+    def test_the_api_closes_all_sockets_without_waiting_for_the_turn(self):
+        spared, *others = self.clients
+        job = self.occupy(self.room_key)
+        self.assertEqual(call(self.b, "DELETE", f"{self.path}?except={spared.id}&code=4002&reason=room%20closed").status, 204)
+        for client in others:
+            client.expect(Closed(4002, "room closed"))
+        job.release()
+        self.assertEqual({self.close_of(client) for client in others}, {(4002, "room closed")})
+        spared.echo()
+        self.assertEqual([call(self.gateway, "DELETE", self.path).status for _ in range(2)], [204, 204])
+        self.assert_all_closed(Closed(1000), [spared])
+
+    def test_a_call_in_a_turn_closes_them_after_the_commit_or_never(self):
+        def close_all(request):
+            self.assertEqual(call(request.host, "DELETE", self.path, **request.chain).status, 202)
+            return int(request.headers["Status"])
+
+        self.turn(self.room_key, close_all, Status="500")
+        for client in self.clients:
+            client.echo()
+        self.turn(self.room_key, close_all, Status="200")
+        self.assert_all_closed(Closed(1000))
+
+    def test_the_command_closes_all_sockets_only_if_it_is_told_to(self):
+        for words in ([], [self.clients[0].id, "--all"]):
+            self.assertIn("--all", self.ringside("sockets", "close", self.room_key, *words, code=2))
+        self.ringside("sockets", "close", self.room_key, "--all", "--code", "4003")
+        self.assert_all_closed(Closed(4003))
+
+    def test_a_malformed_request_closes_nothing(self):
+        for effect in ({"disconnect": False}, {"disconnect": 1}, {"disconnect": ""}, {"disconnect": "true"}, {"disconnect": True, "code": 1006},
+                       {"disconnect": True, "reason": "r" * 124}, {"disconnect": True, "except": ""}, {"disconnect": True, "except": 7},
+                       {"disconnect": self.clients[0].id, "except": NOBODY}):
+            with self.subTest(effect):
+                self.assertEqual(outcome(self.turn(self.room_key, respond(effect))), (502, "effect_refused"))
+        for rest in ("?code=1006", "?code=", "?except=", "?reason=%ff"):
+            with self.subTest(rest):
+                self.assertEqual(call(self.a, "DELETE", self.path + rest).status, 400)
+        # An id that is empty by mistake must not close the whole room.
+        self.assertIn(call(self.a, "DELETE", f"{self.path}/").status, (400, 404))
+        self.assertEqual(outcome(self.turn(self.room_key, respond({"disconnect": True, "except": NOBODY}, status=500))), (500, None))
+        for client in self.clients:
+            client.echo()
