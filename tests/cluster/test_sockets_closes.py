@@ -251,7 +251,7 @@ class Expiry(SharedRooms):
         """Ignoring it would leave a socket open after its token has expired."""
         for ttl in ("soon", "-1s", "15 minutes", "9" * 30 + "s"):
             with self.subTest(ttl):
-                bad = respond(Ringside_Socket_TTL=ttl, Ringside_State="never")
+                bad = respond(body=b"never", Ringside_Socket_TTL=ttl, Ringside_State="never")
                 client = self.connect(self.room(message=bad))
                 client.send("m")
                 self.assert_closed(client, 1011)

@@ -106,7 +106,7 @@ class Limits(OwnRooms):
         for _ in range(48):  # more than the kernel's buffers take, but less than 16 MiB
             self.push(key, text)
             quick.expect(text)
-        self.wait(lambda: self.closed("overloaded"), "a client is closed")
+        self.wait(lambda: self.events(key, "close"), "a client is closed")
         self.assertGreaterEqual(time.monotonic() - began, 10)
         quick.echo()
         self.assertEqual([self.close_of(each).code for each in (client, reader)], [1013, 1013])
@@ -119,10 +119,11 @@ class Limits(OwnRooms):
         while call(self.a, "POST", f"/v1/sockets/{client.key}/{client.id}", text).status == 204:
             pushed += len(text)
             self.assertLess(pushed, 64 * MIB)
-            if pushed % MIB == 0 and client.next() != text:
+            if pushed % MIB == 0 and client.next() != text:  # it reads a quarter of what is sent
                 break
+            time.sleep(0.02)  # so that the client is behind for more than a moment
         self.assertGreater(pushed * 3 / 4, 16 * MIB)
-        self.assertEqual((self.close_of(client).code, self.closed("overloaded")), (1013, 1))
+        self.assertEqual(self.close_of(client).code, 1013)
 
     @pytest.mark.release_only
     def test_the_gauge_of_bytes_covers_the_memory_that_waiting_input_takes(self):

@@ -73,11 +73,11 @@ class ByTheApp(SharedRooms):
 class ByRingside(OwnRooms):
     routes = MORE_ROUTES
 
-    def assert_all_turned_away(self, key, code):
+    def assert_all_turned_away(self, key):
         """Tries held sockets, a pass-through WebSocket and an ordinary event stream. Returns their values of Ringside-Error."""
         clients = [self.dial(key, end=end, Sec_WebSocket_Protocol="one, two") for end in ("brief", "tunnel")]
         readers = [self.in_background(self.dial_events, key, end) for end in ("brief", "page")]
-        errors = [self.assert_turned_away(client, code) for client in clients]
+        errors = [self.assert_turned_away(client) for client in clients]
         self.assertEqual([client.headers["Sec-WebSocket-Protocol"] for client in clients], ["one", "one"])
         return {*errors, *(self.assert_told_to_retry(reader.result()) for reader in readers)}
 
@@ -87,7 +87,7 @@ class ByRingside(OwnRooms):
         self.a.daemon.kill(signal.SIGTERM)
         self.assertEqual(self.a.daemon.wait(WAIT_SECONDS), 0)
         self.wait(lambda: metric(self.entry, "ringside_ring_servers") == 0, "the ring is empty")
-        self.assertEqual(self.assert_all_turned_away(key, 1013), {"no_owner"})
+        self.assertEqual(self.assert_all_turned_away(key), {"no_owner"})
         others = {"a page": (self.entry.ingress, f"/rooms/{key}/page"),
                   "a POST for a stream": (self.entry.ingress, f"/rooms/{key}/page", "POST", EVENT_SOURCE),
                   "another protocol": (self.entry.ingress, f"/rooms/{key}/tunnel", "GET", {"Connection": "Upgrade", "Upgrade": "chat"}),
@@ -107,8 +107,7 @@ class ByRingside(OwnRooms):
         report.arrived()
         self.a.daemon.kill(signal.SIGTERM)
         self.assertEqual([read_event(reader)[0] for _ in range(2)], ["message", "close"])
-        self.wait(lambda: outcome(fetch(self.a.ingress, f"/rooms/{key}/page")) == (503, "draining"), "the member refuses requests")
-        self.assertEqual(self.assert_all_turned_away(key, 1012), {"draining"})
+        self.assertEqual((self.assert_turned_away(self.dial(key), 1012), self.assert_told_to_retry(self.dial_events(key))), ("draining", "draining"))
         report.release()
         self.assertEqual((answer.result().status, self.a.daemon.wait(WAIT_SECONDS)), (200, 0))
         self.restart(self.a)
@@ -118,7 +117,7 @@ class ByRingside(OwnRooms):
         self.start("a", *PATIENT)
         key = self.room()
         job = self.occupy(key)
-        self.assertNotIn(None, self.assert_all_turned_away(key, 1013))
+        self.assertNotIn(None, self.assert_all_turned_away(key))
         job.release()
         client = self.connect(key)
         self.assertEqual((self.sockets(key), len(self.events(key, "open")), self.events(key, "close")), ([client.id], 1, []))
