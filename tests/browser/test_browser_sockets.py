@@ -153,6 +153,8 @@ class Protocol(ClusterTest):
         self.closes, port = {}, free_port()
         self.app = serve(self, type("App", (Echo,), {"closes": self.closes}))
         routes = [{"match": "/ws", "key": "k", "socket": True},
+                  {"match": "/brief", "key": "k", "socket": True, "timeout": "1s"},
+                  {"match": "/plain", "key": "k", "timeout": "1s"},
                   {"match": "/shared", "key": "k", "socket": True, "origins": [f"http://{self.app}"]}]
         flags = ["--state-store", f"file:{self.folder}/state.db", "--workers", "1", "--routes", json.dumps(routes), "--drain-notice", "0s"]
         self.owner = self.cluster.add("a", app_address=self.app, flags=flags)
@@ -214,6 +216,16 @@ class Protocol(ClusterTest):
         self.assertIn("response code: 403", str(self.tab.browser.get_log("browser")))
         socket = self.open("/shared")
         self.assertEqual([each["id"] for each in self.owner.get("/v1/sockets/k").json()["sockets"]], [socket])
+
+    def test_a_page_is_invited_back_while_its_key_has_no_owner(self):
+        self.owner.kill()
+        self.assertEqual(self.open("/brief", ["first", "second"])[0], 1013)
+        self.assertEqual(self.script("""
+            window.sources = ["/brief", "/plain"].map(path => new EventSource(path));
+            return Promise.all(sources.map(source => new Promise(done => source.onerror = () => done(source.readyState))))"""), [0, 0])
+        self.script("sources[1].close(); window.greeting = new Promise(done => sources[0].onmessage = ({data}) => done(data))")
+        self.cluster.start([self.owner])
+        self.assertRegex(self.script("return greeting"), "^[0-9a-f]{32}$")
 
     def test_an_event_source_gets_text_bytes_and_the_close(self):
         def listen():
