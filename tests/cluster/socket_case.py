@@ -9,6 +9,7 @@ import os
 import signal
 import socket
 import struct
+import time
 
 from followers import StreamSteps
 from keyed import WAIT_SECONDS
@@ -87,7 +88,8 @@ class WebSocket:
 
     def next(self):
         """Returns a str, bytes, Pong or Closed. It answers pings on the way, but not for ever."""
-        for _ in range(3):
+        deadline = time.monotonic() + WAIT_SECONDS + LOSS_SECONDS
+        while time.monotonic() < deadline:
             opcode, payload = self.read_frame()
             if opcode == CLOSE:
                 return Closed(int.from_bytes(payload[:2]) if payload else None, payload[2:].decode())

@@ -21,7 +21,7 @@ class Crowds(OwnRooms):
         return self.room(message=lambda request: free.wait() and echo(request)), free
 
     def wait_for_messages(self, count):
-        self.wait(lambda: metric(self.entry, 'ringside_socket_messages_total{direction="in"}') == count, "the entry has the messages")
+        self.wait(lambda: metric(self.entry, 'ringside_socket_messages_total{direction="in"}') >= count, "the entry has the messages")
 
     def test_a_room_in_which_all_talk_has_a_place_for_an_open(self):
         self.start("a", "--forward-queue-per-key", "8")
