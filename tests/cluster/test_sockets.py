@@ -498,6 +498,12 @@ class EventSources(SharedRooms):
                 self.assertEqual([read_event(reader) for _ in range(3)], [("all", "2"), ("one", "3"), ("message", "event: text\n\n")])
                 client.expect(events.decode(), "event: all\ndata: 2\n\n")
 
+    def test_an_effect_can_have_the_type_of_an_event_stream(self):
+        reader, event = self.listen(self.room()), {"text": "event: patch\ndata: 1\n\n", "type": "text/event-stream"}
+        self.assertEqual(outcome(self.turn(reader.key, respond(event | {"broadcast": True, "type": 7}))), (502, "effect_refused"))
+        self.assertEqual(self.turn(reader.key, respond(event | {"broadcast": True}, event | {"socket": reader.id})).status, 200)
+        self.assertEqual([read_event(reader), read_event(reader)], [("patch", "1")] * 2)
+
     def test_an_unterminated_event_does_not_swallow_the_next_one(self):
         reader = self.listen(self.room())
         for ending in (b"", b"\n"):

@@ -1,5 +1,6 @@
 """The end of a held socket: its last messages, the order of its close event and later opens, expiry, and closing a whole room."""
 import concurrent.futures
+import datetime
 import fcntl
 import itertools
 import json
@@ -234,6 +235,15 @@ class Expiry(SharedRooms):
             client.expect(EXPIRED)
         extended.echo()
 
+    def test_the_list_shows_the_expiry_and_a_ttl_of_zero_removes_it(self):
+        key = self.room(open=respond(Ringside_Socket_TTL="1h"), message=respond(body=b"m", Ringside_Socket_TTL="0s"))
+        client = self.connect(key)
+        left = datetime.datetime.fromisoformat(self.sockets(key, "expires")[0]) - datetime.datetime.now(datetime.UTC)
+        self.assertAlmostEqual(left.total_seconds(), 3600, delta=120)
+        client.echo("m")
+        self.assertNotIn("expires", call(self.a, "GET", f"/v1/sockets/{key}").json()["sockets"][0])
+        client.echo("m")
+
     def test_a_message_that_is_not_committed_does_not_extend_the_ttl(self):
         client = self.connect(self.room(open=respond(Ringside_Socket_TTL="2s"), message=respond(status=429, Ringside_Socket_TTL="1h")))
         client.send("refresh")
@@ -247,9 +257,15 @@ class Expiry(SharedRooms):
         job.release()
         self.assertEqual(self.close_of(client), EXPIRED)
 
+    def test_a_negative_ttl_expires_at_once_and_a_huge_one_does_not_overflow(self):
+        """An app may compute the TTL from a token that has just expired."""
+        late, lasting = (self.connect(self.room(open=respond(Ringside_Socket_TTL=ttl))) for ttl in ("-1s", "9" * 30 + "s"))
+        self.assertEqual((late.next(), self.close_of(late)), (EXPIRED, EXPIRED))
+        lasting.echo()
+
     def test_a_malformed_ttl_fails_the_turn(self):
         """Ignoring it would leave a socket open after its token has expired."""
-        for ttl in ("soon", "-1s", "15 minutes", "9" * 30 + "s"):
+        for ttl in ("soon", "15 minutes", ""):
             with self.subTest(ttl):
                 bad = respond(body=b"never", Ringside_Socket_TTL=ttl, Ringside_State="never")
                 client = self.connect(self.room(message=bad))

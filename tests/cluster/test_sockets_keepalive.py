@@ -24,15 +24,10 @@ BEAT, SIGNALR = '{"type":"ping"}', '{"type":6}\x1e'
 
 class Pings(SharedRooms):
     flags = ("--ingress-ping-interval", "2s")
-    routes = ROUTES + '  - {match: "/rooms/{room}/patient", key: "{room}", socket: true, timeout: 1m}\n'
-
-    def join(self, key):
-        """The route has a timeout, so a slow machine may take longer than the ping interval for the open."""
-        return self.connect(key, end="patient")
 
     def test_every_socket_is_pinged_at_the_interval_also_while_its_message_waits(self):
         key, began = self.room(), time.monotonic()
-        idle, waiting, reader = self.join(key), self.join(key), self.listen(key, "patient")
+        idle, waiting, reader = self.connect(key), self.connect(key), self.listen(key)
         job = self.occupy(key)
         waiting.send("a", "b")
         for _ in range(3):
@@ -50,7 +45,7 @@ class Pings(SharedRooms):
     def test_a_client_that_only_sends_is_pinged_and_needs_no_pong(self):
         """A proxy may time the two directions separately. A long upload leaves no room for a pong."""
         key = self.room(message=lambda _: None)
-        talker, uploader, silent = self.join(key), self.join(key), self.join(key)
+        talker, uploader, silent = self.connect(key), self.connect(key), self.connect(key)
         uploader.write(frame(BINARY, bytes(MIB))[:14])
 
         def go_on():
@@ -74,7 +69,7 @@ class Pings(SharedRooms):
                 self.assertEqual(call(request.host, "POST", f"/v1/sockets/{request.key}", part, **request.chain).status, 202)
 
         key = self.room()
-        client, reader = self.join(key), self.listen(key, "patient")
+        client, reader = self.connect(key), self.listen(key)
         client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
         self.assertEqual(self.turn(key, snapshot).status, 200)
         while (head := client.read(2))[0] & 15 == PING:

@@ -73,10 +73,10 @@ class ByTheApp(SharedRooms):
 class ByRingside(OwnRooms):
     routes = MORE_ROUTES
 
-    def assert_all_turned_away(self, key):
+    def assert_all_turned_away(self, key, event_routes=("brief", "page")):
         """Tries held sockets, a pass-through WebSocket and an ordinary event stream. Returns their values of Ringside-Error."""
         clients = [self.dial(key, end=end, Sec_WebSocket_Protocol="one, two") for end in ("brief", "tunnel")]
-        readers = [self.in_background(self.dial_events, key, end) for end in ("brief", "page")]
+        readers = [self.in_background(self.dial_events, key, end) for end in event_routes]
         errors = [self.assert_turned_away(client) for client in clients]
         self.assertEqual([client.headers["Sec-WebSocket-Protocol"] for client in clients], ["one", "one"])
         return {*errors, *(self.assert_told_to_retry(reader.result()) for reader in readers)}
@@ -117,20 +117,21 @@ class ByRingside(OwnRooms):
         self.start("a", *PATIENT)
         key = self.room()
         job = self.occupy(key)
-        self.assertNotIn(None, self.assert_all_turned_away(key))
+        self.assertNotIn(None, self.assert_all_turned_away(key, ["brief"]))  # an ordinary event stream needs no turn
         job.release()
         client = self.connect(key)
         self.assertEqual((self.sockets(key), len(self.events(key, "open")), self.events(key, "close")), ([client.id], 1, []))
 
     def test_an_open_waits_for_the_ping_interval_unless_its_route_has_a_timeout(self):
         """A proxy would cut a handshake that is silent for longer, and answer it with an error of its own."""
-        self.start("a", *PATIENT, "--ingress-ping-interval", "2s")
+        self.start("a", *PATIENT, "--ingress-ping-interval", "11s")  # an open always has 10 s
         key = self.room()
         job, began = self.occupy(key), time.monotonic()
         patient, client = self.dial(key, end="patient"), self.dial(key)
+        reader = self.in_background(self.dial_events, key)
         self.assertIsNotNone(self.assert_turned_away(client))
-        self.assertGreater(time.monotonic() - began, 1.5)
-        self.assertIsNotNone(self.assert_told_to_retry(self.dial_events(key)))
+        self.assertTrue(10.5 < time.monotonic() - began < 24, "neither the minimum nor the default interval")
+        self.assertIsNotNone(self.assert_told_to_retry(reader.result()))
         job.release()
         self.assertEqual(patient.response(), (101, None))
         patient.echo()

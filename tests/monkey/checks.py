@@ -122,7 +122,7 @@ def check_answer(context, script, answer):
 def check_error(context, script, answer):
     context.check(answer.fields.get("x-request-id", script.id) == script.id, f"the error of another request: {answer}", script)
     context.check(answer.error != "internal", f"an internal error: {answer}", script)
-    if answer.status < 300 and not script.is_grpc:
+    if answer.status < 300 and "grpc-status" not in answer.fields:
         is_socket = script.upgrade == "websocket" if answer.status == 101 else script.accept != PLAIN and script.verb == "GET"
         context.check(is_socket and script.listener == "ingress", f"an error looks like a success, but turns no socket away: {answer}", script)
     if script.route in JSON_ROUTES and answer.error in REFUSALS.values():
