@@ -500,7 +500,7 @@ class EventSources(SharedRooms):
 
     def test_an_effect_can_have_the_type_of_an_event_stream(self):
         reader, event = self.listen(self.room()), {"text": "event: patch\ndata: 1\n\n", "type": "text/event-stream"}
-        self.assertEqual(outcome(self.turn(reader.key, respond(event | {"broadcast": True, "type": 7}))), (502, "effect_refused"))
+        self.assertEqual(outcome(self.turn(reader.key, respond(event | {"broadcast": True, "type": ["text"]}))), (502, "effect_refused"))
         self.assertEqual(self.turn(reader.key, respond(event | {"broadcast": True}, event | {"socket": reader.id})).status, 200)
         self.assertEqual([read_event(reader), read_event(reader)], [("patch", "1")] * 2)
 

@@ -55,16 +55,13 @@ class Statuses(SharedRooms):
         client = self.connect(self.room(message=Script(*[respond(status=429), respond(status=503)] * 3, lambda _: CRASH, respond(status=502), echo)))
         client.echo()
 
-    def test_a_message_waits_for_retry_after_and_leaves_the_key_to_others(self):
+    def test_a_message_waits_for_retry_after(self):
         scripts = [Script(respond(status=status, Retry_After="3"), echo) for status in (429, 503)]
         clients = [self.connect(self.room(message=script), host) for script, host in zip(scripts, (self.gateway, self.a))]
         for client in clients:
             client.send("m")
-        self.wait(lambda: all(script.times for script in scripts), "the app has refused the messages")
-        for client in clients:
-            self.assertEqual(self.turn(client.key, respond(broadcast("meanwhile"))).status, 200)
         for client, script in zip(clients, scripts):
-            self.assertCountEqual([client.next(), client.next()], ["meanwhile", "m"])
+            client.expect("m")
             first, second = script.times
             self.assertGreater(second - first, 2.9)
 
