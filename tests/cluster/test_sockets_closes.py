@@ -68,6 +68,15 @@ class LastMessages(SharedRooms):
     def test_messages_before_a_close_frame_wait_for_longer_than_the_timeout_of_their_route(self):
         self.check_last_messages(end="brief", leave=lambda _: None)
 
+    def test_a_few_messages_reach_the_app_even_if_the_connection_breaks_without_a_close_frame(self):
+        client = self.connect(self.room())
+        job = self.occupy(client.key)
+        self.write_all(client, frame(TEXT, b"a") + frame(TEXT, b"b") + frame(TEXT, b"c"))
+        client.reset()
+        time.sleep(3)  # longer than an entry spends on the flood of a client that has vanished
+        job.release()
+        self.assertEqual((self.close_of(client).code, self.messages(client.key)), (1006, [b"a", b"b", b"c"]))
+
 
 class Order(SharedRooms):
     def visit(self, key, name, host=None):

@@ -155,7 +155,7 @@ class WithoutOwner(OwnRooms):
         self.assertEqual(self.messages(key), [b"echo"])
 
     def test_the_replies_to_a_client_that_does_not_read_are_limited(self):
-        self.routes = ROUTES + f'  - {{match: "/rooms/{{room}}/loud", key: "{{room}}", socket: true, heartbeat: {{receive: p, reply: {"r" * 200}}}}}\n'
+        self.routes = ROUTES + '  - {match: "/rooms/{room}/loud", key: "{room}", socket: true, heartbeat: {receive: p, reply: %s}}\n' % ("r" * 200)
         self.start()
         client = self.connect(self.room(), end="loud")
         client.socket.settimeout(2)
