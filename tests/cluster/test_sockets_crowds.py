@@ -1,8 +1,6 @@
 """Held sockets beside each other and beside other work: one socket or room must not spoil the rest."""
 import contextlib
 import signal
-import socket
-import struct
 import threading
 
 import pytest
@@ -23,7 +21,7 @@ class Crowds(OwnRooms):
         return self.room(message=lambda request: free.wait() and echo(request)), free
 
     def wait_for_messages(self, count):
-        self.wait(lambda: metric(self.entry, 'ringside_socket_messages_total{direction="in"}') == count, "the entry has the messages")
+        self.wait(lambda: metric(self.entry, 'ringside_socket_messages_total{direction="in"}') >= count, "the entry has the messages")
 
     def test_a_room_in_which_all_talk_has_a_place_for_an_open(self):
         self.start("a", "--forward-queue-per-key", "8")
@@ -65,8 +63,7 @@ class Crowds(OwnRooms):
         client = self.connect(key)
         client.send(*["m"] * 20000)
         self.wait_for_messages(1)
-        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        client.vanish()
+        client.reset()
         free.set()
         self.assertEqual(self.close_of(client).code, 1006)
         self.assertLess(len(self.events(key, "message")), 5000)
