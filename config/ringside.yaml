@@ -401,8 +401,8 @@ net:
   # it.
   io: auto
 
-# Number of threads that forward requests. 0: one for each core, within the CPU limit of the
-# container.
+# Number of threads that forward requests. 0: one for each core that the process may use, given its
+# cpuset and CPU limit.
 # NUMBER, 0 to 256 threads. Default 0: forwarding is bound by the processor, and workers share
 # nothing.
 workers: 0

@@ -1,6 +1,9 @@
 #include "daemon/app/cpu_limit.hpp"
 
+#include <sched.h>
+
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <fstream>
 #include <limits>
@@ -37,10 +40,17 @@ double lowest(const fs::path& top, fs::path group, double (*limit)(const fs::pat
   return found;
 }
 
+// The processors in this process's affinity mask, which reflects both a cpuset and `taskset`.
+unsigned allowed_cpus() {
+  std::array<cpu_set_t, 8> mask{};  // one set has room for 1,024 processors, and Linux supports 8,192
+  if (::sched_getaffinity(0, sizeof mask, mask.data()) != 0) return std::thread::hardware_concurrency();
+  return static_cast<unsigned>(CPU_COUNT_S(sizeof mask, mask.data()));
+}
+
 }  // namespace
 
 unsigned usable_cpus(const fs::path& root) {
-  double cpus = std::max(1U, std::thread::hardware_concurrency());
+  double cpus = std::max(1U, allowed_cpus());
   std::ifstream groups(root / "proc/self/cgroup");
   for (std::string line; std::getline(groups, line);) {  // each line is "number:controllers:path"
     const auto first = line.find(':'), second = line.find(':', first + 1);

@@ -434,8 +434,8 @@ const auto option_table = std::to_array<Option>({
      .reason = "io_uring is faster under load, but Docker and some hosts forbid it.",
      .per_member = true},
     {.path = RINGSIDE_OPTION(workers),
-     .help = "Number of threads that forward requests. 0: one for each core, within the CPU limit of the "
-             "container.",
+     .help = "Number of threads that forward requests. 0: one for each core that the process may use, "
+             "given its cpuset and CPU limit.",
      .reason = "forwarding is bound by the processor, and workers share nothing.",
      .range = {0, 256, "threads"},
      .per_member = true},

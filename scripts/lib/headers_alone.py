@@ -36,7 +36,7 @@ def main():
         return header, subprocess.run([*common, "-x", "c++", "-"], input=text, text=True, capture_output=True, check=False)
 
     bad = 0
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         for header, done in pool.map(check, headers):
             if done.returncode != 0:
                 bad += 1

@@ -206,7 +206,7 @@ class ScenarioTest(ClusterTest):
 
     def tell(self, text):
         """Prints a figure together with the load of the machine."""
-        print(f"[{text}; load {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores] ", end="", flush=True)
+        print(f"[{text}; load {os.getloadavg()[0]:.1f} on {len(os.sched_getaffinity(0))} cores] ", end="", flush=True)
 
     @contextlib.contextmanager
     def asking(self, entry, keys):

@@ -1,10 +1,11 @@
 // How many processors a container's limit leaves, from files as the kernel shows them.
 #include "daemon/app/cpu_limit.hpp"
 
+#include <sched.h>
+
 #include <catch2/catch.hpp>
 #include <fstream>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -41,6 +42,8 @@ TEST_CASE("the CPU limit of a control group counts, in both versions and from ea
       {"version 2, no limit", "0::/\n", {{"sys/fs/cgroup/cpu.max", "max 100000"}}, false},
       {"no control groups", "", {}, false},
   };
+  cpu_set_t allowed{};
+  REQUIRE(::sched_getaffinity(0, sizeof allowed, &allowed) == 0);
   for (const auto& each : examples) {
     INFO(each.what);
     const ringside::test::TempDir root;
@@ -51,7 +54,7 @@ TEST_CASE("the CPU limit of a control group counts, in both versions and from ea
     };
     write("proc/self/cgroup", each.groups);
     for (const auto& [name, text] : each.files) write(name, text);
-    CHECK(usable_cpus(root.path("")) == (each.limited ? 1 : std::thread::hardware_concurrency()));
+    CHECK(usable_cpus(root.path("")) == static_cast<unsigned>(each.limited ? 1 : CPU_COUNT(&allowed)));
   }
 }
 
