@@ -29,7 +29,9 @@ Json message_json(const store::KeyedMessage& keyed, const MessageStates& states)
   json["receiver"] = receiver.text;
   if (receiver.percent) json["receiver_encoding"] = "percent";
   json["state"] = state_of(message, states);
-  if (!message.target.empty()) json["path"] = message.target;
+  // A socket's events have the query of its handshake, which is where a browser has to put its token.
+  if (!message.target.empty())
+    json["path"] = options.socket.empty() ? message.target : std::string(message.path());
   if (!message.name.empty()) json["name"] = message.name;
   if (!message.is_dead()) json["due"] = rfc3339(message.due_since());
   if (message.every != Millis::zero()) json["every"] = print_duration(message.every);

@@ -204,7 +204,7 @@ class KeysInTheLog(SocketSteps, OwnMembers):
                           ("socket_open", client.id, "ingress"), ("socket_message", client.id, None))
         self.assert_lines([line for line in self.final_lines(a) if line["kind"] != "request"], key, "kind socket", ("socket_close", client.id))
 
-    def test_the_line_of_a_handshake_is_written_at_once_and_only_it_has_the_query(self):
+    def test_the_line_of_a_handshake_is_written_at_once_and_no_line_has_its_query(self):
         a, = self.start()
         client = self.connect(key := self.room(), a, end="ws?token=t")
         self.wait(lambda: "socket_open" in (self.folder / "a.access").read_text(), "the open socket has its line")
@@ -213,7 +213,7 @@ class KeysInTheLog(SocketSteps, OwnMembers):
         self.close_of(client)
         path = f"/rooms/{key}/ws"
         self.assert_lines([line for line in self.final_lines(a) if line["kind"] != "request"], key, "kind target status",
-                          ("socket_open", f"{path}?token=t", 101), ("socket_message", path, 200), ("socket_close", path, 200))
+                          ("socket_open", path, 101), ("socket_message", path, 200), ("socket_close", path, 200))
 
     def test_a_key_that_may_be_a_secret_is_logged_as_its_hash(self):
         a, = self.start()

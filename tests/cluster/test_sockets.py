@@ -9,7 +9,7 @@ from followers import JSON, MIB, noise
 from keyed import WAIT_SECONDS
 from senders import CRASH, Hold, SharedMembersOnServer, append, call, outcome
 from socket_case import TEXT, Closed, SharedRooms, broadcast, close_frame, echo, event_of, frame, read_event, respond
-from support import fetch
+from support import fetch, run
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized, pytest.mark.data_plane]
 NOBODY = "0123456789abcdef" * 2
@@ -268,6 +268,22 @@ class Messages(SharedRooms):
         client.write(frame(TEXT, b"a") + frame(TEXT, b"b") + close_frame(1000, b".") + frame(TEXT, b"c"))
         self.assert_closed(client, 1000)
         self.assertEqual(self.value(client.key), b"ab.")
+
+    def test_listings_do_not_show_the_query_of_a_socket(self):
+        key = self.room(close=respond(status=500))
+        client = self.connect(key, end="ws?token=hunter2")
+        shown = [self.a.get(f"/v1/sockets/{key}").body.decode()]
+        client.write(close_frame(1000))
+        message, = self.wait(lambda: self.a.get(f"/v1/messages?key={key}&failing=true").json()["messages"], "the close fails")
+        self.assertEqual(message["path"], f"/rooms/{key}/ws")
+        shown += [self.a.get(f"/v1/messages/{key}/{message['id']}").body.decode(),
+                  run("inspect", key, "--addr", self.a.api_address, timeout=WAIT_SECONDS)[1]]
+        for text in shown:
+            self.assertIn(f"/rooms/{key}/ws", text)
+            self.assertNotIn("hunter2", text)
+        self.on(key)
+        self.close_of(client)
+        self.assertEqual(self.events(key, "close")[-1].path, f"/rooms/{key}/ws?token=hunter2")
 
     def test_a_close_that_fails_is_delivered_again(self):
         key = self.room(close=lambda request: 503 if len(self.events(key, "close")) == 1 else append(request))

@@ -65,7 +65,7 @@ void add_common_time(std::string& line, WallTime time) {
 AccessRecord::AccessRecord(const http::RequestHead& head, const Client* client, Instant now)
     : begun_(now),
       method_(head.method),
-      target_(head.target),
+      target_(head.upgrade.empty() ? head.target : head.target.substr(0, head.target.find('?'))),
       host_(head.authority),
       version_(head.method.empty() ? std::string_view() : version_of(head)) {
   if (client == nullptr) return;
@@ -96,11 +96,11 @@ void AccessRecord::reply(const http::ResponseHead& head) {
   }
 }
 
-// The API has the key in the third segment of its path, or in its query. The events of a socket would repeat the query
-// of its handshake.
+// The API has the key in the third segment of its path, or in its query. A socket's query is never shown,
+// because that is where a browser has to put its token; the constructor has already dropped it from any upgrade.
 std::string AccessRecord::shown_target() const {
   const bool hides_key = subject.key.is_secret && target_.starts_with("/v1/") && listener_ == "api";
-  if (!hides_key && subject.kind <= obs::RequestKind::socket_open) return target_;
+  if (!hides_key && subject.kind < obs::RequestKind::socket_open) return target_;
   std::string path = target_.substr(0, target_.find('?'));
   if (const std::size_t slash = path.find('/', 4); hides_key && slash != path.npos)
     path.replace(slash + 1, path.find('/', slash + 1) - (slash + 1), "-");
