@@ -188,6 +188,7 @@ paths:
           headers:
             ETag: {schema: {type: string, example: '"17-a3f9c1"'}, description: its version}
             Ringside-State-Unchecked: {schema: {type: string}, description: "1: the store is unavailable, and the value is from memory"}
+            Content-Security-Policy: {schema: {type: string}, description: "sandbox, so that a browser runs no script in the value"}
           content: {"*/*": {schema: {type: string, format: binary}}}
         "304": {description: The value has the version of If-None-Match}
         "404": {$ref: "#/components/responses/problem"}
@@ -2124,7 +2125,7 @@ components:
         receiver: {type: string}
         receiver_encoding: {type: string, enum: [percent]}
         state: {type: string, enum: [waiting, running, paused, failing, dead]}
-        path: {type: string, description: "with its query; missing for an alarm and a reminder of Dapr"}
+        path: {type: string, description: "with its query, except for an event of a socket; missing for an alarm and a reminder of Dapr"}
         name: {type: string}
         due: {type: string, format: date-time, description: "of the next attempt; missing if the message is dead"}
         every: {type: string, example: 24h}

@@ -70,13 +70,14 @@ Response openapi_page(const Call&) {
   return {.body = std::string(openapi_json())};
 }
 
-// The page is public and contains no data: its script calls the API with a token that the user enters.
+// The page is public and contains no data: its script calls the API with a token that the user enters. Over
+// plain HTTP, only the Referer shows that these calls are the page's own (worker::WebGuard).
 Response ui_page(const Call&) {
   return {.content_type = "text/html; charset=utf-8",
           .body = std::string(ui_html()),
           .headers = {{"Content-Security-Policy", std::string(ui_policy())},
                       {"Cache-Control", "no-cache"},
-                      {"Referrer-Policy", "no-referrer"},
+                      {"Referrer-Policy", "same-origin"},
                       {"X-Content-Type-Options", "nosniff"}}};
 }
 

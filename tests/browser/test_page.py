@@ -41,10 +41,12 @@ PICTURE_BYTES = 120_000
 
 class Page:
     """A tab that shows the page of a host, and what is read from it."""
+    FLAGS = ()  # further flags for Chromium
 
     def __init__(self, test, host, width=1280, height=900, dark=False, fragment=""):
         options = webdriver.ChromeOptions()
-        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--disable-lcd-text"):
+        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--disable-lcd-text",
+                     *self.FLAGS):
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         self.browser = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)

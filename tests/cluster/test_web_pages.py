@@ -64,6 +64,35 @@ class WebPages(ClusterTest):
                     if status == 403:
                         self.assertEqual(self.refused(answer)[0], "wrong_origin")
 
+    def test_a_browser_that_sends_no_fetch_metadata_needs_a_referer_of_this_origin(self):
+        """Browsers leave out Sec-Fetch-* over plain HTTP unless the host is localhost."""
+        host = self.start("--security-api-origins", "http://shop.example")
+        own, app = f"ring-a:{host.api_port}", route("user:42", "/echo")
+        browser = {"User-Agent": "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"}
+        navigation = browser | {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
+        for path, headers, status in (
+                (app, browser | {"Referer": "http://evil.example/"}, 403), (app, browser | {"Referer": f"http://{own}.evil.example/"}, 403),
+                (app, browser, 403), (app, navigation, 403), ("/v1/local/echo", navigation, 403), ("/v1/members", browser, 403),
+                ("/v1/members", navigation | {"Referer": "http://evil.example/"}, 403),
+                (app, browser | {"Referer": f"http://{own}/ui?x"}, 200), (app, browser | {"Referer": "http://shop.example/"}, 200),
+                (app, browser | {"Origin": f"http://{own}"}, 200), ("/v1/members", navigation, 200),
+                ("/ui", navigation | {"Referer": "http://wiki.example/"}, 200),
+                (app, {}, 200), (app, {"User-Agent": "Mozilla/5.0 (Windows NT 10.0) PowerShell/7.4"}, 200)):
+            with self.subTest(path=path, **headers):
+                answer = host.get(path, headers={"Host": own, **headers})
+                self.assertEqual((answer.status, answer["Ringside-Error"]), (status, "wrong_origin" if status == 403 else None))
+
+    def test_a_stored_value_is_sandboxed_at_every_member(self):
+        hosts = [self.cluster.add(name, app_command=ECHO, flags=["--state-store", f"file:{self.folder}/state.db"]) for name in "ab"]
+        self.cluster.start()
+        self.cluster.wait_agreed()
+        self.assertEqual(hosts[0].get("/v1/state/logo", method="PUT", headers={"Content-Type": "image/svg+xml"}, body=b"<svg/>").status, 204)
+        for host in hosts:
+            answer = host.get("/v1/state/logo")
+            self.assertEqual([answer[name] for name in ("Content-Type", "Content-Security-Policy", "X-Content-Type-Options",
+                                                        "Cross-Origin-Resource-Policy")],
+                             ["image/svg+xml", "sandbox", "nosniff", "same-origin"])
+
     def test_a_container_is_asked_by_its_service_name(self):
         """As in a Compose file: the listener is open to the network, and the app calls http://SERVICE:PORT."""
         port = free_port()

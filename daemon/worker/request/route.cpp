@@ -166,6 +166,25 @@ bool is_same_origin(std::string_view origin, std::string_view scheme, std::strin
          http::equals_ignore_case(origin.substr(scheme.size()), authority);
 }
 
+// Browsers send Sec-Fetch-Site only to what they call a potentially trustworthy origin.
+bool gets_fetch_metadata(std::string_view scheme, std::string_view authority) {
+  if (scheme == "https://" || authority.starts_with("127.0.0.1:")) return true;
+  const std::string_view host = routes::host_and_port(authority).host;
+  return http::equals_ignore_case(host, "localhost") || is_loopback(host);
+}
+
+// All browsers claim to be Gecko or "like Gecko", unlike tools such as PowerShell that only claim to be Mozilla.
+// A page cannot change this header without also sending Origin.
+bool is_from_browser(const http::RequestHead& head) {
+  const std::string_view agent = http::find(head.fields, "user-agent").value_or("");
+  return agent.starts_with("Mozilla/") && agent.find("Gecko") != agent.npos;
+}
+
+std::string_view origin_of_url(std::string_view url) {
+  const auto slashes = url.find("://");
+  return url.substr(0, url.find_first_of("/?#", slashes == url.npos ? 0 : slashes + 3));
+}
+
 bool is_other_site(std::string_view fetch_site) {
   return http::equals_ignore_case(fetch_site, "cross-site") ||
          http::equals_ignore_case(fetch_site, "same-site");
@@ -203,9 +222,9 @@ void WebGuard::add_name(const std::string& name) {
   if (!name.empty() && std::ranges::find(names_, name) == names_.end()) names_.push_back(name);
 }
 
-std::optional<api::Problem> WebGuard::refusal(const http::RequestHead& head) const {
+std::optional<api::Problem> WebGuard::refusal(const http::RequestHead& head, bool is_own_page) const {
   if (!is_own(head)) return wrong_host(head.authority);
-  bool invited = false, other_site = false;
+  bool invited = false, other_site = false, names_source = false;
   for (const auto& [name, value, known] : head.fields) {
     if (known == http::Name::origin) {
       const bool listed = is_listed(value);
@@ -214,17 +233,44 @@ std::optional<api::Problem> WebGuard::refusal(const http::RequestHead& head) con
                             .detail = "the Origin '" + std::string(value) +
                                       "' is neither this listener's own nor in security.api_origins"};
       invited = invited || listed;
+      names_source = true;
     } else if (known == http::Name::sec_fetch_site) {
       other_site = other_site || is_other_site(value);
+      names_source = true;
     }
   }
   const bool is_link =
       head.method == "GET" && head.target == "/ui";  // other sites may link to /ui, which has no data
+  if (!names_source && !is_link && !gets_fetch_metadata(scheme_, head.authority))
+    return check_referer(head, is_own_page);
   if (!other_site || invited || is_link) return std::nullopt;
   return api::Problem{.code = api::Code::wrong_origin,
                       .detail =
                           "Sec-Fetch-Site says that a page of another origin asks, and no Origin in "
                           "security.api_origins comes with it"};
+}
+
+// Over plain HTTP to any other host than localhost, a browser's GET for an image, a script, a frame or a link has
+// neither Origin nor Sec-Fetch-Site. A page can suppress its Referer but not forge it, so a browser's request needs
+// a good one. The exception is opening one of ringside's own pages, as from the address bar: another site can cause
+// that too, but it changes nothing and that site cannot read the response.
+std::optional<api::Problem> WebGuard::check_referer(const http::RequestHead& head, bool is_own_page) const {
+  if (const auto referer = http::find(head.fields, "referer")) {
+    const std::string_view origin = origin_of_url(*referer);
+    if (is_same_origin(origin, scheme_, head.authority) || is_listed(origin)) return std::nullopt;
+    return api::Problem{.code = api::Code::wrong_origin,
+                        .detail = "the Referer's origin '" + std::string(origin) +
+                                  "' is neither this listener's own nor in security.api_origins"};
+  }
+  const bool opens_page =
+      head.method == "GET" && http::find(head.fields, "accept").value_or("").starts_with("text/html");
+  if (!is_from_browser(head) || (is_own_page && opens_page)) return std::nullopt;
+  return api::Problem{
+      .code = api::Code::wrong_origin,
+      .detail =
+          "a browser sent this request without Origin, Sec-Fetch-Site or Referer, so it may "
+          "come from a page of another site",
+      .remedy = "Open the API at localhost or over HTTPS, or serve the app's pages on listen.ingress."};
 }
 
 // Whether Host names this node. A request without Host (HTTP/1.0) passes, because no browser omits it.
@@ -396,13 +442,15 @@ void route_of(const http::RequestHead& head, const Client& client, const config:
   }
   const auto verdict =
       client.access != nullptr ? client.access->judge(head, client.caller) : ApiAccess::Verdict{};
+  api_route(head, out);
   if (client.guard != nullptr && !verdict.by_token) {
-    if (const auto problem = client.guard->refusal(head)) {
+    if (auto problem = client.guard->refusal(head, out.kind == Route::Kind::api || out.of_state)) {
       start_over(out);
-      return refuse(out, problem->code, problem->detail);
+      out.kind = Route::Kind::refused;
+      out.problem = std::move(*problem);
+      return;
     }
   }
-  api_route(head, out);
   out.authorization_is_ours = verdict.authorization;
   if (out.kind == Route::Kind::refused) return;
   const Role needed = role_needed(head, out.kind);

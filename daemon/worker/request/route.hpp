@@ -20,7 +20,8 @@ namespace ringside::worker {
 // Protects the API from web pages. Any page can make its visitor's browser send requests to addresses in the
 // visitor's own network: under a name of the page's domain that resolves there (DNS rebinding), or across
 // sites. The first is detected by a Host that is not one of this node's names, the second by what browsers
-// say about the page: Origin and Sec-Fetch-Site. Other programs only need a correct Host.
+// say about the page: Origin and Sec-Fetch-Site, or Referer where they send neither. Other programs only need a
+// correct Host.
 
 // Checks the Host and Origin of one listener's requests. It is immutable, and allocates only to refuse.
 class WebGuard {
@@ -28,14 +29,16 @@ class WebGuard {
   // `listener` must have the port that was actually bound. `advertised` is the address that peers dial.
   WebGuard(const config::Config&, const Address& listener, const std::string& advertised);
 
-  // The reason to refuse this request, if there is one.
-  [[nodiscard]] std::optional<api::Problem> refusal(const http::RequestHead&) const;
+  // The reason to refuse this request, if there is one. `is_own_page`: ringside answers it without the app, so a
+  // GET has no side effects.
+  [[nodiscard]] std::optional<api::Problem> refusal(const http::RequestHead&, bool is_own_page = false) const;
 
  private:
   void add_name(const std::string&);
   [[nodiscard]] bool is_own(const http::RequestHead&) const;
   [[nodiscard]] bool is_own_name(std::string_view host) const;
   [[nodiscard]] api::Problem wrong_host(std::string_view authority) const;
+  [[nodiscard]] std::optional<api::Problem> check_referer(const http::RequestHead&, bool is_own_page) const;
   [[nodiscard]] bool is_listed(std::string_view origin) const;
 
   std::string_view scheme_;         // the scheme of the listener's own origin

@@ -204,7 +204,14 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
   head.status = status;
   if (version.number != 0) head.fields.push_back({"ETag", etag_, http::Name::etag});
   if (is_unchecked_) head.fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
-  if (status == 200) head.fields.push_back({"Content-Type", type, http::Name::content_type});
+  if (status == 200) {
+    head.fields.push_back({"Content-Type", type, http::Name::content_type});
+    // A value and its type may come from the app's users. A browser must neither run it with the API's origin,
+    // nor let another site load it as a script or an image.
+    head.fields.push_back({"Content-Security-Policy", "sandbox"});
+    head.fields.push_back({"X-Content-Type-Options", "nosniff"});
+    head.fields.push_back({"Cross-Origin-Resource-Policy", "same-origin"});
+  }
   KeyCall::reply(std::move(head), std::move(body));
 }
 
