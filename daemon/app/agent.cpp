@@ -24,6 +24,7 @@
 #include "daemon/app/running_config.hpp"
 #include "daemon/app/service_manager.hpp"
 #include "daemon/base/joined.hpp"
+#include "daemon/config/about.hpp"
 #include "daemon/config/load.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/control/control_plane.hpp"
@@ -356,6 +357,8 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   }
   void show_config(const config::Config& in_force) override {
     if (routes::have_sessions(in_force.routes)) metrics_.sessions.enable();
+    if (const std::string cause = config::routes_without_listener(in_force); !cause.empty())
+      obs::log(obs::Level::warn, "routes_without_listener", {{"cause", cause}});
     control_->set_settings(in_force);
   }
   void show_reload_error(std::string error) override { control_->set_reload_error(std::move(error)); }

@@ -6,6 +6,7 @@
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/config/about.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/config/sources.hpp"
 #include "daemon/obs/access_log.hpp"
@@ -84,7 +85,7 @@ RunningConfig::RunningConfig(boost::asio::io_context& io, Sources sources, confi
 }
 
 Result<void, std::string> RunningConfig::open_secrets(net::FileStamps files) {
-  files.merge(net::stamps_of(secret_files(in_force_.config)));
+  files.merge(net::stamps_of(config::secret_files(in_force_.config)));
   watch_.follow(std::move(files));
   auto secrets = read_secrets(in_force_.config);
   if (!secrets) return std::move(secrets).error();
@@ -122,7 +123,7 @@ Result<RunningConfig::Read, RunningConfig::Errors> RunningConfig::read(const Sou
                                                                        net::FileStamps& files) {
   const std::string file = config::file_of(sources.arguments);
   files = net::stamps_of(std::span(&file, 1));
-  files.merge(net::stamps_of(secret_files(now.in_force.config)));
+  files.merge(net::stamps_of(config::secret_files(now.in_force.config)));
   const bool is_automatic = by == by_file_change;
   auto wanted = config::load(sources.arguments, sources.environment, sources.read_file);
   if (!wanted) return lines(wanted.error());
@@ -135,7 +136,7 @@ Result<RunningConfig::Read, RunningConfig::Errors> RunningConfig::read(const Sou
     return Errors{std::move(wrong)};
   auto merged = config::with_live(now.in_force, *wanted);
   if (!merged) return lines(merged.error());
-  files.merge(net::stamps_of(secret_files(merged->config)));
+  files.merge(net::stamps_of(config::secret_files(merged->config)));
   auto secrets = read_secrets(merged->config);
   if (secrets && is_automatic)
     if (auto wrong = check_common_key(now.key_ids, *secrets); !wrong.empty()) secrets = std::move(wrong);

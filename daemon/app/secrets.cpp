@@ -159,17 +159,6 @@ Result<Secrets, std::string> read_secrets(const config::Config& config) {
   return secrets;
 }
 
-std::vector<std::string> secret_files(const config::Config& config) {
-  const auto& security = config.security;
-  std::vector<std::string> all{
-      security.cluster_key_file, security.tls.ca,         security.tls.cert,
-      security.tls.key,          security.api_token_file, security.app_token_file,
-      config.listen.tls.cert,    config.listen.tls.key,   config.state.password_file};
-  for (const auto& webhook : config.events.webhooks)
-    all.insert(all.end(), {webhook.secret_file, webhook.ca_file});
-  return all;
-}
-
 void forget_outdated(Secrets& secrets) {
   if (!secrets.outdated.empty()) ::unlink(secrets.outdated.c_str());
   secrets.outdated.clear();

@@ -31,9 +31,6 @@ struct Secrets {
   control::Webhooks::Secrets webhooks;
 };
 
-// The files that read_secrets() may read, except the keyring in node.data_dir. Some items are empty.
-[[nodiscard]] std::vector<std::string> secret_files(const config::Config&);
-
 // Reads all secrets. `config.node.name` must be set. The error names option, file, cause and remedy.
 [[nodiscard]] Result<Secrets, std::string> read_secrets(const config::Config&);
 

@@ -1,6 +1,8 @@
 // validate, config: check or print the configuration of `ringside agent`, without a daemon.
 // route: shows which ingress route matches a request, the request's key and the owner. Reads the settings as
 // `ringside agent` does and decides as the workers do (routes::decide); a daemon is asked only for the owner.
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "daemon/api/json_body.hpp"
@@ -20,6 +22,12 @@ namespace {
 // Returns warnings about settings that are valid but probably unintended.
 std::vector<std::string> notes(const config::Config& config) {
   std::vector<std::string> all;
+  if (auto note = config::routes_without_listener(config); !note.empty()) all.push_back(std::move(note));
+  // Not an error, because a configuration is often validated on another machine or by another user.
+  for (const std::string& file : config::secret_files(config))
+    if (!file.empty() && ::access(file.c_str(), R_OK) != 0)
+      all.push_back(file +
+                    " is missing or unreadable here; the daemon does not start unless it can read this file");
   for (std::size_t i = 0; i < config.routes.size(); ++i)
     if (joined(config.routes[i].key, " ").find("{cookie:session}") != std::string::npos)
       all.push_back(
@@ -229,7 +237,12 @@ config::Loaded load_settings(const Terminal& terminal, std::span<const std::stri
 
 void validate(const Context& cli) {
   if (cli.rest.empty()) throw Stop(usage, "missing argument; usage: ringside validate -c FILE");
-  const auto found = notes(load_settings(cli, cli.rest).config);
+  const config::Config settings = load_settings(cli, cli.rest).config;
+  // A member that joins others may be behind a gateway, so it only gets a note.
+  if (const std::string fault = config::routes_without_listener(settings);
+      !fault.empty() && settings.join.seeds.empty())
+    throw Stop(usage, fault + ", which join.seeds must then lead to");
+  const auto found = notes(settings);
   print(cli, Json{{"valid", true}, {"notes", found}}.dump(), "", [&] {
     return "the configuration is valid\n" +
            joined(found, "", [](auto& note) { return "note: " + note + "\n"; });

@@ -77,4 +77,21 @@ routes::Callbacks callbacks_of(const Config& config) {
   return all;
 }
 
+std::vector<std::string> secret_files(const Config& config) {
+  const auto& security = config.security;
+  std::vector<std::string> all{
+      security.cluster_key_file, security.tls.ca,         security.tls.cert,
+      security.tls.key,          security.api_token_file, security.app_token_file,
+      config.listen.tls.cert,    config.listen.tls.key,   config.state.password_file};
+  for (const auto& webhook : config.events.webhooks)
+    all.insert(all.end(), {webhook.secret_file, webhook.ca_file});
+  return all;
+}
+
+std::string routes_without_listener(const Config& config) {
+  if (config.routes.empty() || !config.listen.ingress.empty()) return {};
+  return "routes apply only to requests on listen.ingress, which is not set; set it (for example, "
+         "--listen-ingress 127.0.0.1:8080), unless clients come in through another member";
+}
+
 }  // namespace ringside::config

@@ -22,4 +22,11 @@ namespace ringside::config {
 // /actors/ paths is last in the list, so any other item that matches a request takes precedence.
 [[nodiscard]] routes::Callbacks callbacks_of(const Config&);
 
+// The files with keys, certificates, tokens and passwords that the options name. Some items are empty.
+[[nodiscard]] std::vector<std::string> secret_files(const Config&);
+
+// Says that routes are configured without listen.ingress, and what to do; empty if that isn't so. The daemon still
+// starts, because the members behind a gateway need its routes for `stay`, `learn` and `session`.
+[[nodiscard]] std::string routes_without_listener(const Config&);
+
 }  // namespace ringside::config

@@ -67,6 +67,24 @@ void check_transactions(PgConnection& connection, Findings& found) {
                              "slower; end it, and set idle_in_transaction_session_timeout"});
 }
 
+// Finds settings that this command would not run into, because it has one connection and writes nothing.
+void check_limits(PgConnection& connection, Findings& found) {
+  const PgRows faults = connection.ask(
+      R"(SELECT 'transactions are read-only for this user; turn default_transaction_read_only off'
+           WHERE current_setting('transaction_read_only') = 'on'
+         UNION ALL SELECT format('the CONNECTION LIMIT of this %s is %s, but each member needs %s; raise it', what, most, $1)
+           FROM (SELECT 'user', rolconnlimit FROM pg_roles WHERE rolname = session_user
+                 UNION ALL SELECT 'database', datconnlimit FROM pg_database WHERE datname = current_database()) AS limits (what, most)
+           WHERE most >= 0 AND most < $1 AND current_setting('is_superuser') = 'off'
+         UNION ALL SELECT format('the table %s is unlogged, so a crash or failover empties it; ALTER TABLE ... SET LOGGED', relname)
+           FROM pg_class WHERE relpersistence = 'u' AND relname ~ $2 AND pg_table_is_visible(oid))",
+      PgParameters::of(connection.is_pooled() ? 0 : connections_per_server, own_tables));
+  if (!faults)
+    return found.push_back(
+        {Level::warning, "the limits of this user are unknown: " + connection.failure().text});
+  for (int i = 0; i < faults.size(); ++i) found.push_back({Level::error, std::string(faults.text(i, 0))});
+}
+
 // Returns the findings for one server. Other users' rows in pg_stat_activity have a `datid`, but no type.
 Findings check_server(PgConnection& connection) {
   const auto before = std::chrono::system_clock::now();
@@ -96,7 +114,9 @@ Findings check_server(PgConnection& connection) {
                      "its clock differs from this host's by " +
                          print_duration(std::chrono::round<std::chrono::seconds>(std::chrono::abs(offset))) +
                          "; the times of keys follow the store's clock, so synchronize both"});
-  if (connection.is_postgres()) check_transactions(connection, found);
+  if (!connection.is_postgres()) return found;
+  check_limits(connection, found);
+  check_transactions(connection, found);
   return found;
 }
 
@@ -104,13 +124,13 @@ Finding privileges(PgConnection& connection, const PgContents& has, bool distrib
   const bool changes = !has.missing.empty() || distributes;
   const PgRows lacking = connection.ask(
       R"(WITH ours AS (SELECT oid, relname, relowner FROM pg_class
-                       WHERE relname ~ '^ringside_(state|answers|messages|streams|chunks|sockets|members|store)$' AND pg_table_is_visible(oid))
+                       WHERE relname ~ $2 AND pg_table_is_visible(oid))
          SELECT 'CREATE in the first schema of the search_path' WHERE $1 = 1
            AND NOT coalesce(has_schema_privilege(current_schema(), 'CREATE'), false)
          UNION ALL SELECT 'the ownership of ' || relname FROM ours WHERE $1 = 1 AND NOT pg_has_role(relowner, 'USAGE')
          UNION ALL SELECT what || ' on ' || relname FROM ours, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS what
            WHERE NOT has_table_privilege(oid, what))",
-      PgParameters::of(changes ? 1 : 0));
+      PgParameters::of(changes ? 1 : 0, own_tables));
   if (!lacking)
     return {Level::warning, "the privileges of this user are unknown: " + connection.failure().text};
   if (lacking.size() == 0) return {Level::ok, "this user has the privileges that a member needs"};
@@ -146,6 +166,9 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
   const auto has = read_contents(connection, {});
   if (!has) return has.error();
   found.push_back(describe_tables(*has, has->missing));
+  if (!has->filtered_tables.empty())
+    found.push_back({Level::error, "a row-level security policy with a condition may hide rows of " +
+                                       row_security_advice(has->filtered_tables)});
   for (const std::string& index : has->invalid_indexes)
     found.push_back(
         {Level::warning,

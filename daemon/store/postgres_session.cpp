@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/store/postgres_rows.hpp"
 
 namespace ringside::store {
@@ -55,7 +56,42 @@ Identity identity_in(const PgRows& rows, int first) {
           first + 3 < rows.width() ? rows.number(0, first + 3) : 0};
 }
 
+// Row-level security hides rows without an error, so a member would take existing keys for new ones. Fails if no
+// policy allows one of the four commands, and otherwise returns the tables whose policies have conditions.
+Answer<std::vector<std::string>> check_row_security(PgConnection& connection) {
+  std::vector<std::string> denied, filtered;
+  if (connection.is_cockroach()) return filtered;
+  const PgRows tables = connection.ask(
+      R"(SELECT relname, CAST(min(allows) AS bigint) FROM (
+           SELECT relname, CASE WHEN bool_or(polpermissive) IS NOT TRUE THEN 0
+                                WHEN bool_or(polpermissive AND is_open) AND bool_and(polpermissive OR is_open) THEN 2
+                                ELSE 1 END AS allows
+           FROM pg_class CROSS JOIN unnest(ARRAY['r', 'a', 'w', 'd']) AS command LEFT JOIN (
+             SELECT polrelid, polcmd, polpermissive,
+               coalesce(pg_get_expr(polqual, polrelid), CASE WHEN polcmd = 'a' THEN 'true' END, '') = 'true'
+                 AND coalesce(pg_get_expr(polwithcheck, polrelid), 'true') = 'true' AS is_open
+             FROM pg_policy WHERE EXISTS (SELECT FROM unnest(polroles) AS grantee
+                                          WHERE CASE WHEN grantee = 0 THEN true ELSE pg_has_role(grantee, 'USAGE') END)
+           ) AS policies ON polrelid = pg_class.oid AND CAST(polcmd AS text) IN ('*', command)
+           WHERE relrowsecurity AND relname ~ $1 AND pg_table_is_visible(pg_class.oid) AND row_security_active(pg_class.oid)
+           GROUP BY relname, command) AS commands
+         GROUP BY relname HAVING min(allows) < 2 ORDER BY relname)",
+      PgParameters::of(own_tables));
+  if (!tables) return connection.failure();
+  for (int i = 0; i < tables.size(); ++i)
+    (tables.number(i, 1) == 0 ? denied : filtered).emplace_back(tables.text(i, 0));
+  if (denied.empty()) return filtered;
+  return Failure{"row-level security denies this user the rows of " + row_security_advice(denied), true};
+}
+
 }  // namespace
+
+std::string row_security_advice(const std::vector<std::string>& tables) {
+  return joined(tables, ", ") +
+         "; give the user BYPASSRLS, or give it a policy with USING (true) on each table, or disable "
+         "row-level "
+         "security on them";
+}
 
 Answer<PgContents> read_contents(PgConnection& connection, const Expected& expected) {
   PgContents has;
@@ -80,6 +116,9 @@ Answer<PgContents> read_contents(PgConnection& connection, const Expected& expec
     has.parts.insert(name);
     if (!parts.is_null(i, 3)) has.invalid_indexes.push_back(name);
   }
+  auto filtered = check_row_security(connection);
+  if (!filtered) return std::move(filtered).error();
+  has.filtered_tables = std::move(*filtered);
   has.has_citus = has.parts.contains("pg_dist_local_group");
   if (has.has_citus && !has.identity) {
     const PgRows worker = connection.ask("SELECT 1 FROM pg_dist_local_group WHERE groupid <> 0");

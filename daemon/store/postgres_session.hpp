@@ -50,12 +50,19 @@ class PgDatabase {
   Known known_;
 };
 
+// A regular expression for the names of the store's tables.
+inline constexpr std::string_view own_tables =
+    "^ringside_(state|answers|messages|streams|chunks|sockets|members|store)$";
+
 // What the catalog of server 0 says of the store.
 struct PgContents : Contents {
   std::vector<std::string> missing{};          // see missing_parts()
   std::vector<std::string> invalid_indexes{};  // CREATE INDEX CONCURRENTLY is running, or has failed
+  std::vector<std::string> filtered_tables{};  // a row-level security policy may hide rows from this user
   bool has_citus = false;
 };
+// Names the tables, and says how to let this user see all their rows.
+[[nodiscard]] std::string row_security_advice(const std::vector<std::string>& tables);
 // Fails if this ringside must not use the store.
 [[nodiscard]] Answer<PgContents> read_contents(PgConnection&, const Expected&);
 

@@ -181,7 +181,7 @@ class Configuration(ClusterTest):
     def validate(self, text):
         config = self.folder / "ringside.yaml"
         config.write_text(text)
-        code, out, errors = run("validate", "-c", config)
+        code, out, errors = run("validate", "-c", config, "--listen-ingress", "127.0.0.1:8080")
         return code, (out + errors).replace(str(config), "")
 
     def test_spill_is_refused_with_everything_that_needs_a_single_owner(self):

@@ -84,6 +84,48 @@ class Server(Checks, ServerTest):
         for table in self.tables():
             self.assertIn(f"INSERT on {table}", error)
 
+    def limited_role(self):
+        """Creates the tables, and returns the store of a role that may use them but does not own them."""
+        self.create_tables()
+        store = self.role(self.server, "member")
+        self.execute("""REVOKE ringside FROM member; GRANT USAGE ON SCHEMA public TO member;
+                        GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO member""")
+        self.assertEqual(self.check(store)["error"], "")
+        return store
+
+    def test_row_level_security_is_an_error_unless_it_shows_this_role_every_row(self):
+        store = self.limited_role()
+        self.execute("ALTER TABLE ringside_state ENABLE ROW LEVEL SECURITY")
+        self.assertEqual(self.check(self.store)["error"], "")  # the owner is exempt
+        for policies, is_fit in (([], False), (["FOR SELECT USING (true)"], False), (["TO ringside USING (true)"], False),
+                                 (["USING (key <> 'secret')"], False), (["USING (true)", "AS RESTRICTIVE USING (slice > 7)"], False),
+                                 (["USING (true) WITH CHECK (false)"], False), (["TO member USING (true)"], True), (["USING (true)"], True)):
+            with self.subTest(policies):
+                self.execute("DROP POLICY IF EXISTS p0 ON ringside_state; DROP POLICY IF EXISTS p1 ON ringside_state;"
+                             + "".join(f"CREATE POLICY p{n} ON ringside_state {each};" for n, each in enumerate(policies)))
+                self.assertRegex(self.check(store)["error"], "^$" if is_fit else "row-level security.* ringside_state;")
+        self.execute("DROP POLICY p0 ON ringside_state; ALTER ROLE member BYPASSRLS")
+        self.assertEqual(self.check(store)["error"], "")
+
+    def test_a_member_does_not_start_if_row_level_security_hides_the_keys(self):
+        host = self.add("a", self.limited_role())
+        self.execute("ALTER TABLE ringside_state ENABLE ROW LEVEL SECURITY")
+        self.launch(host)
+        self.assertNotEqual(host.daemon.wait(WAIT_SECONDS), 0)
+        self.assertIn("row-level security", host.daemon.log())
+
+    def test_settings_that_only_a_member_would_run_into_are_errors(self):
+        store = self.limited_role() + "&target_session_attrs=any"
+        for change, undo, words in (
+                ("ALTER ROLE member CONNECTION LIMIT 2", "ALTER ROLE member CONNECTION LIMIT -1", "LIMIT of this user is 2"),
+                ("ALTER ROLE member SET default_transaction_read_only = on", "ALTER ROLE member RESET ALL", "read-only"),
+                ("ALTER TABLE ringside_state SET UNLOGGED", "ALTER TABLE ringside_state SET LOGGED", "ringside_state is unlogged")):
+            with self.subTest(change):
+                self.execute(change)
+                error = self.check(store)["error"]
+                self.execute(undo)
+                self.assertIn(words, error)
+
     def test_tables_in_a_later_schema_of_the_search_path_are_an_error(self):
         self.create_tables()
         self.execute("CREATE SCHEMA b")

@@ -1,7 +1,7 @@
 <?php
 // The planning poker of app.py. It needs neither a library nor a server for WebSockets.
 //
-//     ringside run -c app.yaml --app-id poker --state --listen-ingress 127.0.0.1:8080 -- php -S 127.0.0.1:{port} app.php
+//     ringside run -c app.yaml --app-id poker --state -- php -S 127.0.0.1:{port} app.php
 //
 // Open http://localhost:8080/rooms/tea in two tabs. Lines with the mark R exist only for ringside.
 

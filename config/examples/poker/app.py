@@ -1,7 +1,7 @@
 """Planning poker in Flask, on Gunicorn's default workers. ringside holds the WebSockets, and each event is a plain request.
 
     pip install flask gunicorn ../../../proto/clients/python
-    ringside run -c app.yaml --app-id poker --state --listen-ingress 127.0.0.1:8080 -- gunicorn app:app --bind 127.0.0.1:{port}
+    ringside run -c app.yaml --app-id poker --state -- gunicorn app:app --bind 127.0.0.1:{port}
 
 `ringside run` ends with its app. Beside `ringside agent`, or behind a gateway, a restart of the app drops nobody.
 Open http://localhost:8080/rooms/tea in two tabs. Lines with the mark R exist only for ringside.

@@ -1,7 +1,7 @@
 // An order saga: reserve, pay, ship. A failure or a timeout undoes the earlier steps.
 //
 //	go build
-//	ringside run -c app.yaml --state --listen-ingress 127.0.0.1:8080 -- ./saga
+//	ringside run -c app.yaml --state -- ./saga
 //	ringside state set stock:tea '{"Free": 10}'
 //	curl localhost:8080/orders/1 -d '{"Item": "tea", "Card": "good", "Address": "Cologne"}'
 //	ringside state get order:1

@@ -2,7 +2,7 @@
 // Both forms read the stream and then the value, so they can run side by side in a deploy.
 //
 //     npm install
-//     ringside run -c app.yaml --state --listen-ingress 127.0.0.1:8080 -- node app.js
+//     ringside run -c app.yaml --state -- node app.js
 //     curl localhost:8080/talks/7 -d Hello
 //     curl localhost:8080/talks/7
 //

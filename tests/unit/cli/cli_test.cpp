@@ -122,7 +122,8 @@ TEST_CASE("validate and config show load what an agent would, faults are exit 2"
   CHECK(run_cli({"validate", "-c", good}).out == "the configuration is valid\n");
   const std::string doubtful =
       folder.write("doubtful.yaml", "routes: [{match: \"/**\", key: \"{cookie:session}\"}]\n");
-  CHECK_THAT(run_cli({"validate", "-c", doubtful}).out, Contains("note: route 1: many frameworks store"));
+  CHECK_THAT(run_cli({"validate", "-c", doubtful, "--listen-ingress", "127.0.0.1:8080"}).out,
+             Contains("note: route 1: many frameworks store"));
   const auto faults = run_cli({"validate", "-c", bad});
   CHECK(faults.exit == 2);
   CHECK_THAT(faults.err,
