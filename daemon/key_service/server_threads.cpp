@@ -6,49 +6,10 @@
 #include <random>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/key_service/server_threads_private.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::keys {
-
-// Records which part of a batch each shard has added, so that each shard gets the results of its own part.
-class ServerThreads::Shares {
- public:
-  // `take` adds a table's work to the batch, and returns the number of items that it has added.
-  Shares(const ServerThreads& server, ShardSet shards, std::size_t first,
-         const std::function<std::size_t(Table&)>& take)
-      : server_(server) {
-    const auto add = [&](Table& table, std::size_t shard) {
-      const std::size_t count = take(table);
-      parts_[shard] = {size_, count};
-      size_ += count;
-      if (count > 0) shards_ |= ShardSet{1} << shard;
-    };
-    server.service_.in_shards(shards, add, first);
-  }
-
-  [[nodiscard]] bool empty() const { return size_ == 0; }
-
-  // Calls `report` with each table, its results, and the time.
-  template <class Result>
-  void give(const std::vector<Result>& results, const auto& report) const {
-    const Now now = server_.service_.now();
-    std::vector<Loss> losses;
-    std::vector<Cancelled> cancelled;
-    server_.service_.in_shards(shards_, [&](Table& table, std::size_t shard) {
-      report(table, std::span(results).subspan(parts_[shard].first, parts_[shard].second), now);
-      std::ranges::move(table.take_losses(), std::back_inserter(losses));
-      std::ranges::move(table.take_cancelled(), std::back_inserter(cancelled));
-    });
-    server_.shared_.health.report(losses);
-    if (!cancelled.empty()) server_.service_.deliveries.cancel(cancelled);
-  }
-
- private:
-  const ServerThreads& server_;
-  ShardSet shards_ = 0;
-  std::array<std::pair<std::size_t, std::size_t>, limits::key_shards> parts_{};  // per shard: offset, count
-  std::size_t size_ = 0;
-};
 
 // --- connections
 
@@ -64,13 +25,6 @@ store::Answer<store::Store*> ServerThreads::store_of(Role role) {
   if (!opened) return std::move(opened).error();
   store = std::move(*opened);
   return store.get();
-}
-
-template <class Ask>
-std::invoke_result_t<Ask, store::Store&> ServerThreads::ask(Role role, const Ask& ask) {
-  const auto store = store_of(role);
-  if (!store) return store.error();
-  return ask(**store);
 }
 
 // Runs a check of the server. A worker that has no slices any more is not checked, and its connection is closed.
@@ -158,95 +112,6 @@ void ServerThreads::resign() {
 bool ServerThreads::stops_within(Duration pause) {
   std::unique_lock lock(mutex_);
   return has_stopped_.wait_for(lock, pause, [this] { return stopping_.load(); });
-}
-
-// --- reads
-
-// After a restart of the server the cached rows are read again. If this thread has failed, it tries the new server
-// before it doubts them. Otherwise the outdated failure would refuse their requests, although changes work again.
-void ServerThreads::serve_reads() {
-  std::atomic<bool>& read_failed = service_.store.servers[id_].read_failed;
-  for (Instant idle_until{};; idle_until = Clock::now() + limits::store_check) {
-    const ShardSet shards = read_failed ? 0 : service_.to_read[id_].take(idle_until);
-    if (stopping_) return;
-    const bool must_verify = must_verify_.exchange(false);
-    auto outcome = shards != 0 && !lacks_connections() ? read_rows(shards) : while_used(Role::reader, [&] {
-      return read_failed ? probe_reads() : connect_reader();
-    });
-    if (outcome) outcome = read_responses(shards);
-    if (outcome) {
-      read_failed = false;
-      works(Role::reader);
-    } else {
-      shared_.health.failed(id_, Role::reader, outcome.error());
-      read_failed = true;
-      // The maintenance thread may need a second to notice an outage, and the waiting reads depend on that.
-      if (!stopping_ && !service_.store.servers[id_].is_down) static_cast<void>(ask_status(Role::reader));
-      service_.in_shards(all_shards,
-                         [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
-    }
-    if (must_verify) service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
-    if (!outcome && stops_within(pause_after(Role::reader, outcome.error()))) return;
-  }
-}
-
-// Like the writer, the reader keeps its connection open while it is idle. Otherwise a member would not notice
-// that the server has none left for it until a request fails.
-store::Answer<void> ServerThreads::connect_reader() {
-  std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
-  since = Clock::now();  // reads wait for this as for a batch
-  auto connected = ask(Role::reader, [](store::Store& store) { return store.connect(); });
-  since = never;
-  return connected;
-}
-
-store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
-  std::vector<std::string_view> keys;
-  const Shares shares(*this, shards, 0,
-                      [&](Table& table) { return table.take_reads(keys, Clock::now(), id_); });
-  if (shares.empty()) return {};
-  const auto rows = ask(Role::reader, [&](store::Store& store) { return store.load(keys); });
-  if (!rows) return rows.error();
-  shared_.health.count_reads(rows->size());
-  shares.give(*rows, [this](Table& table, auto part, Now now) { table.read(part, now, id_); });
-  return {};
-}
-
-store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
-  std::vector<WantedResponse> wanted;
-  std::vector<Listing> listings;
-  const Shares shares(*this, shards, 0, [&](Table& table) {
-    const std::size_t count = table.take_lookups(wanted, Clock::now(), id_);
-    while (listings_ + listings.size() < limits::response_listings) {
-      auto listing = table.take_listing(id_);
-      if (!listing) break;
-      listings.push_back(std::move(*listing));
-    }
-    return count;
-  });
-  for (Listing& listing : listings) list_responses(std::move(listing));
-  if (shares.empty()) return {};
-  const auto responses =
-      ask(Role::reader, [&](store::Store& store) { return store.answers(wanted, service_.now().wall); });
-  if (!responses) return responses.error();
-  shares.give(*responses, [this](Table& table, auto part, Now now) { table.looked_up(part, now, id_); });
-  return {};
-}
-
-// Tests whether reads work again. Reads a row and a stored response, as either SQL table may have failed. The
-// key must be one of this server, or the result would depend on another.
-store::Answer<void> ServerThreads::probe_reads() {
-  const Slices slices = service_.store.slices_of(id_);
-  return ask(Role::reader, [&](store::Store& store) -> store::Answer<void> {
-    if (slices.none()) return store.connect();
-    std::string any_key;
-    for (int i = 0; !slices[static_cast<std::size_t>(slice_of(any_key))]; ++i) any_key = std::to_string(i);
-    const std::string_view key = any_key;
-    const WantedResponse response{{}, key};
-    const auto rows = store.load(std::span(&key, 1));
-    const auto found = rows ? store.answers(std::span(&response, 1), service_.now().wall) : rows.error();
-    return found ? store::Answer<void>() : found.error();
-  });
 }
 
 // --- writes

@@ -32,6 +32,8 @@ class ServerThreads {
   void stop();         // the threads store pending changes, and end
   void join();         // required after start() and stop()
   void verify_rows();  // the cached rows of this server are read again
+  // Call regularly. If a read is taking long, asks the server on another connection whether it still works.
+  void check_if_read_is_slow(Instant now);
   // These two are for server 0, which has the lease of this member.
   void wake_maintainer();  // MemberLease::next_round() has changed
   void resign();           // after join()
@@ -56,6 +58,8 @@ class ServerThreads {
   // Passes its result to the requester, and returns any failure to the thread.
   using Query = std::function<store::Answer<void>(store::Answer<store::Store*>)>;
   class Shares;
+  template <class Result>
+  struct ReadResults;
 
   // Opens the role's store on first use. If that fails, the next use tries again.
   [[nodiscard]] store::Answer<store::Store*> store_of(Role);
@@ -71,6 +75,8 @@ class ServerThreads {
   [[nodiscard]] store::Answer<void> connect_reader();
   [[nodiscard]] store::Answer<void> read_rows(ShardSet);
   [[nodiscard]] store::Answer<void> read_responses(ShardSet);
+  template <class Item, class Read, class Result>
+  [[nodiscard]] store::Answer<void> read_in_parts(std::span<const Item>, const Read&, ReadResults<Result>&);
   [[nodiscard]] store::Answer<void> probe_reads();
   void serve_writes();
   void serve_as_further_writer(std::size_t writer);
@@ -100,6 +106,7 @@ class ServerThreads {
   std::atomic<bool> stopping_ = false;
   std::atomic<std::size_t> listings_ = 0;        // queries of list_responses() that are queued or running
   std::atomic<bool> is_checking_ = false;        // the check of the server runs, or has failed
+  std::atomic<bool> checks_for_read_ = false;    // the query of check_if_read_is_slow() is queued or running
   std::atomic<bool> must_verify_ = false;        // the reader has yet to handle verify_rows()
   std::atomic<Instant> connect_at_ = Instant();  // no thread has a connection before this time
 

@@ -43,6 +43,20 @@ void StoreHealth::failed(ServerId id, Role role, const store::Failure& failure) 
     obs::log(obs::Level::error, "store_failed", {{"server", server.address}, {"cause", failure.text}});
 }
 
+void StoreHealth::read_failed(const std::string& key, const store::Failure& failure) {
+  const std::lock_guard lock(mutex_);
+  metrics_.store_failures.add();
+  unreadable_key_ = key;
+  unreadable_cause_ = failure.text;
+  if (read_failures_.due(Clock::now()))
+    obs::log(obs::Level::warn, "state_read_failed", {{"key", key}, {"cause", failure.text}});
+}
+
+std::string StoreHealth::read_failure(std::string_view key) const {
+  const std::lock_guard lock(mutex_);
+  return key == unreadable_key_ ? unreadable_cause_ : std::string();
+}
+
 void StoreHealth::publish(const std::string& store_id) {
   Report report{.id = report_.id, .warnings = report_.warnings};
   const auto& first = servers_.front().threads;

@@ -34,7 +34,8 @@ class StoreHealth {
 
   void works(ServerId, Role, const std::string& store_id);
   void failed(ServerId, Role, const store::Failure&);
-  void set_layout(const store::Layout*);  // null: there is only server 0
+  void read_failed(const std::string& key, const store::Failure&);  // of one key, while its server works
+  void set_layout(const store::Layout*);                            // null: there is only server 0
   // Logs the warning unless it is the server's previous one.
   void warn(ServerId, const std::string& warning);
   void set_clock_offset(Millis);  // the store's clock minus this host's
@@ -46,6 +47,8 @@ class StoreHealth {
   void report(std::span<const Loss>);
 
   [[nodiscard]] std::string trouble(ServerId) const;  // why the server fails; empty: it works
+  // The cause of the latest read_failed() if that was for this key; otherwise empty.
+  [[nodiscard]] std::string read_failure(std::string_view key) const;
 
  private:
   struct Thread {
@@ -71,7 +74,8 @@ class StoreHealth {
   Report report_;
   PausedPaths paused_;
   bool clock_differs_ = false;
-  obs::LogPace row_failures_;
+  std::string unreadable_key_, unreadable_cause_;
+  obs::LogPace row_failures_, read_failures_;
 };
 
 }  // namespace ringside::keys

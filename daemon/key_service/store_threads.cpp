@@ -73,6 +73,9 @@ void StoreThreads::watch_time() {
     const Now now = service_.now();
     service_.store.note_awake(now.steady);
     for (ServerId id = 0; id < most_servers; ++id) {
+      // Only a server whose threads have started can have a read in flight.
+      if (service_.store.servers[id].reading_since.load() != never)
+        servers_[id]->check_if_read_is_slow(now.steady);
       const auto is_late = [&] { return service_.store.is_read_late(now.steady, id); };
       if (is_late())
         service_.in_shards(all_shards, [&](Table& table, std::size_t) {
@@ -105,6 +108,7 @@ void StoreThreads::read_chunks(const std::string& key, StreamPtr stream, std::in
 std::string StoreThreads::trouble(std::string_view key) const {
   std::string cause = service_.with_key(key, [key](const Table& table) { return table.lock_cause(key); });
   if (cause.empty()) cause = health_.trouble(service_.store.server_of(ring::fingerprint32(key)));
+  if (cause.empty()) cause = health_.read_failure(key);
   return cause.empty() ? "it has not answered for " + print_duration(limits::store_timeout) : cause;
 }
 

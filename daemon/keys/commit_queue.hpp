@@ -29,7 +29,8 @@ struct Batch {
 
 // How one server of the store has responded lately.
 struct ServerStatus {
-  // When the batch in flight began; never: there is none.
+  // When the batch in flight began; never: there is none. For reads, the time starts again whenever the server
+  // answers a check on another connection.
   std::atomic<Instant> reading_since = never;
   std::array<std::atomic<Instant>, limits::store_writers> writing_since{never, never, never};
   static_assert(limits::store_writers == 3);

@@ -227,7 +227,8 @@ std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now, 
   return queue.reading.size();
 }
 
-void Table::read(std::span<const Loaded> rows, Now now, ServerId server) {
+void Table::read(std::span<const Loaded> rows, Now now, ServerId server,
+                 std::span<const std::string> unreadable) {
   ServerQueue& queue = context_.queue(server);
   RINGSIDE_ASSERT(rows.size() == queue.reading.size());
   context_.store.servers[server].reading_since = never;
@@ -236,7 +237,11 @@ void Table::read(std::span<const Loaded> rows, Now now, ServerId server) {
   for (Key* key : std::exchange(queue.reading, {})) {
     const StreamsPtr before = key->stored_streams();
     const bool was_known = key->known;
-    key->read(*row++, now, context_);
+    const Loaded& loaded = *row++;
+    if (std::ranges::count(unreadable, key->name) > 0)
+      key->read_failed(now, context_);
+    else
+      key->read(loaded, now, context_);
     if (before || (was_known && key->row.streams)) end_watches(key->name, before, key->stored_streams());
     rest(*key);
   }
@@ -290,13 +295,20 @@ void Table::listed(const Listing& listing, const std::optional<ResponseIds::Stor
   rest(key);
 }
 
-void Table::looked_up(std::span<const StoredResponsePtr> responses, Now now, ServerId server) {
+void Table::looked_up(std::span<const StoredResponsePtr> responses, Now now, ServerId server,
+                      std::span<const std::string> unreadable) {
   ServerQueue& queue = context_.queue(server);
   RINGSIDE_ASSERT(responses.size() == queue.looking_up.size());
   context_.store.servers[server].reading_since = never;
   context_.store.servers[server].read_failed = false;
   auto response = responses.begin();
-  for (const Lookup& lookup : queue.looking_up) lookup.key->looked_up(lookup, *response++);
+  for (const Lookup& lookup : queue.looking_up) {
+    const StoredResponsePtr& found = *response++;
+    if (std::ranges::count(unreadable, lookup.key->name) > 0)
+      lookup.key->lookup_failed(lookup, context_);
+    else
+      lookup.key->looked_up(lookup, found);
+  }
   end_lookups(queue, now);
 }
 

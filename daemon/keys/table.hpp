@@ -70,8 +70,12 @@ class Table {
   std::size_t take_writes(Batch& batch, Instant now) {
     return context_.queue(batch.server).commits.take(batch, now);
   }
-  void read(std::span<const Loaded>, Now, ServerId = 0);
-  void looked_up(std::span<const StoredResponsePtr>, Now, ServerId = 0);  // a null element: none is stored
+  // `unreadable` lists the keys that failed although the server works. Their results are ignored, and the
+  // requests that wait for them are refused.
+  void read(std::span<const Loaded>, Now, ServerId = 0, std::span<const std::string> unreadable = {});
+  // Likewise. A null element means that no response is stored.
+  void looked_up(std::span<const StoredResponsePtr>, Now, ServerId = 0,
+                 std::span<const std::string> unreadable = {});
   void written(std::span<const Written>, Now, ServerId = 0, std::size_t writer = 0);
   // Call after take_lookups(). Returns a key of that batch whose stored responses are unknown, if any.
   // One call of listed() must follow, because requests with a new Idempotency-Key wait for it.

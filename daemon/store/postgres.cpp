@@ -44,7 +44,7 @@ class Postgres final : public SqlStore {
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
     if (auto there = connect(); !there) return std::move(there).error();
     const KeyArrays wanted(keys);
-    const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
+    const auto results = run_read([&](PgConnection&) { send_read(wanted); });
     if (!results) return failure();
     return add_parts(keys, rows_in(results->front(), wanted));
   }
@@ -61,10 +61,10 @@ class Postgres final : public SqlStore {
       send_read(wanted);
       if (reads_ids) send_ids(wanted, most);
     };
-    auto results = session_.run(send);
+    auto results = run_read(send);
     // A column of the responses may be missing (undefined_column). Most requests need only the row.
     if (!results && connection().sqlstate() == "42703" && std::exchange(reads_ids, false))
-      results = session_.run(send);
+      results = run_read(send);
     if (!results) return failure();
     std::unordered_map<std::string, keys::ResponseList> lists;
     if (reads_ids) take_ids((*results)[1], wanted, most, lists);
@@ -73,7 +73,7 @@ class Postgres final : public SqlStore {
     for (std::size_t i = 0; reads_ids && i < keys.size(); ++i)
       if (!lists.contains(wanted.texts[i])) displaced.emplace_back(keys.subspan(i, 1));
     if (!displaced.empty()) {
-      const auto more = session_.run([&](PgConnection&) {
+      const auto more = run_read([&](PgConnection&) {
         for (const KeyArrays& key : displaced) send_ids(key, most_of_key);
       });
       if (!more) return failure();
@@ -152,6 +152,13 @@ class Postgres final : public SqlStore {
 
   // --- reads
 
+  // For the reads that requests wait for. If one times out, the next need not wait until the server has finished it.
+  std::optional<std::vector<PgRows>> run_read(const std::function<void(PgConnection&)>& send) {
+    auto results = session_.run(send);
+    if (!results) connection().allow_cancel();
+    return results;
+  }
+
   Answer<void> ask(const std::string& sql, const PgParameters& parameters, const OnRow& on_row = {}) {
     if (auto there = connect(); !there) return there;
     const auto results = session_.run([&](PgConnection& to) { to.send_prepared(sql, parameters); });
@@ -207,7 +214,7 @@ class Postgres final : public SqlStore {
 
   Answer<void> select_answers(std::span<const keys::WantedResponse> wanted, const OnRow& on_row) override {
     if (auto there = connect(); !there) return there;
-    const auto results = session_.run([&](PgConnection& to) {
+    const auto results = run_read([&](PgConnection& to) {
       for (const auto& each : wanted)
         to.send_prepared(
             "SELECT id, answer, expires FROM ringside_answers WHERE key = $1 AND slice = $2 AND id = $3",

@@ -15,7 +15,8 @@
 namespace ringside::store {
 namespace {
 
-constexpr Millis generation_check{250};  // while waiting for a silent server
+constexpr Millis shortest_poll{1};
+constexpr Millis generation_check{250};  // while waiting for a silent server; also the longest poll
 constexpr int abandoned_polls = 20;
 constexpr auto abandoned_pause = std::chrono::milliseconds(100);
 constexpr auto stalled_search_pause = std::chrono::seconds(1);
@@ -247,16 +248,17 @@ bool PgConnection::is_open() {
   return true;
 }
 
-// Cancelling the statement instead could make a commit visible that a synchronous standby has not received.
+// Only a read is cancelled. Cancelling a write could make a commit visible that a synchronous standby has not received.
 // The query ignores a server process that is waiting for its client, because that wait may never end.
 bool PgConnection::await_abandoned() {
   const Abandoned was = abandoned_;
   for (int polls = 1; has_abandoned(); ++polls) {
     const PgRows rows = ask(
-        R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing'), CAST(pid AS bigint)
+        R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing'), CAST(pid AS bigint),
+             CASE WHEN $2 = 1 THEN pg_cancel_backend(pid) END
            FROM pg_stat_activity WHERE strpos(query, $1) > 0 AND usename = session_user AND state = 'active'
              AND wait_event_type IS DISTINCT FROM 'Client' AND pid <> pg_backend_pid())",
-        PgParameters::of(tag_));
+        PgParameters::of(tag_, abandoned_only_reads_ ? 1 : 0));
     if (!connection_) return false;
     if (!rows || rows.size() == 0) break;  // stop waiting if the query fails: not all servers support it
     if (polls == abandoned_polls) {
@@ -273,6 +275,7 @@ bool PgConnection::await_abandoned() {
   // The server responds here, so it may be a new primary, while the other connections lead to the silent one.
   if (was == Abandoned::on_silence) generation_ = endpoint_->next_generation();
   abandoned_ = Abandoned::nothing;
+  abandoned_only_reads_ = false;
   return true;
 }
 
@@ -387,7 +390,10 @@ bool PgConnection::receive(std::vector<PgRows>& into, const OnRows& on_single_ro
   while (nulls < 2) {
     if (!wait()) return false;
     PgRows next(libpq()->PQgetResult(connection_.get()));
-    if (next && libpq()->PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) return true;
+    if (next && libpq()->PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) {
+      endpoint_->note_answer(Clock::now());
+      return true;
+    }
     nulls = next ? 0 : nulls + 1;
     if (!next) continue;
     if (libpq()->PQresultStatus(next.get()) != PGRES_SINGLE_TUPLE) {
@@ -403,22 +409,28 @@ bool PgConnection::receive(std::vector<PgRows>& into, const OnRows& on_single_ro
 }
 
 // Waits until all statements are sent and a result can be read.
+//
+// A quiet socket does not mean that there is nothing to read. OpenSSL takes a whole TLS record of up to 16 KiB off
+// the socket, but PQconsumeInput() may have room for only 8 KiB of it, and libpq doesn't tell us that the rest is
+// waiting. PostgreSQL's own records are small enough, but those of a TLS proxy are not. So we consume input after
+// every poll, even one that timed out, and keep the polls short after any activity (decisions/0120).
 bool PgConnection::wait() {
   PGconn* const to = connection_.get();
   for (Millis silent{};;) {
     const int unsent = libpq()->PQflush(to);
     if (unsent < 0) break;
     if (unsent == 0 && libpq()->PQisBusy(to) == 0) return true;
-    pollfd socket{libpq()->PQsocket(to), static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
-    const int ready = ::poll(&socket, 1, static_cast<int>(generation_check.count()));
-    if (ready > 0 && libpq()->PQconsumeInput(to) == 0) break;
-    if (ready != 0) {
-      silent = {};
+    const bool is_outdated = silent >= generation_check && generation_ != endpoint_->generation();
+    if (silent < timeout_ && !is_outdated) {
+      const Millis pause = std::clamp(std::min(silent, timeout_ - silent), shortest_poll, generation_check);
+      pollfd socket{libpq()->PQsocket(to), static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
+      const int ready = ::poll(&socket, 1, static_cast<int>(pause.count()));
+      silent = ready == 0 ? silent + pause : Millis();
+      if (libpq()->PQconsumeInput(to) == 0) break;
       continue;
     }
-    silent += generation_check;
-    if (silent < timeout_ && generation_ == endpoint_->generation()) continue;
-    if (generation_ == endpoint_->generation()) {
+    // If other connections still get answers, only this statement is stuck, and they need not reconnect.
+    if (generation_ == endpoint_->generation() && endpoint_->answered_at() < Clock::now() - timeout_ / 2) {
       endpoint_->was_silent(libpq()->PQhost(to), libpq()->PQport(to));
       abandoned_ = Abandoned::on_silence;
     }

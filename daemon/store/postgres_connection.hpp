@@ -110,6 +110,8 @@ class PgConnection {
   // failure(), and send no other statement.
   [[nodiscard]] bool await_abandoned();
   [[nodiscard]] bool has_abandoned() const { return abandoned_ != Abandoned::nothing; }
+  // Call after a failed round trip that only read. If it is still running, await_abandoned() then cancels it.
+  void allow_cancel() { abandoned_only_reads_ = has_abandoned(); }
   // Sets how long the server may be silent before a statement is abandoned. Returns the previous value.
   Millis set_timeout(Millis timeout) { return std::exchange(timeout_, timeout); }
 
@@ -174,7 +176,7 @@ class PgConnection {
   std::unique_ptr<PGconn, Finish> connection_;
   std::uint64_t generation_ = 0;
   Millis timeout_{3000};
-  bool is_pooled_ = false, has_failed_ = false;
+  bool is_pooled_ = false, has_failed_ = false, abandoned_only_reads_ = false;
   Abandoned abandoned_ = Abandoned::nothing;
   std::map<std::string, std::string> prepared_;  // the name for each prepared text
   std::uint64_t names_ = 0;

@@ -36,6 +36,9 @@ class PgEndpoint {
   // A connection that was opened in an earlier generation may lead to a former primary, and must be closed.
   [[nodiscard]] std::uint64_t generation() const { return generation_; }
   std::uint64_t next_generation() { return ++generation_; }
+  // When any connection last completed a round trip.
+  void note_answer(Instant now) { answered_at_ = now; }
+  [[nodiscard]] Instant answered_at() const { return answered_at_; }
 
  private:
   [[nodiscard]] std::size_t index_of(const std::string& host, const std::string& port) const;
@@ -43,6 +46,7 @@ class PgEndpoint {
   const PgSettings settings_;
   const std::shared_ptr<Password> password_;
   std::atomic<std::uint64_t> generation_ = 0;
+  std::atomic<Instant> answered_at_ = Instant::min();
 
   mutable std::mutex mutex_;
   std::size_t first_host_ = 0;  // index in the list of hosts, modulo its size

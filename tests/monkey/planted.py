@@ -58,8 +58,8 @@ FAULTS = {
     "the events of all requests go to the first worker": [
         ("key_service/key_service.cpp", "workers_[worker](", "workers_[PLANTED ? 0 : worker](")],
     "the reading thread gives the rows of a batch to the wrong keys": [
-        ("key_service/server_threads.cpp", "shares.give(*rows, ",
-         "shares.give(PLANTED ? std::vector(rows->rbegin(), rows->rend()) : *rows, ")],
+        ("key_service/server_threads_reads.cpp", "shares.give(rows.found,",
+         "shares.give(PLANTED ? std::vector(rows.found.rbegin(), rows.found.rend()) : rows.found,")],
     "a request that ends changes the table without the lock": [
         ("key_service/lease.cpp", "  all_.service_.in_shard(shard_, [&](Table& table) { table.end(",
          "  if (PLANTED) all_.service_.in_shard(shard_, [](Table& table) { return &table; })->end(key_, id, all_.service_.now());\n"

@@ -1,0 +1,59 @@
+// The parts of ServerThreads that both server_threads.cpp and server_threads_reads.cpp need.
+#pragma once
+
+#include <algorithm>
+#include <iterator>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/key_service/server_threads.hpp"
+
+namespace ringside::keys {
+
+// Records which part of a batch each shard has added, so that each shard gets the results of its own part.
+class ServerThreads::Shares {
+ public:
+  // `take` adds a table's work to the batch, and returns the number of items that it has added.
+  Shares(const ServerThreads& server, ShardSet shards, std::size_t first,
+         const std::function<std::size_t(Table&)>& take)
+      : server_(server) {
+    const auto add = [&](Table& table, std::size_t shard) {
+      const std::size_t count = take(table);
+      parts_[shard] = {size_, count};
+      size_ += count;
+      if (count > 0) shards_ |= ShardSet{1} << shard;
+    };
+    server.service_.in_shards(shards, add, first);
+  }
+
+  [[nodiscard]] bool empty() const { return size_ == 0; }
+
+  // Calls `report` with each table, its results, and the time.
+  template <class Result>
+  void give(const std::vector<Result>& results, const auto& report) const {
+    const Now now = server_.service_.now();
+    std::vector<Loss> losses;
+    std::vector<Cancelled> cancelled;
+    server_.service_.in_shards(shards_, [&](Table& table, std::size_t shard) {
+      report(table, std::span(results).subspan(parts_[shard].first, parts_[shard].second), now);
+      std::ranges::move(table.take_losses(), std::back_inserter(losses));
+      std::ranges::move(table.take_cancelled(), std::back_inserter(cancelled));
+    });
+    server_.shared_.health.report(losses);
+    if (!cancelled.empty()) server_.service_.deliveries.cancel(cancelled);
+  }
+
+ private:
+  const ServerThreads& server_;
+  ShardSet shards_ = 0;
+  std::array<std::pair<std::size_t, std::size_t>, limits::key_shards> parts_{};  // per shard: offset, count
+  std::size_t size_ = 0;
+};
+
+template <class Ask>
+std::invoke_result_t<Ask, store::Store&> ServerThreads::ask(Role role, const Ask& ask) {
+  const auto store = store_of(role);
+  if (!store) return store.error();
+  return ask(**store);
+}
+
+}  // namespace ringside::keys

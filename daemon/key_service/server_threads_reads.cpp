@@ -1,0 +1,166 @@
+// The thread that reads rows and stored responses, and how it tells one bad read from a failing server.
+#include <algorithm>
+#include <iterator>
+
+#include "daemon/base/limits.hpp"
+#include "daemon/key_service/server_threads_private.hpp"
+
+namespace ringside::keys {
+namespace {
+
+// Wider than a bisection, because each part that contains a slow key costs a timeout.
+constexpr std::size_t parts_of_failed_read = 16;
+constexpr int most_failed_parts = 4;  // of one batch; with more, the server is at fault
+
+std::string_view key_to_read(std::string_view key) {
+  return key;
+}
+std::string_view key_to_read(const WantedResponse& wanted) {
+  return wanted.key;
+}
+
+}  // namespace
+
+template <class Result>
+struct ServerThreads::ReadResults {
+  std::vector<Result> found;  // in the order of the batch, with placeholders for unreadable keys
+  std::vector<std::string> unreadable;
+  int failures = 0;
+};
+
+// After a restart of the server the cached rows are read again. If this thread has failed, it tries the new server
+// before it doubts them. Otherwise the outdated failure would refuse their requests, although changes work again.
+void ServerThreads::serve_reads() {
+  std::atomic<bool>& read_failed = service_.store.servers[id_].read_failed;
+  for (Instant idle_until{};; idle_until = Clock::now() + limits::store_check) {
+    const ShardSet shards = read_failed ? 0 : service_.to_read[id_].take(idle_until);
+    if (stopping_) return;
+    const bool must_verify = must_verify_.exchange(false);
+    auto outcome = shards != 0 && !lacks_connections() ? read_rows(shards) : while_used(Role::reader, [&] {
+      return read_failed ? probe_reads() : connect_reader();
+    });
+    if (outcome) outcome = read_responses(shards);
+    if (outcome) {
+      read_failed = false;
+      works(Role::reader);
+    } else {
+      shared_.health.failed(id_, Role::reader, outcome.error());
+      read_failed = true;
+      // The maintenance thread may need a second to notice an outage, and the waiting reads depend on that.
+      if (!stopping_ && !service_.store.servers[id_].is_down) static_cast<void>(ask_status(Role::reader));
+      service_.in_shards(all_shards,
+                         [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
+    }
+    if (must_verify) service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
+    if (!outcome && stops_within(pause_after(Role::reader, outcome.error()))) return;
+  }
+}
+
+// Like the writer, the reader keeps its connection open while it is idle. Otherwise a member would not notice
+// that the server has none left for it until a request fails.
+store::Answer<void> ServerThreads::connect_reader() {
+  std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
+  since = Clock::now();  // reads wait for this as for a batch
+  auto connected = ask(Role::reader, [](store::Store& store) { return store.connect(); });
+  since = never;
+  return connected;
+}
+
+// A read that is late makes all requests that need the store fail fast. That is right for a silent server, but
+// not for one large row or one stalled connection. So each answer to this check gives the read more time.
+void ServerThreads::check_if_read_is_slow(Instant now) {
+  std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
+  const Instant began = since;
+  if (began == never || now - began < service_.store.timeout / 4 || checks_for_read_.exchange(true)) return;
+  const auto on_status = [this, &since](const store::Answer<store::Status>& status) {
+    if (Instant current = since; status && current != never)
+      since.compare_exchange_strong(current, Clock::now());
+    checks_for_read_ = false;
+  };
+  query([](store::Store& store) { return store.status(); }, on_status, true);
+}
+
+// Appends the results for `items`. If the read fails although other reads work, it is repeated in parts, so that
+// only the keys that cause the failure are refused. Returns a failure only if the server is at fault.
+template <class Item, class Read, class Result>
+store::Answer<void> ServerThreads::read_in_parts(std::span<const Item> items, const Read& read,
+                                                 ReadResults<Result>& results) {
+  auto found = ask(Role::reader, [&](store::Store& store) { return read(store, items); });
+  if (found) {
+    std::ranges::move(*found, std::back_inserter(results.found));
+    return {};
+  }
+  const bool is_down = service_.store.servers[id_].is_down || service_.store.is_read_late(Clock::now(), id_);
+  if (stopping_ || is_down || ++results.failures > most_failed_parts || !probe_reads()) return found.error();
+  if (items.size() == 1) {
+    results.found.emplace_back();
+    shared_.health.read_failed(results.unreadable.emplace_back(key_to_read(items.front())), found.error());
+    return {};
+  }
+  const std::size_t step = (items.size() + parts_of_failed_read - 1) / parts_of_failed_read;
+  for (std::size_t first = 0; first < items.size(); first += step)
+    if (auto done = read_in_parts(items.subspan(first, std::min(step, items.size() - first)), read, results);
+        !done)
+      return done;
+  return {};
+}
+
+store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
+  std::vector<std::string_view> keys;
+  const Shares shares(*this, shards, 0,
+                      [&](Table& table) { return table.take_reads(keys, Clock::now(), id_); });
+  if (shares.empty()) return {};
+  ReadResults<Loaded> rows;
+  const auto load = [](store::Store& store, std::span<const std::string_view> part) {
+    return store.load(part);
+  };
+  if (auto done = read_in_parts(std::span<const std::string_view>(keys), load, rows); !done) return done;
+  shared_.health.count_reads(rows.found.size() - rows.unreadable.size());
+  shares.give(rows.found,
+              [&](Table& table, auto part, Now now) { table.read(part, now, id_, rows.unreadable); });
+  return {};
+}
+
+store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
+  std::vector<WantedResponse> wanted;
+  std::vector<Listing> listings;
+  const Shares shares(*this, shards, 0, [&](Table& table) {
+    const std::size_t count = table.take_lookups(wanted, Clock::now(), id_);
+    while (listings_ + listings.size() < limits::response_listings) {
+      auto listing = table.take_listing(id_);
+      if (!listing) break;
+      listings.push_back(std::move(*listing));
+    }
+    return count;
+  });
+  for (Listing& listing : listings) list_responses(std::move(listing));
+  if (shares.empty()) return {};
+  ReadResults<StoredResponsePtr> responses;
+  const auto look_up = [this](store::Store& store, std::span<const WantedResponse> part) {
+    return store.answers(part, service_.now().wall);
+  };
+  if (auto done = read_in_parts(std::span<const WantedResponse>(wanted), look_up, responses); !done)
+    return done;
+  shares.give(responses.found, [&](Table& table, auto part, Now now) {
+    table.looked_up(part, now, id_, responses.unreadable);
+  });
+  return {};
+}
+
+// Tests whether reads work again. Reads a row and a stored response, as either SQL table may have failed. The
+// key must be one of this server, or the result would depend on another.
+store::Answer<void> ServerThreads::probe_reads() {
+  const Slices slices = service_.store.slices_of(id_);
+  return ask(Role::reader, [&](store::Store& store) -> store::Answer<void> {
+    if (slices.none()) return store.connect();
+    std::string any_key;
+    for (int i = 0; !slices[static_cast<std::size_t>(slice_of(any_key))]; ++i) any_key = std::to_string(i);
+    const std::string_view key = any_key;
+    const WantedResponse response{{}, key};
+    const auto rows = store.load(std::span(&key, 1));
+    const auto found = rows ? store.answers(std::span(&response, 1), service_.now().wall) : rows.error();
+    return found ? store::Answer<void>() : found.error();
+  });
+}
+
+}  // namespace ringside::keys
