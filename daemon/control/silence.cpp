@@ -58,6 +58,7 @@ void Silence::on_view() {
                               .ring = view.ring->checksum()},
                      .has_joined = hearsay_.has_joined || view.has_joined,
                      .isolated_since = plane_.node->isolated_since(),
+                     .is_unanswered = plane_.node->is_unanswered(),
                      .lacks_report = view.lacks_report};
   bool have_keys_moved = next.self.ring != hearsay_.self.ring;
   for (const swim::MemberRow& row : plane_.node->members()) {

@@ -26,6 +26,9 @@ struct Presence : Stance {
   std::string id{};       // of the process
   std::int64_t beat = 0;  // rises with each renewal
   bool doubts = false;    // some key may have two owners, so no member may trust its cache
+  // In a network partition, these let the others check which members are really together.
+  std::uint32_t ring_size = 0;  // how many members of its ring use the store, and so should have a row
+  bool is_alone = false;        // it reaches no other member
 
   friend bool operator==(const Presence&, const Presence&) = default;
 };

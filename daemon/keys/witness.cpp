@@ -10,17 +10,16 @@
 namespace ringside::keys {
 namespace {
 
-// The owners that have the same ring.
+// The owners on one side of a network partition.
 struct SplitSide {
-  std::size_t size = 0;
-  std::pair<std::string, std::string> first{};  // the lowest name, and its address
+  std::set<std::pair<std::string, std::string>> owners{};  // their names and addresses
+  bool is_alone = false;      // its only owner reaches nobody, not even a gateway
+  std::size_t ring_size = 0;  // how many owners there should be, according to their rows
 
-  void add(const Stance& member) {
-    const std::pair named(member.name, member.address);
-    if (++size == 1 || named < first) first = named;
-  }
+  void add(const Stance& member) { owners.emplace(member.name, member.address); }
   [[nodiscard]] bool beats(const SplitSide& other) const {
-    return std::tie(size, other.first) > std::tie(other.size, first);
+    if (owners.size() != other.owners.size()) return owners.size() > other.owners.size();
+    return std::tie(is_alone, owners) < std::tie(other.is_alone, other.owners);
   }
 };
 
@@ -58,6 +57,7 @@ void Witness::hear(Instant now, Hearsay hearsay) {
   if (now - limits::member_young_time < held_since_ && has_new_owner(hearsay_, hearsay)) ++epoch_;
   hearsay_ = std::move(hearsay);
   if (hearsay_.lacks_report) begin_doubt(true);
+  count_votes();
 }
 
 void Witness::on_inconclusive(Instant now) {
@@ -142,23 +142,46 @@ bool Witness::all_agree() const {
          });
 }
 
-// This member's side has at least all owners with its ring. So the best of all sides never gives way.
-std::string Witness::larger_side() const {
-  SplitSide own;
+// Decides whether this member gives way to another side of a partition. It counts everybody whom it has not given up for
+// its own side, and never counts more for another side than its members do. So the best side always goes on.
+void Witness::count_votes() {
+  SplitSide own{.is_alone = std::ranges::all_of(hearsay_.peers, [](const auto& each) {
+                  return each.second.status >= Hearsay::Status::gone;
+                })};
   if (hearsay_.self.role == Stance::Role::owner) own.add(hearsay_.self);
-  std::map<std::int64_t, SplitSide> others;
+  // By ring. A member that reaches nobody is a side of its own, whatever its ring still says, so its id is added.
+  std::map<std::pair<std::int64_t, std::string>, SplitSide> others;
   for (const auto& [id, each] : watched_) {
     const Presence& row = each.row;
     if (each.has_ended || row.role != Stance::Role::owner || row.cluster != hearsay_.self.cluster) continue;
-    if (status_of(row) != Hearsay::Status::absent)
+    if (status_of(row) != Hearsay::Status::absent) {
       own.add(row);
-    else if (each.lives)
-      others[row.ring].add(row);
+    } else if (each.lives) {
+      SplitSide& side = others[{row.ring, row.is_alone ? id : ""}];
+      side.add(row);
+      side.is_alone = row.is_alone;
+      side.ring_size = std::max<std::size_t>(side.ring_size, row.is_alone ? 1 : row.ring_size);
+    }
   }
+  // Members keep their old ring until they notice the partition, even if they cannot reach each other. So a shared ring
+  // proves a side only if all of its members are on that side. A member that has already lost does not ask for that
+  // proof again, or it would serve keys whenever a member of the winning side fails or restarts.
   const SplitSide* best = &own;
   for (const auto& [ring, side] : others)
-    if (side.beats(*best)) best = &side;
-  return best == &own ? std::string() : best->first.first;
+    if ((side.owners.size() >= side.ring_size || !outvoted_by_.empty()) && side.beats(*best)) best = &side;
+  outvoted_by_ = best == &own ? std::string() : best->owners.begin()->first;
+}
+
+Presence Witness::make_row() const {
+  Presence row{hearsay_.self, id_, beat_, doubt_.has_value()};
+  row.ring_size = hearsay_.self.role == Stance::Role::owner ? 1 : 0;
+  bool hears_somebody = false;
+  for (const auto& [address, peer] : hearsay_.peers) {
+    if (peer.owes_row) ++row.ring_size;
+    if (peer.status == Hearsay::Status::heard) hears_somebody = true;
+  }
+  row.is_alone = hearsay_.is_unanswered || !hears_somebody;
+  return row;
 }
 
 // --- rounds
@@ -180,7 +203,7 @@ bool Witness::pauses_reads(Instant now) const {
   Duration pause = std::ssize(watched_) * limits::doubt_row_pause;
   if (is_alert || now < news_at_ + limits::doubt_news_time)
     pause = (std::ssize(watched_) - limits::news_free_rows) * limits::news_row_pause;
-  if (!larger_side().empty()) pause = std::min<Duration>(pause, limits::outvoted_pause);
+  if (!outvoted_by_.empty()) pause = std::min<Duration>(pause, limits::outvoted_pause);
   return now < read_at_ + pause;
 }
 
@@ -197,9 +220,8 @@ bool Witness::wants_rows(Instant now) const {
 Witness::Round Witness::begin_round(Instant now) {
   began_ = now;
   is_urgent_ = false;
-  Round round{.own = {hearsay_.self, id_, ++beat_, doubt_.has_value()},
-              .inserts = renewal_ == Renewal::removed,
-              .reads = wants_rows(now)};
+  ++beat_;
+  Round round{.own = make_row(), .inserts = renewal_ == Renewal::removed, .reads = wants_rows(now)};
   for (const auto& [id, each] : watched_)
     if (is_removable(each)) round.removes.push_back(each.row);
   return round;
@@ -223,6 +245,7 @@ void Witness::end_round(Instant now, const Round& round, Renewal renewal, const 
   if (!round.reads) return;
   read_at_ = began_;
   watch(now, rows);
+  count_votes();
   accuse(now);
   review_doubt(now);
   // A row that somebody has locked cannot be removed, so rule 3 needs its second way.
@@ -325,7 +348,7 @@ bool Witness::holds_changes() const {
 
 std::optional<Presence> Witness::own_row() const {
   if (renewal_ == Renewal::removed) return std::nullopt;
-  return Presence{hearsay_.self, id_, beat_};
+  return make_row();
 }
 
 Witness::Permit Witness::permit() const {
@@ -343,7 +366,7 @@ Witness::Permit Witness::permit() const {
 
 // A member that has its store again returns when it may confirm changes.
 Witness::Verdict Witness::verdict(Instant now) const {
-  return {.outvoted_by = larger_side(),
+  return {.outvoted_by = outvoted_by_,
           .lacks_store = now < peers_have_store_until_ && (is_failing() || holds_changes()),
           .in_doubt = doubt_ || renewal_ == Renewal::in_doubt,
           .awaits_lease = awaits_lease_};

@@ -36,6 +36,7 @@ struct Hearsay {
   bool has_joined = false;              // false: this member has never served a key, and needs no row yet
   std::map<std::string, Peer> peers{};  // by address
   Instant isolated_since = never;       // as swim::Node::isolated_since()
+  bool is_unanswered = false;           // as swim::Node::is_unanswered()
   bool lacks_report = false;  // this member has taken keys from one that it hears, without a handover
 };
 
@@ -131,7 +132,8 @@ class Witness {
   [[nodiscard]] bool pauses_reads(Instant now) const;
   [[nodiscard]] bool wants_rows(Instant now) const;
   [[nodiscard]] bool all_agree() const;
-  [[nodiscard]] std::string larger_side() const;
+  [[nodiscard]] Presence make_row() const;
+  void count_votes();
   void watch(Instant now, const std::vector<Presence>& rows);
   void accuse(Instant now);
   void review_doubt(Instant now);
@@ -146,6 +148,7 @@ class Witness {
   Instant read_at_{};                       // when the round began that has read `watched_`
   Instant news_at_{};                       // the latest change in gossip or in a row, other than its beat
   std::vector<std::string> probes_, accused_;
+  std::string outvoted_by_;  // as in Verdict
 
   std::int64_t beat_ = 0, epoch_ = 0;
   bool awaits_lease_ = true;

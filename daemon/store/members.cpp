@@ -2,6 +2,17 @@
 #include "daemon/store/engines.hpp"
 
 namespace ringside::store {
+namespace {
+
+// Versions 1.x cannot add columns (decisions/0100). So the column `ring` has the checksum in its lower 32 bits, then one
+// bit for Presence::is_alone, and then Presence::ring_size.
+constexpr int alone_bit = 32, ring_size_bit = 33;
+
+std::int64_t ring_column(const keys::Presence& row) {
+  return row.ring | std::int64_t{row.is_alone} << alone_bit | std::int64_t{row.ring_size} << ring_size_bit;
+}
+
+}  // namespace
 
 // A statement that was abandoned may still run, so none may lower `beat`. The INSERT is apart, because in
 // a distributed schema of Citus it cannot have a subquery.
@@ -17,7 +28,7 @@ Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool ins
     return modify_row(
         sql,
         {key_text(own.cluster), key_text(own.name), own.address, static_cast<std::int64_t>(own.role),
-         own.ring, std::int64_t{own.is_settled}, std::int64_t{own.doubts}, own.beat, own.id},
+         ring_column(own), std::int64_t{own.is_settled}, std::int64_t{own.doubts}, own.beat, own.id},
         on_row);
   };
   auto renewal = keys::Renewal::removed;
@@ -41,17 +52,19 @@ Answer<void> SqlStore::remove_member(const keys::Presence& row) {
 
 Answer<std::vector<keys::Presence>> SqlStore::members() {
   std::vector<keys::Presence> found;
-  auto done =
-      select("SELECT cluster, name, address, role, ring, settled, id, beat, doubts FROM ringside_members", {},
-             [&](const ResultRow& row) {
-               const keys::Stance stance{.cluster = key_of(row.text(0)),
-                                         .name = key_of(row.text(1)),
-                                         .address = std::string(row.text(2)),
-                                         .role = static_cast<keys::Stance::Role>(row.number(3)),
-                                         .ring = row.number(4),
-                                         .is_settled = row.number(5) != 0};
-               found.push_back({stance, std::string(row.text(6)), row.number(7), row.number(8) != 0});
-             });
+  auto done = select(
+      "SELECT cluster, name, address, role, ring, settled, id, beat, doubts FROM ringside_members", {},
+      [&](const ResultRow& row) {
+        const std::int64_t ring = row.number(4);
+        const keys::Stance stance{.cluster = key_of(row.text(0)),
+                                  .name = key_of(row.text(1)),
+                                  .address = std::string(row.text(2)),
+                                  .role = static_cast<keys::Stance::Role>(row.number(3)),
+                                  .ring = static_cast<std::uint32_t>(ring),
+                                  .is_settled = row.number(5) != 0};
+        found.push_back({stance, std::string(row.text(6)), row.number(7), row.number(8) != 0,
+                         static_cast<std::uint32_t>(ring >> ring_size_bit), (ring >> alone_bit & 1) != 0});
+      });
   if (!done) return std::move(done).error();
   return found;
 }

@@ -23,7 +23,7 @@
 //                      `forks` is written only with a new generation. `retention` is the text of a keys::Retention
 //   ringside_chunks    one or several keys::Chunk for each row; `name` is the stream's id in hex
 //   ringside_sockets   one keys::Socket for each row. `code` is 0 unless its close waits
-//   ringside_members   one keys::Presence for each running member. It is not copied
+//   ringside_members   one keys::Presence for each running member. It is not copied. members.cpp describes `ring`
 //   ringside_store     one row: the store's random id, its format, the app that owns it, its generation, and the paused paths
 //
 // A file has two more (sqlite_layout.hpp).

@@ -128,6 +128,9 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] bool gossips() const { return prober_.started(); }  // whether protocol periods are run
   // Since when probes have been inconclusive, without a message from any member of the ring; else `never`.
   [[nodiscard]] Instant isolated_since() const { return isolated_since_; }
+  // Whether a probe's ping has failed, and no peer has been heard since it was sent. This shows a lost network sooner
+  // than isolated_since(), and also after the node has given up on all members.
+  [[nodiscard]] bool is_unanswered() const { return failed_ping_sent_ >= heard_at_; }
   // Whether this node can connect to no member, although they connect to it. It is then out of the ring.
   [[nodiscard]] bool cannot_call() const { return own_.failed_pings.are_blocked(); }
   // The durations of the last protocol periods.
@@ -306,6 +309,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   LocalHealth health_{config_.lifeguard.health_max};
   PauseDetector pauses_;
   Instant heard_at_;  // when the last message from any peer arrived
+  Instant failed_ping_sent_ = Instant::min();
   Instant isolated_since_ = never;
 
   // Dissemination

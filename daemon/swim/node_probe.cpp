@@ -105,6 +105,7 @@ void Node::on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox
   }
   if (pauses_.paused_since(call.sent)) return end_period(now, out, false);  // this process paused: no verdict
   out.notices.emplace_back(ProbeFailed{target});
+  failed_ping_sent_ = call.sent;
   const DeathProbe::PingResult result = result_of(call, answer);
   if (result == DeathProbe::PingResult::silent) own_.reach.own_ping_failed();
   if (!members_.pingable(target)) {  // a target with status `leave` cannot become suspect

@@ -147,7 +147,7 @@ SILENCE_MUTATIONS = [
     ("a member trusts its cache while another one doubts", "witness.cpp",
      "if (doubt_ || renewal_ == Renewal::in_doubt) return permit;", "if (doubt_) return permit;"),
     ("the cache is trusted after the lease has ended", "witness.cpp", "permit.quiet_until : permit.confirms_until;", "permit.quiet_until : never;"),
-    ("each side of a split goes on", "witness.cpp", "if (side.beats(*best)) best = &side;", "if (side.beats(side)) best = &side;"),
+    ("each side of a split goes on", "witness.cpp", "side.beats(*best)) best = &side;", "side.beats(side)) best = &side;"),
     ("the store confirms no suspicion", "witness.cpp", "  accuse(now);\n", ""),
     ("a member that alone lacks the store keeps its keys", "witness.cpp", "if (!asks_peers(now)) return;", "if (asks_peers(now)) return;"),
 ]

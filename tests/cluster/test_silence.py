@@ -117,6 +117,16 @@ class Silence(ServerTest):
         self.wait_trusted(a, b, c)
         self.assertEqual((count(a, changed), state(a, erased).status), (3, 404))
 
+    def test_isolated_members_never_outvote_members_that_reach_each_other(self):
+        a, b, c, d = (self.add(name, None, "--dev") for name in "abcd")
+        self.start()
+        for host in a, b:  # their names would win a tie
+            self.assertEqual(host.get("/v1/faults/*", method="PUT", body=b'{"drop": true}').status, 200)
+        self.wait(lambda: ring_of(c) == ring_of(d) == "cd", "the others have taken their keys")
+        for host in a, b:
+            self.wait_logged(host, "outvoted", "cannot reach c")
+        self.assertEqual(logged(c, "outvoted") + logged(d, "outvoted"), [])
+
     def test_a_killed_and_a_stopped_member_leave_no_row_and_no_doubt(self):
         a, b, c = self.begin()
         self.assertEqual(self.rows(), "abc")

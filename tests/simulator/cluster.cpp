@@ -281,6 +281,7 @@ void Cluster::begin(Member& member, const Fault& fault) {
     case app_hang: return scheduler_.pause(*member.app);
     case pause: return scheduler_.pause(member.daemon->process);
     case split:
+    case isolation:
     case broken_link:
     case one_way_cut: return change_links(member, fault, &Network::cut);
     case slow_store: ++member.store.slow; return;
@@ -311,6 +312,7 @@ void Cluster::end(Member& member, const Fault& fault) {
     case app_hang: scheduler_.resume(*member.app); break;
     case pause: return scheduler_.resume(member.daemon->process);
     case split:
+    case isolation:
     case broken_link:
     case one_way_cut: return change_links(member, fault, &Network::mend);
     case slow_store: --member.store.slow; return;
@@ -334,7 +336,7 @@ void Cluster::change_links(const Member& member, const Fault& fault,
                            void (Network::*change)(const Host&, const Host&)) {
   const bool loses_two = plan_.members > 3 && member.index % 2 == 1;  // so that a relay may be cut off too
   for (const Member& other : members_) {
-    if (fault.members[other.index]) continue;
+    if (fault.kind == Fault::Kind::isolation ? &other == &member : fault.members[other.index]) continue;
     const bool is_next = other.index == (member.index + 1) % plan_.members ||
                          (loses_two && other.index == (member.index + 2) % plan_.members);
     if (fault.kind == Fault::Kind::broken_link && !is_next) continue;

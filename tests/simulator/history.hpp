@@ -151,6 +151,7 @@ struct History {
   std::map<std::string, Stream> streams;  // by key
   std::deque<Played> faults;
   std::vector<std::pair<Time, std::string>> ring_changes;  // with the member's name
+  std::vector<std::pair<Time, std::string>> outvoted;      // likewise, when a member logs that
   std::vector<std::pair<Time, std::string>> deaths;        // of daemons, by a kill or a power loss
   std::map<std::string, Time> drained;                     // when each member has last finished a drain
   std::map<std::string, std::string> rings;                // the checksum of each member's present ring

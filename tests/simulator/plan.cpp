@@ -8,14 +8,23 @@
 namespace ringside::simulator {
 namespace {
 
-constexpr std::array<const char*, Fault::kinds> fault_names = {"join",        "restart",
-                                                               "drain",       "shutdown",
-                                                               "kill",        "power loss",
-                                                               "app crash",   "app hang",
-                                                               "pause",       "split",
-                                                               "broken link", "one-way cut",
-                                                               "slow store",  "lost replies of the store",
-                                                               "no store",    "renewal of the store"};
+constexpr std::array<const char*, Fault::kinds> fault_names = {"join",
+                                                               "restart",
+                                                               "drain",
+                                                               "shutdown",
+                                                               "kill",
+                                                               "power loss",
+                                                               "app crash",
+                                                               "app hang",
+                                                               "pause",
+                                                               "split",
+                                                               "isolation",
+                                                               "broken link",
+                                                               "one-way cut",
+                                                               "slow store",
+                                                               "lost replies of the store",
+                                                               "no store",
+                                                               "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
     "long turns", "few writes",    "queues",        "busy keys",       "odd turns",     "obstructed rows",
     "rivals",     "little memory", "failing turns", "leaving clients", "state calls",   "calls among keys",
@@ -87,7 +96,7 @@ Fault draw_fault(Rng& rng, Fault::Kind kind, std::size_t& members) {
   const std::uint64_t all = (1U << members) - 1;
   if (kind == join)
     fault.members.set(members++);
-  else if (kind == power_loss || kind == split || kind == one_way_cut)
+  else if (kind == power_loss || kind == split || kind == isolation || kind == one_way_cut)
     fault.members = rng.chance(1, 3) ? all & ~(1U << rng.below(members)) : 1 + rng.below(all - 1);
   else if (kind == renewal || (fault.is_of_store() && rng.chance(1, 3)))
     fault.members = all;
@@ -112,6 +121,20 @@ std::vector<Fault> draw_long_silence(Rng& rng, std::size_t members) {
   return faults;
 }
 
+// All but two or more members lose their network, at once or one after the other. Those with the lowest names go
+// first, because they would win a tie.
+std::vector<Fault> draw_isolation(Rng& rng, std::size_t members) {
+  const std::size_t count = members - 2 - rng.below((members - 1) / 2);
+  const auto gap = one_of<Duration>(rng, {0s, 0s, 500ms, 5s});
+  std::vector<Fault> faults;
+  Time at = Plan::load_begins + 2s;
+  for (std::size_t i = 0; i < count; ++i, at += between(rng, 0s, gap)) {
+    if (i == 0 || gap > 0s) faults.push_back({Fault::Kind::isolation, {}, at, between(rng, 5s, 25s)});
+    faults.back().members.set(i);
+  }
+  return faults;
+}
+
 // Some series of faults also add the work that shows their effects.
 void add_faults(Rng& rng, Plan& plan) {
   if (rng.chance(1, 6)) {
@@ -121,6 +144,11 @@ void add_faults(Rng& rng, Plan& plan) {
   if (rng.chance(1, 6)) {
     plan.work.set(static_cast<std::size_t>(Work::long_turns));
     plan.faults = draw_scaling(rng, plan.members);
+    return;
+  }
+  if (plan.members > 2 && rng.chance(1, 8)) {
+    if (!plan.has_only_sockets) plan.members = 4 + rng.below(most_members - 3);
+    plan.faults = draw_isolation(rng, plan.members);
     return;
   }
   const std::vector<Fault::Kind> kinds = draw_kinds(rng);

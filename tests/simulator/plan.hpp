@@ -28,6 +28,7 @@ struct Fault {
     // The members live, but others do not hear them
     pause,
     split,
+    isolation,    // unlike in a split, these members don't reach each other either
     broken_link,  // between a member and the next one or two; all other links work
     one_way_cut,
     // The members' connections to the store
@@ -36,7 +37,7 @@ struct Fault {
     no_store,
     renewal,  // the store gets a new generation, as after a restore that has lost nothing
   };
-  static constexpr std::size_t kinds = 16;
+  static constexpr std::size_t kinds = 17;
 
   Kind kind;
   Members members;

@@ -70,6 +70,7 @@ class Director {
       clients_.finish_streams();
       if (has_settled) within(idle_time, &Director::leak);
     }
+    check_isolation(plan_, history_);
     check_rooms(history_, cluster_);
     cluster_.stop();
     check_history(
@@ -157,6 +158,7 @@ class Director {
       history.ring_changes.emplace_back(now(), member);
       history.rings[member] = line.substr(line.find(" checksum="));
     }
+    if (line.find(" outvoted ") != line.npos) history.outvoted.emplace_back(now(), member);
     if (line.find(" drained ") != line.npos) history.drained[member] = now();
     if (prints_log || line.find(" unexpected_exception ") != line.npos)
       std::cout << seconds(now()) << ' ' << member << line.substr(line.find(' ')) << std::endl;

@@ -1,6 +1,7 @@
 #include "tests/simulator/silence.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace ringside::simulator {
 namespace {
@@ -41,6 +42,9 @@ std::optional<Resolution> resolution_of(const History::Played& played, const Hos
   if (age < takeover_time) return std::nullopt;
   if (fault.kind == power_loss || (fault.kind == pause && !is_hit))
     return Resolution{"slow_takeover", true, spared};
+  if (fault.kind == isolation)  // with fewer than two members left, everyone is alone
+    return spared > 1 ? Resolution{"split_not_resolved", !is_hit, spared}
+                      : Resolution{"split_not_resolved", &host == running.front(), 1};
   if (fault.kind != split && fault.kind != one_way_cut) return std::nullopt;
   const bool hit_side_wins = hit == spared ? fault.hits(running.front()->name) : hit > spared;
   return Resolution{"split_not_resolved", is_hit == hit_side_wins, is_hit ? hit : spared};
@@ -68,6 +72,21 @@ void check_silence(const Plan& plan, History& history, const Cluster& cluster) {
   for (; now() < plan.faults.back().at + takeover_time + 3s; sleep(1s))
     if (!history.faults.empty() && is_only_fault(history.faults.back(), history))
       check_fault(history.faults.back(), history, cluster.running());
+}
+
+void check_isolation(const Plan& plan, History& history) {
+  const auto is_other_kind = [](const Fault& fault) { return fault.kind != Fault::Kind::isolation; };
+  for (const auto& [at, loser] : history.outvoted) {
+    const Span so_far{Time(), at};
+    if (history.has_fault(so_far, is_other_kind)) continue;
+    std::set<std::string> connected;
+    for (std::size_t i = 0; i < plan.members; ++i)
+      if (!history.has_fault(so_far, [i](const Fault& fault) { return fault.members[i]; }))
+        connected.insert(member_name(i));
+    if (connected.size() > 1 && connected.contains(loser))
+      history.violations.push_back({"isolated_member_won", "", at,
+                                    loser + " is outvoted, although it has always reached another member"});
+  }
 }
 
 }  // namespace ringside::simulator

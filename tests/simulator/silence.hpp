@@ -9,4 +9,8 @@ namespace ringside::simulator {
 // have ended some time before it began.
 void check_silence(const Plan&, History&, const Cluster&);
 
+// A member that reaches nobody never wins against members that reach each other, not even for a moment. Call it when
+// the faults have ended. It judges the times at which isolation was the only kind of fault.
+void check_isolation(const Plan&, History&);
+
 }  // namespace ringside::simulator

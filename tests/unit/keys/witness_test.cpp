@@ -39,12 +39,22 @@ struct World {
     for (const char name : hearers) {
       keys::Hearsay& hearsay = at(name).hearsay;
       for (const char other : about)
-        if (other != name) hearsay.peers[{other}] = {status, true};
-      hearsay.self.ring = 1 << (name - 'a');
+        if (other != name) hearsay.peers[{other}] = {status, status <= Status::suspect && is_owner(other)};
+      hearsay.self.ring = is_owner(name) ? 1 << (name - 'a') : 0;
       for (const auto& [address, peer] : hearsay.peers)
-        if (peer.status <= Status::suspect) hearsay.self.ring |= 1 << (address[0] - 'a');
+        if (peer.owes_row) hearsay.self.ring |= 1 << (address[0] - 'a');
       at(name).witness.hear(now, hearsay);
     }
+  }
+
+  void make_gateway(char name) {
+    at(name).hearsay.self.role = keys::Stance::Role::idle;
+    for (const auto& [other, member] : members) tell({other}, {name}, Status::heard);
+  }
+
+  // Each of these gives up on all other members.
+  void give_up_all(const std::string& names) {
+    for (const auto& [other, member] : members) tell(names, {other}, Status::absent);
   }
 
   void split(const std::string& left, const std::string& right, Status status = Status::absent) {
@@ -83,6 +93,13 @@ struct World {
       REQUIRE_FALSE(((confirms(one) && trusts(other)) || (confirms(other) && trusts(one))));
   }
 
+  // Lets time pass, during which none of these members may give way.
+  void pass_serving(Duration time, const std::string& names) {
+    for (const Instant end = now + time; now < end; pass(50ms))
+      for (const char name : names) REQUIRE(verdict(name).outvoted_by == "");
+  }
+
+  bool is_owner(char name) { return at(name).hearsay.self.role == keys::Stance::Role::owner; }
   Member& at(char name) { return members.at(name); }
   bool trusts(char name) { return now < at(name).witness.permit().trusts_until; }
   bool confirms(char name) { return now < at(name).witness.permit().confirms_until; }
@@ -249,6 +266,95 @@ TEST_CASE("the largest side goes on, or that with the lowest name, until the spl
     CHECK(world.serving() == losers);
     CHECK(world.trusts(losers[0]));
   }
+}
+
+TEST_CASE("isolated members are no side, although they still have the same ring") {
+  using Sides = std::pair<std::string, std::string>;
+  const auto [isolated, connected] = GENERATE(Sides{"ab", "cd"}, Sides{"abc", "de"}, Sides{"abcdefg", "hi"});
+  const auto gap = GENERATE(0s, 3s);  // between the moments at which they notice it
+  World world(isolated + connected);
+  world.tell(connected, isolated, Status::absent);
+  world.pass_serving(10s, connected);
+  for (const char name : isolated) {
+    world.give_up_all({name});
+    world.pass_serving(gap, connected);
+  }
+  world.pass_serving(5s, connected);
+  CHECK(world.serving() == connected);
+}
+
+TEST_CASE("two small sides do not add up while they still have the same ring") {
+  World world("abcdefg");
+  world.tell("efg", "abcd", Status::absent);
+  world.pass_serving(10s, "efg");
+  world.tell("abcd", "efg", Status::absent);
+  world.split("ab", "cd");
+  world.pass_serving(5s, "efg");
+  CHECK(world.serving() == "efg");
+}
+
+TEST_CASE("isolated members are no side, even if each gives up on the other one last") {
+  World world("abcd");
+  const bool suspects = GENERATE(false, true);
+  if (suspects) world.split("a", "b", Status::suspect);
+  for (const char name : {'a', 'b'}) world.at(name).hearsay.is_unanswered = !suspects;
+  world.split("ab", "cd");
+  world.pass_serving(10s, "cd");
+  world.split("a", "b");
+  CHECK(world.serving() == "cd");
+}
+
+TEST_CASE("the winners of a split lose as soon as they notice that they no longer reach each other") {
+  World world("abcde");
+  world.split("abc", "de");
+  world.pass(5s);
+  REQUIRE(world.serving() == "abc");
+  for (const char name : {'a', 'b', 'c'}) world.at(name).hearsay.is_unanswered = true;
+  world.pass(3s);
+  world.pass_serving(5s, "de");
+}
+
+TEST_CASE("an owner that reaches a gateway wins against one that reaches nobody") {
+  World world("abcd");
+  for (const char name : {'c', 'd'}) world.make_gateway(name);
+  world.at('a').hearsay.is_unanswered = world.at('d').hearsay.is_unanswered = true;
+  world.tell("bc", "ad", Status::absent);
+  world.pass_serving(5s, "bc");
+  world.tell("ad", "bc", Status::absent);  // a and the gateway d have not given up on each other yet
+  world.pass_serving(5s, "bc");
+  world.split("a", "d");
+  world.pass_serving(5s, "bc");
+  CHECK(world.serving() == "bc");
+}
+
+TEST_CASE("if every member is isolated, the one with the lowest name goes on") {
+  World world("abc");
+  world.give_up_all("abc");
+  world.pass_serving(10s, "a");
+  CHECK(world.serving() == "a");
+}
+
+TEST_CASE("a member that restarts does not count twice while its earlier row lasts") {
+  World world("abcd");
+  world.make_gateway('b');
+  world.split("ab", "cd");
+  world.pass(5s);
+  keys::Presence restarted = *world.at('a').witness.own_row();
+  restarted.id = "restarted";
+  world.members.erase('a');
+  for (int i = 0; i < 20; ++i, ++restarted.beat) {
+    std::erase_if(world.rows, [](const auto& row) { return row.id == "restarted"; });
+    world.rows.push_back(restarted);
+    world.pass_serving(250ms, "cd");
+  }
+}
+
+TEST_CASE("an outvoted side stays out while the winners lose a member") {
+  World world("abcdef");
+  world.split("ab", "cdef");
+  world.pass(5s);
+  world.at('f').runs = false;
+  for (int i = 0; i < 200; ++i, world.pass(50ms)) REQUIRE(world.serving() == "cde");
 }
 
 TEST_CASE("in a lasting split a member reads five rows a second, and still notices the end in time") {

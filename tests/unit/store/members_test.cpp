@@ -14,6 +14,8 @@ TEST_CASE("a renewal tells of the doubts of others, and of the removal of its ow
     return *renewal;
   };
   keys::Presence a{{"shop", "a b", "10.0.0.1:7601", keys::Stance::Role::owner, 0xffffffff, true}, "1"};
+  a.ring_size = 5000;
+  a.is_alone = GENERATE(false, true);
   keys::Presence b{{"shop", "b", "10.0.0.2:7601"}, "2", 0, true};
   CHECK(renew(a, true) == calm);
   CHECK(renew(a, true) == calm);  // as after a lost reply

@@ -170,6 +170,24 @@ TEST_CASE("a failed ping makes the target suspect when there are no helpers") {
   CHECK(bench.row(target)->incarnation == today_ms - 1000);
 }
 
+TEST_CASE("a node is unanswered after a failed ping, unless it has heard a peer since it sent that ping") {
+  Bench bench;
+  bench.join_cluster(five);
+  const Send ping = bench.next_ping(target);
+  CHECK_FALSE(bench.node.is_unanswered());
+  bench.now.steady += 1ms;
+  SECTION("a peer is heard later") {
+    bench.fail(ping);
+    CHECK(bench.node.is_unanswered());
+    bench.ping({});
+  }
+  SECTION("a peer is heard meanwhile") {
+    bench.ping({});
+    bench.fail(ping);
+  }
+  CHECK_FALSE(bench.node.is_unanswered());
+}
+
 TEST_CASE("a member that is not ready yet is not suspected") {
   Bench bench;
   bench.join_cluster({target});
