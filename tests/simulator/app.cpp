@@ -170,7 +170,8 @@ HttpMessage handle(History& history, Cluster& cluster, const HttpMessage& reques
   if (target == "/") return {.status = 200};
   if (target == "/dapr/config" || target.starts_with("/actors/"))
     return handle_actors(history, request, id_in(last));
-  if (target.starts_with("/rooms/")) return handle_room(history, cluster.rooms().at(key), request);
+  if (target.starts_with("/rooms/") || target.starts_with("/heartbeat/"))
+    return handle_room(history, cluster, request);
   if (target.starts_with("/learn/new/"))
     return {.fields = {{"location", "/learn/keys/" + last}},
             .body = Scheduler::current()->process.host.name,

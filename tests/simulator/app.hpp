@@ -12,7 +12,7 @@ inline constexpr std::uint16_t app_port = 5000, api_port = 7600, peer_port = 760
 [[nodiscard]] std::string actor_type_of(const std::string& member);
 
 // Handles an event of a socket, or a plain request of its route (app_of_rooms.cpp).
-HttpMessage handle_room(History&, Room&, const HttpMessage& request);
+HttpMessage handle_room(History&, Cluster&, const HttpMessage& request);
 
 // Serves on app_port of the current host. Never returns.
 void run_app(History&, Cluster&);

@@ -7,14 +7,15 @@ namespace {
 
 class RoomHandler {
  public:
-  RoomHandler(History& history, Room& room, const HttpMessage& request)
-      : history_(history), room_(room), request_(request) {}
+  RoomHandler(History& history, Cluster& cluster, const HttpMessage& request)
+      : history_(history), cluster_(cluster), request_(request) {}
 
   HttpMessage respond() {
     Script& script = operation_.script;
     const bool writes = script.writes != Script::Writes::nothing;
     const std::string id = std::to_string(run_.id);
     response_.status = script.failing_runs-- > 0 ? script.failure : script.status;
+    if (script.retry_after > 0s) response_.fields["retry-after"] = std::to_string(script.retry_after / 1s);
     if (writes) response_.fields["ringside-state"] = id;
     if (writes && room_.has_stream) effects_ += R"(,{"append":"log","json":)" + id + "}";
     if (event_.empty())
@@ -25,10 +26,14 @@ class RoomHandler {
     // Calls apply before effects.
     if (rng_.chance(1, 8) && !send_by_call(draw_output())) response_.status = 503;
     for (auto left = rng_.below(3); left > 0; --left) send_by_effect(draw_output());
-    if (writes && now() < Plan::load_ends && rng_.chance(1, 40)) disconnect(any_visit());
+    if (writes && now() < Plan::load_ends && rng_.chance(1, 40)) disconnect();
     if (!effects_.empty()) response_.fields["ringside-effects"] = "[" + effects_.substr(1) + "]";
 
     sleep(script.takes);
+    if (script.ends != Script::Ends::nothing) {
+      cluster_.crash(process_.host, script.ends == Script::Ends::app_and_daemon);
+      sleep(1ms);  // this returns only if the member was spared
+    }
     run_.status = response_.status;
     run_.span.end = now();
     return response_;
@@ -53,6 +58,11 @@ class RoomHandler {
     if (event_ == "close" || response_.status == Script::refusal) return;
     seen.sets_attachment = writes && rng_.chance(1, 3);
     if (seen.sets_attachment) response_.fields["ringside-socket-state"] = std::to_string(run_.id);
+    if (visit.expires && rng_.chance(1, 2)) {
+      seen.ttl = Millis(500 + rng_.below(20'000));
+      response_.fields["ringside-socket-ttl"] = std::to_string(seen.ttl / 1ms) + "ms";
+    }
+    if (event_ == "open") response_.fields["sec-websocket-protocol"] = Room::second_protocol;
     if (event_ == "open" && visit.follows_stream) response_.fields["ringside-stream"] = "log";
     if (rng_.chance(2, 3)) response_.body = padded(room_.add({run_.id, visit.open}));
   }
@@ -93,16 +103,20 @@ class RoomHandler {
     effects_ += R"(,"text":")" + padded(room_.add(output)) + R"("})";
   }
 
-  void disconnect(Id visit) {
-    if (visit == 0) return;
-    effects_ += R"(,{"disconnect":")" + socket_of(visit) + R"(","code":)" +
-                std::to_string(Room::disconnect_code) + R"(,"reason":")" + room_.add({run_.id, visit}) +
+  void disconnect() {
+    Output output{.run = run_.id};
+    (rng_.chance(1, 4) ? output.except : output.to) = any_visit();
+    effects_ +=
+        output.to == 0 ? R"(,{"disconnect":true)" : R"(,{"disconnect":")" + socket_of(output.to) + '"';
+    if (output.except != 0) effects_ += R"(,"except":")" + socket_of(output.except) + '"';
+    effects_ += R"(,"code":)" + std::to_string(Room::disconnect_code) + R"(,"reason":")" + room_.add(output) +
                 R"("})";
   }
 
   History& history_;
-  Room& room_;
+  Cluster& cluster_;
   const HttpMessage& request_;
+  Room& room_ = cluster_.rooms().at(request_.field("ringside-key"));
   Process& process_ = Scheduler::current()->process;
   Rng& rng_ = process_.chance;
   std::string event_ = request_.field("ringside-socket-event");  // empty: a plain request
@@ -115,8 +129,11 @@ class RoomHandler {
 
 }  // namespace
 
-HttpMessage handle_room(History& history, Room& room, const HttpMessage& request) {
-  return RoomHandler(history, room, request).respond();
+HttpMessage handle_room(History& history, Cluster& cluster, const HttpMessage& request) {
+  if (request.body != Heartbeat::receive) return RoomHandler(history, cluster, request).respond();
+  history.violations.push_back(
+      {"wrong_event", request.field("ringside-key"), now(), "a heartbeat has reached the app"});
+  return {.status = 200};
 }
 
 }  // namespace ringside::simulator

@@ -15,6 +15,12 @@ constexpr Duration forward_timeout = 60s;  // the default
 constexpr Duration harmless_silence = 4s;  // an entry that is silent for longer may be declared dead
 constexpr Duration fatal_pause = 25s;      // one that pauses for longer must be
 constexpr Duration output_time = 3s;       // from a turn to its clients, without a failure
+constexpr Duration answer_time = 1s;       // for what an entry does without the owner, such as a pong
+constexpr Duration idle_time = 700ms;      // less than the backoff after a close handler's first failure
+constexpr Duration expiry_time = 5s;       // from the expiry of a socket to its Close frame
+constexpr Duration drain_timeout = 30s;    // the default
+constexpr int most_lost_attempts = 3;      // of a message that is in flight when its app or host dies
+constexpr int most_proxy_errors = 5;       // 502 and 504 for one message
 
 class RoomJudge {
  public:
@@ -24,6 +30,7 @@ class RoomJudge {
     for (const Run& run : history.runs) {
       if (operation_of(run.id).key != key) continue;
       runs_[run.operation].push_back(&run);
+      turns_.push_back(run.span);
       if (commits_.contains(run.id) && operation_of(run.id).kind == Operation::Kind::socket_resume)
         last_resume_ = run.id;
     }
@@ -41,13 +48,19 @@ class RoomJudge {
 
   std::vector<Violation> violations() && {
     for (const auto& [id, visit] : room_.visits) {
+      check_handshake(visit);
       check_events(visit);
       check_messages(visit);
+      for (const Id message : visit.messages) check_attempts(visit, history_.operation(message));
+      check_keepalive(visit);
       check_received(visit);
       check_missed(visit);
       for (const auto& [other_id, other] : room_.visits)
         if (other_id < id) check_same_order(visit, other);
       check_end(visit);
+      check_expiry(visit);
+      check_close_precedes_opens(visit);
+      check_is_not_delayed(visit);
       if (commit_of(visit.close) != 0) check_close(visit, *runs_[visit.close].front());
       if (std::ranges::mismatch(visit.followed, commits_).in1 != visit.followed.end())
         report("reader_missed_data", visit, visit.accepted,
@@ -101,6 +114,34 @@ class RoomJudge {
         {std::move(check), key_, at, "socket " + to_string(visit.open) + " at " + visit.entry + " " + text});
   }
 
+  std::ptrdiff_t count_runs(Id operation, const std::function<bool(int status)>& is_such) {
+    return std::ranges::count_if(runs_[operation], is_such, &Run::status);
+  }
+
+  // --- the handshake
+
+  // Many clients never retry after an HTTP error. So only the app's own 500 may be one, and all else is a close code.
+  void check_handshake(const Visit& visit) {
+    const HttpMessage& response = visit.handshake->response;
+    const std::string error = response.field("ringside-error");
+    const auto broken = [&](const std::string& text) { report("wrong_refusal", visit, visit.ended, text); };
+    const bool is_apps_verdict = response.status == 500 && error.empty() &&
+                                 history_.operation(visit.open).script.status == response.status;
+    if (response.is_complete && response.status != 101 && !is_apps_verdict)
+      broken("was refused with " + response.outcome());
+    if (!visit.turned_away) return;
+    const int code = *visit.turned_away;
+    const bool is_cut_off = code == WebSocket::no_close_frame && death_of_entry(visit) != forever;
+    if (code != (error == "draining" ? 1012 : 1013) && !is_cut_off)
+      broken("was turned away with " + to_string(code) + " after " + response.outcome());
+    if (response.field("sec-websocket-protocol") != Room::first_protocol)
+      broken("was turned away without the first subprotocol that it offered");
+    // check_history() judges whether an error of ringside had a cause.
+    if (error.empty() && count_runs(visit.open, Script::means_not_now) == 0 &&
+        count_runs(visit.open, Script::is_of_proxy) == 0)
+      broken("was turned away without a Ringside-Error, and not by the app");
+  }
+
   // --- events
 
   void check_events(const Visit& visit) {
@@ -123,10 +164,13 @@ class RoomJudge {
     }
   }
 
-  // The committed messages are the first ones that were sent. A close frame is behind all of them.
+  // The committed messages are the first ones that were sent. If a Close frame follows them, all must be committed,
+  // unless ringside had its own cause to end the socket. The app then must not get the client's code.
   void check_messages(const Visit& visit) {
     const Id close = commit_of(visit.close);
-    const bool has_read_all = close != 0 && room_.events.at(close).code == Room::leaving_code;
+    const bool has_sent_close = visit.client_left && visit.code != WebSocket::no_close_frame;
+    const bool owes_all = close != 0 && has_sent_close &&
+                          (room_.events.at(close).code == visit.code || !may_be_cut_short(visit));
     Id last = 0;
     bool is_over = false;
     for (const Id message : visit.messages) {
@@ -137,9 +181,57 @@ class RoomJudge {
       is_over |= sent.script.status != 200;
       if (is_over || is_handled(message)) continue;
       is_over = true;
-      if (has_read_all)
-        report("lost_message", visit, sent.began, "has left after message " + to_string(message));
+      if (owes_all)
+        report("lost_message", visit, sent.began,
+               "has sent message " + to_string(message) + " before its Close frame");
     }
+  }
+
+  void check_attempts(const Visit& visit, const Operation& message) {
+    const std::vector<const Run*>& runs = runs_[message.id];
+    if (runs.empty()) return;
+    const auto broken = [&](const char* check, const Run& run, const std::string& text) {
+      report(check, visit, run.span.begin, "has had message " + to_string(message.id) + " attempted " + text);
+    };
+    const std::string count = to_string(runs.size()) + " times";
+    if (message.script.ends != Script::Ends::nothing && std::ssize(runs) > most_lost_attempts)
+      broken("poison_survived", *runs.back(), count);
+    // The entry cannot heed a response that it has not got.
+    if (history_.has_failure({message.began, runs.back()->span.begin})) return;
+    if (count_runs(message.id, Script::is_of_proxy) > most_proxy_errors)
+      broken("wrong_attempts", *runs.back(), count);
+    for (std::size_t i = 1; i < runs.size(); ++i)
+      if (runs[i]->span.begin < runs[i - 1]->span.end + message.script.retry_after)
+        broken("early_delivery", *runs[i], "before its Retry-After had passed");
+  }
+
+  // --- pings and heartbeats
+
+  // These need only the entry, so neither a busy key nor the failure of another member may delay them.
+  void check_keepalive(const Visit& visit) {
+    if (visit.accepted == forever) return;
+    const Time end = std::min({visit.ended, death_of_entry(visit), now()});
+    const auto pauses_entry = [&](const Fault& fault) {
+      return fault.kind == Fault::Kind::pause && fault.hits(visit.entry);
+    };
+    const auto check_wait = [&](Span wait, Duration limit, const std::string& what) {
+      const Time due = wait.begin + limit;
+      if (std::min(wait.end, end) > due && !history_.has_fault({wait.begin, due}, pauses_entry, 0s))
+        report("late_keepalive", visit, due, "has waited for " + what + " since " + seconds(wait.begin));
+    };
+    const auto check_period = [&](const std::vector<Time>& arrivals, Duration period,
+                                  const std::string& what) {
+      Time last = visit.accepted;
+      for (const Time at : arrivals) check_wait({std::exchange(last, at), at}, period + answer_time, what);
+      check_wait({last}, period + answer_time, what);
+    };
+    for (const Span ping : visit.own_pings) check_wait(ping, answer_time, "a pong");
+    for (const Span beat : visit.own_beats) check_wait(beat, answer_time, "the reply to a heartbeat");
+    check_period(visit.pings, Visit::ping_interval, "a ping");
+    if (visit.has_heartbeat)
+      check_period(visit.beats, Heartbeat::every, "a heartbeat");
+    else if (!visit.beats.empty())
+      report("wrong_output", visit, visit.beats.front(), "has got the heartbeat of another route");
   }
 
   void check_is_served(const Visit& visit) {
@@ -222,12 +314,17 @@ class RoomJudge {
 
   // --- the end of a socket
 
-  Span life_of(const Visit& visit) { return {history_.operation(visit.open).began, visit.ended}; }
+  // An entry keeps the socket of a client that has left until its messages are handled.
+  Span life_of(const Visit& visit) {
+    const std::vector<const Run*>& closes = runs_[visit.close];
+    const bool lingers = visit.client_left && !visit.messages.empty() && !closes.empty();
+    return {history_.operation(visit.open).began,
+            lingers ? std::max(visit.ended, closes.front()->span.begin) : visit.ended};
+  }
 
-  bool has_response(const Visit& visit, int status_class) {
+  bool has_response(const Visit& visit, int status) {
     return std::ranges::any_of(visit.messages, [&](Id message) {
-      return std::ranges::any_of(runs_[message],
-                                 [&](const Run* run) { return run->status / 100 == status_class; });
+      return std::ranges::count(runs_[message], status, &Run::status) > 0;
     });
   }
 
@@ -270,42 +367,127 @@ class RoomJudge {
   // The output of a disconnect may be lost, and the socket is unlisted all the same.
   bool was_closed_by_app(const Visit& visit) {
     const Id close = commit_of(visit.close);
-    return has_response(visit, 4) || (close != 0 && room_.events.at(close).code == Room::disconnect_code);
+    return has_response(visit, Script::refusal) ||
+           (close != 0 && room_.events.at(close).code == Room::disconnect_code);
   }
 
+  // The app did not ask for these repeats, so it either died or its response was lost.
   bool has_lost_three_attempts(const Visit& visit) {
-    return std::ranges::any_of(visit.messages, [&](Id message) { return runs_[message].size() >= 3; });
+    const auto is_lost = [](int status) {
+      return !Script::means_not_now(status) && !Script::is_of_proxy(status);
+    };
+    return std::ranges::any_of(
+        visit.messages, [&](Id message) { return count_runs(message, is_lost) >= most_lost_attempts; });
   }
 
-  bool has_timed_out(const Visit& visit) {
+  bool has_crashed_three_apps(const Visit& visit) {
+    const auto crashes = std::ranges::count_if(history_.faults, [&](const History::Played& each) {
+      return each.fault.kind == Fault::Kind::app_crash && life_of(visit).overlaps(each.span);
+    });
+    return crashes >= most_lost_attempts && has_lost_three_attempts(visit);
+  }
+
+  bool has_had_all_proxy_errors(const Visit& visit) {
     return std::ranges::any_of(visit.messages, [&](Id message) {
-      const Time sent = history_.operation(message).began;
-      return sent + forward_timeout - 1s < visit.ended && history_.has_failure({sent, visit.ended});
+      return count_runs(message, Script::is_of_proxy) >= most_proxy_errors;
     });
   }
 
-  bool has_cause(const Visit& visit) {
-    switch (visit.code) {
-      case 1001:
-        return may_seem_dead(visit) || (was_closed_by_app(visit) && history_.has_failure(life_of(visit)));
+  // Ringside gives up as soon as the next attempt would come after the deadline.
+  bool has_timed_out(const Visit& visit) {
+    const Time end = life_of(visit).end;
+    return std::ranges::any_of(visit.messages, [&](Id id) {
+      const Operation& message = history_.operation(id);
+      return message.began + forward_timeout - message.script.retry_after - 1s < end &&
+             (history_.has_failure({message.began, end}) ||
+              (count_runs(id, Script::means_not_now) > 0 && !is_handled(id)));
+    });
+  }
+
+  // For each response that gave the socket a TTL: when it was sent, and when the socket expires by it.
+  std::vector<Span> ttls_of(const Visit& visit) {
+    std::vector<Span> ttls;
+    for (const auto& [id, event] : room_.events)
+      if (const Time set = history_.run(id).span.end;
+          event.visit == visit.open && event.ttl > 0s && may_be_committed(id))
+        ttls.push_back({set, set + event.ttl});
+    return ttls;
+  }
+
+  // A renewal counts only if it can have reached the entry in time.
+  bool may_have_expired(const Visit& visit) {
+    const std::vector<Span> ttls = ttls_of(visit);
+    return std::ranges::any_of(ttls, [&](Span ttl) {
+      return ttl.end <= life_of(visit).end && std::ranges::none_of(ttls, [&](Span renewal) {
+               return renewal.begin > ttl.begin && renewal.begin + answer_time < ttl.end &&
+                      !history_.has_failure({renewal.begin, ttl.end});
+             });
+    });
+  }
+
+  void check_expiry(const Visit& visit) {
+    const std::vector<Span> ttls = ttls_of(visit);
+    if (ttls.empty() || visit.accepted == forever) return;
+    const Span last{ttls.back().begin, ttls.back().end + expiry_time};
+    if (std::min(visit.ended, now()) > last.end && !history_.has_failure(last))
+      report("late_close", visit, last.end, "is open, and has expired at " + seconds(ttls.back().end));
+  }
+
+  // 1001 has no cause here, and 1008 and 1011 are only for the app's verdict or bug.
+  bool has_cause(const Visit& visit, int code) {
+    switch (code) {
       case WebSocket::no_close_frame:
         return death_of_entry(visit) != forever ||
                (visit.is_mute && visit.ended > life_of(visit).begin + Visit::mute_time - 1s);
-      case 1008: return has_response(visit, 4);
-      case 1011: return has_response(visit, 5) || has_lost_three_attempts(visit);
-      case 1012: return has_entry_left(visit);
-      case 1013: return has_timed_out(visit);
-      default: return visit.code == Room::disconnect_code;  // its reason is judged as output
+      case 1008: return has_response(visit, Script::refusal);
+      case 1011: return has_response(visit, 500) || has_crashed_three_apps(visit);
+      case 1012:
+        if (visit.has_expired) return may_have_expired(visit);
+        return has_entry_left(visit) || may_seem_dead(visit) ||
+               (was_closed_by_app(visit) && history_.has_failure(life_of(visit)));
+      case 1013:
+        return has_timed_out(visit) || has_had_all_proxy_errors(visit) || has_lost_three_attempts(visit);
+      default: return code == Room::disconnect_code;  // its reason is judged as output
     }
+  }
+
+  // Whether something but the client's Close frame may have ended the socket while messages were waiting. An entry
+  // that already has that frame when it is told to leave has all of drain.timeout for them.
+  bool may_be_cut_short(const Visit& visit) {
+    const Span life = life_of(visit);
+    const auto stops_too_soon = [&](const History::Played& each) {
+      if (!each.fault.hits(visit.entry) || !life.overlaps(each.span)) return false;
+      return each.fault.kind == Fault::Kind::shutdown ||
+             (each.fault.kind == Fault::Kind::restart &&
+              (each.span.begin < visit.ended + answer_time ||
+               each.span.begin + drain_timeout - answer_time < life.end));
+    };
+    return was_closed_by_app(visit) || has_cause(visit, 1011) || has_cause(visit, 1013) ||
+           may_have_expired(visit) || death_of_entry(visit) != forever || may_seem_dead(visit) ||
+           std::ranges::any_of(history_.faults, stops_too_soon);
   }
 
   void check_end(const Visit& visit) {
     if (visit.code == 0) return;
-    if (!visit.client_left && !has_cause(visit))
+    if (!visit.client_left && !has_cause(visit, visit.code))
       report("needless_close", visit, visit.ended, "was closed with " + to_string(visit.code));
+    if (visit.answer && visit.answer->code == WebSocket::no_close_frame &&
+        !history_.has_failure({visit.ended, visit.answer->at}))
+      report("late_close", visit, visit.answer->at,
+             "has got no answer to its Close frame of " + seconds(visit.ended));
     if (visit.is_mute && visit.ended > visit.accepted + Visit::longest_mute_time &&
         !history_.has_failure(life_of(visit)))
       report("late_close", visit, visit.ended, "has stayed open without a pong");
+  }
+
+  // When the last attempt of a message ended that began before `limit`.
+  Time end_of_messages(const Visit& visit, Time limit) {
+    Time end{};
+    for (const Id message : visit.messages)
+      for (const Run* run : runs_[message])
+        if (run->span.begin < limit)
+          end = std::max(end, run->span.end == forever ? run->span.begin : run->span.end);
+    return end;
   }
 
   // A failure delays no close if it is the only one, and only takes members away.
@@ -321,7 +503,8 @@ class RoomJudge {
   // `first` is the first run of its close event.
   void check_close(const Visit& visit, const Run& first) {
     const Time came = first.span.begin, entry_died = death_of_entry(visit);
-    const Time gone = std::min({visit.ended, entry_died, long_pause_of_entry(visit)});
+    const Time left = visit.client_left ? std::max(visit.ended, end_of_messages(visit, came)) : visit.ended;
+    const Time gone = std::min({left, entry_died, long_pause_of_entry(visit)});
     if (came > gone + close_time && !may_delay_close({gone, came}))
       report("late_close", visit, came, "has been gone since " + seconds(gone));
 
@@ -334,10 +517,60 @@ class RoomJudge {
 
     // The close of a client may cross one of ringside or the app.
     const int code = room_.events.at(first.id).code;
-    const bool may_cross = was_closed_by_app(visit) || has_response(visit, 5) || code == 1012;
+    const bool may_cross = was_closed_by_app(visit) || has_response(visit, 500) || code == 1012 ||
+                           (code == 1013 && has_cause(visit, code));
     if (visit.code != 0 && code != visit.code && !may_cross && !history_.has_failure({gone, came}))
       report("wrong_event", visit, came,
              "has ended with " + to_string(visit.code) + ", not " + to_string(code));
+  }
+
+  // --- closes and later opens
+
+  // This is about the opens of all clients, because ringside cannot know which of them is the same user's.
+  void check_close_precedes_opens(const Visit& visit) {
+    if (!visit.is_close_confirmed()) return;
+    const Id close = commit_of(visit.close);
+    const auto stops_app = [](const Fault& fault) {
+      return fault.kind == Fault::Kind::app_crash || fault.kind == Fault::Kind::app_hang;
+    };
+    for (const auto& [id, next] : room_.visits) {
+      const Id open = commit_of(next.open);
+      if (next.handshake->span.begin < visit.answer->at || open == 0 || (close != 0 && close < open))
+        continue;
+      const Time opened = history_.run(open).span.begin;
+      const bool has_handler_failed = std::ranges::any_of(
+          runs_[visit.close], [&](const Run* run) { return run->id < open && run->status != 200; });
+      // An attempt that meets an app which is down fails without a run.
+      if (has_handler_failed || history_.has_fault({visit.ended, opened}, stops_app, 0s)) continue;
+      return report("close_overtaken", visit, opened,
+                    "had its close confirmed at " + seconds(visit.answer->at) +
+                        ", before the handshake of socket " + to_string(id) + ", whose open came first");
+    }
+  }
+
+  // The longest part of the span in which the app had no turn of this key.
+  Duration longest_idle_time(Span span) {
+    Duration longest{};
+    Time idle_since = span.begin;
+    for (const Span turn : turns_) {
+      if (turn.end == forever || !span.overlaps(turn)) continue;
+      longest = std::max(longest, turn.begin - idle_since);
+      idle_since = std::max(idle_since, turn.end);
+    }
+    return std::max(longest, span.end - idle_since);
+  }
+
+  // An open or a close waits only for turns, and so never for the retry of a close that has failed.
+  void check_is_not_delayed(const Visit& visit) {
+    const auto check_wait = [&](Time since, Id event, const std::string& name) {
+      if (runs_[event].empty()) return;
+      const Span wait{since, runs_[event].front()->span.begin};
+      if (longest_idle_time(wait) > idle_time && history_.is_calm(wait))
+        report("needless_wait", visit, wait.end,
+               "has waited for its " + name + " event since " + seconds(since) + ", while the key was idle");
+    };
+    check_wait(visit.handshake->span.begin, visit.open, "open");
+    if (visit.is_close_confirmed()) check_wait(visit.answer->at, visit.close, "close");
   }
 
   History& history_;
@@ -345,6 +578,7 @@ class RoomJudge {
   const Room& room_;
   std::set<Id> commits_;  // a run sees only earlier ones, so this is the order of their values
   std::map<Id, std::vector<const Run*>> runs_;  // by operation
+  std::vector<Span> turns_;                     // of all runs, by their beginning
   Id last_resume_ = 0;                          // a committed run
   std::vector<Violation> found_;
 };

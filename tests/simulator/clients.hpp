@@ -23,8 +23,9 @@ class Clients {
   void leave_rooms();
   // A room whose list differs from its open sockets.
   std::optional<Violation> wrong_presence();
-  // These two stories play faults of their own (stories_of_jobs.cpp).
+  // These stories play faults of their own (stories_of_jobs.cpp, stories_of_sockets.cpp).
   void poison(const std::string& key);
+  void poison_room();
   void live_a_year(const std::string& key);
 
  private:
@@ -113,10 +114,16 @@ class Clients {
   Script script_in_room(std::uint64_t fails_one_in);
   void announce(const std::string& key);
   void visit_room(const std::string& key);
-  bool shake_hands(const std::string& key, WebSocket&, Visit&);  // false: no 101 has come
+  void reload_page(const std::string& key);
+  void leave_busy_room(const std::string& key);
+  void occupy_room(const std::string& key, Duration);  // starts a turn that takes so long
+  // Adds the visit to its room, and makes the handshake, at Visit::entry if that is ready.
+  Visit& enter_room(const std::string& key, WebSocket&, Visit);
   // Returns the code with which ringside has closed the socket. Nothing: the client wants to leave.
   std::optional<int> converse(const std::string& key, WebSocket&, Visit&);
-  void say(const std::string& key, WebSocket&, Visit&);
+  Script script_of_message();
+  void say(const std::string& key, WebSocket&, Visit&, const Script&);
+  void probe(WebSocket&, Visit&);  // sends a ping or a heartbeat
 
   // Stories about jobs (stories_of_jobs.cpp).
   Operation* send_job(const std::string& key, Script, Fields = {});

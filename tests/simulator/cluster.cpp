@@ -4,6 +4,8 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <csignal>
+#include <iomanip>
+#include <sstream>
 #include <stdexcept>
 
 #include "daemon/app/daemon.hpp"
@@ -34,9 +36,21 @@ constexpr std::string_view routes_that_stay = R"(
     learn: "{header:Location ~ /learn/keys/([^/]+)}"
     stay: 3s
 )";
-constexpr std::string_view route_with_sockets = R"(
+
+// The timer of a heartbeat could hide a missed wakeup, so only some sockets have one.
+std::string routes_with_sockets() {
+  std::ostringstream routes;
+  routes << R"(
   - {match: "/rooms/{key}/**", key: "{key}", socket: true}
-)";
+  - match: "/heartbeat/{key}/**"
+    key: "{key}"
+    socket: true
+    heartbeat: {send: )"
+         << std::quoted(Heartbeat::send) << ", every: " << Heartbeat::every / 1s
+         << "s, receive: " << std::quoted(Heartbeat::receive) << ", reply: " << std::quoted(Heartbeat::reply)
+         << "}\n";
+  return routes.str();
+}
 
 std::string peer_address(std::size_t member) {
   return "10.0.0." + std::to_string(member + 1) + ":" + std::to_string(peer_port);
@@ -109,7 +123,7 @@ void Cluster::start_daemon(Member& member) {
 void Cluster::run_daemon(Member& member) {
   std::string file(configuration);
   if (plan_.has(Work::stay) || plan_.has(Work::learn)) file += routes_that_stay;
-  if (plan_.has(Work::sockets)) file += route_with_sockets;
+  if (plan_.has(Work::sockets)) file += routes_with_sockets();
   if (member.host.name != plan_.gateway)
     file += "app: {address: '127.0.0.1:" + std::to_string(app_port) + "'}\n";
   if (plan_.has(Work::little_memory))

@@ -42,6 +42,8 @@ struct Script {
   std::string streams_to{};   // the key that gets `tokens` live appends; empty: none
   static constexpr int tokens = 12;
   static constexpr int refusal = 403;  // the status that closes a socket; its turn is stored
+  static bool means_not_now(int status) { return status == 429 || status == 503; }
+  static bool is_of_proxy(int status) { return status == 502 || status == 504; }  // in front of the app
 };
 
 // One intent, however often it is sent or run.

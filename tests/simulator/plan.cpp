@@ -206,6 +206,10 @@ Plan draw_sockets(std::uint64_t seed) {
   while (plan.faults.empty()) add_faults(rng, plan);
   for (Fault& fault : plan.faults) fault.follows_write = rng.chance(fault.is_planned() ? 1 : 3, 4);
   plan.work.reset().set(static_cast<std::size_t>(Work::sockets));
+  if (rng.chance(1, 6)) {  // its crashes excuse much
+    plan.work.set(static_cast<std::size_t>(Work::poison));
+    if (rng.chance(1, 2)) plan.faults.clear();
+  }
   return plan;
 }
 

@@ -44,9 +44,11 @@ class Director {
       return;
     }
     std::vector<Thread*> faults;
-    if (plan_.has(Work::poison))
-      for (const char* key : {"poison1", "poison2"})
-        faults.push_back(&spawn([this, key] { clients_.poison(key); }));
+    if (plan_.has(Work::poison)) {
+      if (!plan_.has_only_sockets) faults.push_back(&spawn([this] { clients_.poison("poison1"); }));
+      faults.push_back(
+          &spawn([this] { plan_.has(Work::sockets) ? clients_.poison_room() : clients_.poison("poison2"); }));
+    }
     for (const Fault& fault : plan_.faults)
       faults.push_back(&spawn([this, fault] {
         sleep(fault.at - now());

@@ -8,19 +8,62 @@ namespace {
 
 using Opcode = WebSocket::Opcode;
 
+// Longer than any message may wait, even if the entry is paused meanwhile.
+constexpr Duration longest_wait = 150s;
+
+// One pong may answer several pings (RFC 6455 5.5.3). Its payload is the number of pings up to the one that it answers.
+void record_pong(Visit& visit, std::string_view payload) {
+  for (std::size_t i = 0; i < id_in(payload); ++i)
+    visit.own_pings.at(i).end = std::min(visit.own_pings.at(i).end, now());
+}
+
+void record_text(Visit& visit, std::string_view text) {
+  const auto unanswered = std::ranges::find(visit.own_beats, forever, &Span::end);
+  if (text == Heartbeat::send)
+    visit.beats.push_back(now());
+  else if (text == Heartbeat::reply && unanswered != visit.own_beats.end())
+    unanswered->end = now();
+  else if (take_prefix(text, "o"))
+    visit.received.push_back(id_in(text));
+  else
+    visit.followed.push_back(id_in(text));
+}
+
 // Records what comes until the deadline. Returns the code of the close if that has come.
 std::optional<int> listen_until(Time deadline, WebSocket& socket, Visit& visit) {
   while (const auto frame = socket.receive(deadline)) {
-    std::string_view text = frame->payload;
-    const bool is_output = frame->opcode == Opcode::text || frame->code == Room::disconnect_code;
-    if (is_output && take_prefix(text, "o"))
-      visit.received.push_back(id_in(text));
-    else if (frame->opcode == Opcode::text)
-      visit.followed.push_back(id_in(text));
-    if (frame->opcode == Opcode::ping && !visit.is_mute) socket.send(Opcode::pong, text);
-    if (frame->opcode == Opcode::close) return frame->code;
+    // The app's replies have no type, so those to binary messages are binary.
+    if (frame->opcode == Opcode::text || frame->opcode == Opcode::binary ||
+        frame->code == Room::disconnect_code)
+      record_text(visit, frame->payload);
+    if (frame->opcode == Opcode::pong) record_pong(visit, frame->payload);
+    if (frame->opcode == Opcode::ping) visit.pings.push_back(now());
+    if (frame->opcode == Opcode::ping && !visit.is_mute && visit.is_open())
+      socket.send(Opcode::pong, frame->payload);
+    if (frame->opcode != Opcode::close) continue;
+    visit.has_expired = frame->payload == "the socket has expired";
+    return frame->code;
   }
   return std::nullopt;
+}
+
+// Ringside has closed the socket with this code.
+void accept_close(WebSocket& socket, Visit& visit, int code) {
+  visit.ended = now();
+  visit.code = code;
+  if (code != WebSocket::no_close_frame) socket.send_close(code);
+}
+
+// A client that does not wait for the answer ends its connection right behind its Close frame.
+void leave_room(WebSocket& socket, Visit& visit, int code, bool awaits_answer) {
+  visit.ended = now();
+  visit.client_left = true;
+  visit.code = code;
+  if (code == WebSocket::no_close_frame) return;
+  socket.send_close(code);
+  if (!awaits_answer) return;
+  const int answer = listen_until(now() + longest_wait, socket, visit).value_or(WebSocket::no_close_frame);
+  visit.answer = {now(), answer};
 }
 
 }  // namespace
@@ -35,6 +78,19 @@ void Clients::fill_rooms() {
         for (sleep(between(rng_, 0s, 2s)); now() < Plan::load_ends; sleep(pause_in_room(3s))) visit_room(key);
       }));
   }
+  // These have rooms of their own, where no handler of an ordinary visit waits behind their long turns.
+  const auto repeat_in = [this](const std::string& key, Task story, Duration longest_pause) {
+    cluster_.rooms()[key];
+    start([=, this] {
+      for (Duration pause; now() + (pause = pause_in_room(longest_pause)) < Plan::load_ends;) {
+        sleep(pause);
+        (this->*story)(key);
+      }
+    });
+  };
+  const std::string suffix = std::to_string(rng_.below(100));
+  for (int tabs = 0; tabs < 2; ++tabs) repeat_in("lobby-" + suffix, &Clients::reload_page, 20s);
+  repeat_in("busy-" + suffix, &Clients::leave_busy_room, 10s);
 }
 
 void Clients::leave_rooms() {
@@ -73,42 +129,110 @@ void Clients::announce(const std::string& key) {
   }
 }
 
+void Clients::occupy_room(const std::string& key, Duration takes) {
+  start([=, this] { route(history_.add({Operation::Kind::post, key, {takes}}), "/rooms/"); });
+}
+
 void Clients::visit_room(const std::string& key) {
-  Room& room = cluster_.rooms()[key];
-  const Id open = history_.add({Operation::Kind::socket_open, key, script_in_room(15)}).id;
-  const Id close =
-      history_.add({Operation::Kind::socket_close, key, {.failing_runs = rng_.chance(1, 10)}}).id;
-  Visit& visit = room.visits[open] = {.open = open,
-                                      .close = close,
-                                      .follows_stream = room.has_stream && rng_.chance(1, 2),
-                                      .is_mute = rng_.chance(1, 15)};
+  const bool is_mute = rng_.chance(1, 15);
   WebSocket socket;
-  if (!shake_hands(key, socket, visit)) {
-    visit.ended = now();
-    return;
-  }
-  visit.accepted = now();
-  const std::optional<int> code = converse(key, socket, visit);
+  Visit& visit = enter_room(key, socket,
+                            {.follows_stream = cluster_.rooms()[key].has_stream && rng_.chance(1, 2),
+                             .expires = !is_mute && rng_.chance(1, 6),
+                             .is_mute = is_mute});
+  if (!visit.is_open()) return;
+  if (const auto code = converse(key, socket, visit)) return accept_close(socket, visit, *code);
   constexpr std::array own_codes = {Room::leaving_code, WebSocket::no_code, WebSocket::no_close_frame};
-  visit.ended = now();
-  visit.client_left = !code;
-  visit.code = code.value_or(own_codes[rng_.below(own_codes.size())]);
-  if (visit.code == WebSocket::no_close_frame) return;
-  socket.send_close(visit.code);
-  if (visit.client_left) listen_until(now() + 10s, socket, visit);
+  leave_room(socket, visit, own_codes[rng_.below(own_codes.size())], rng_.chance(3, 4));
+}
+
+// The client reconnects as soon as its close is confirmed, while other turns keep the close event waiting.
+void Clients::reload_page(const std::string& key) {
+  std::string entry;
+  for (auto left = 2 + rng_.below(4); left > 0; --left) {
+    WebSocket socket;
+    Visit& visit = enter_room(key, socket, {.entry = rng_.chance(1, 2) ? entry : ""});
+    if (!visit.is_open()) return;
+    entry = visit.entry;
+    if (rng_.chance(1, 3)) say(key, socket, visit, script_in_room(60));
+    for (auto turns = rng_.below(4); turns > 0; --turns) occupy_room(key, between(rng_, 0s, 100ms));
+    if (const auto code = listen_until(now() + between(rng_, 0s, 50ms), socket, visit))
+      return accept_close(socket, visit, *code);
+    leave_room(socket, visit, Room::leaving_code, true);
+  }
+}
+
+// The client's messages wait for up to 45 s, which is longer than any timeout of its connection. No single turn is
+// so long that a drain would have to cut it off.
+void Clients::leave_busy_room(const std::string& key) {
+  WebSocket socket;
+  Visit& visit = enter_room(key, socket, {});
+  if (!visit.is_open()) return;
+  occupy_room(key, between(rng_, 2s, 9s));
+  const Duration longest = rng_.chance(1, 3) ? 3000ms : 2ms;
+  auto code = listen_until(now() + 200ms, socket, visit);
+  for (auto left = 1 + rng_.below(12); left > 0 && !code; --left) {
+    say(key, socket, visit, {.takes = between(rng_, longest / 2, longest)});
+    if (!rng_.chance(1, 3)) continue;
+    probe(socket, visit);
+    code = listen_until(now() + between(rng_, 0s, 2s), socket, visit);
+  }
+  if (code) return accept_close(socket, visit, *code);
+  leave_room(socket, visit, Room::leaving_code, rng_.chance(1, 3));
+  socket = {};
+  // Further visits would make the queue of this room longer than an open may wait.
+  sleep(9s + std::ssize(visit.messages) * longest);
+}
+
+// A gateway outlives the hosts that the message kills, so it could carry the message to all of them.
+void Clients::poison_room() {
+  sleep(between(rng_, Plan::load_begins + 1s, Plan::load_begins + 20s) - now());
+  const std::string key = cluster_.rooms().rbegin()->first;
+  WebSocket socket;
+  Visit& visit = enter_room(key, socket, {.entry = rng_.chance(2, 3) ? plan_.gateway : ""});
+  if (!visit.is_open()) return;
+  say(key, socket, visit,
+      {.takes = between(rng_, 0s, 100ms),
+       .status = 500,
+       .ends = rng_.chance(2, 3) ? Script::Ends::app_and_daemon : Script::Ends::app});
+  if (rng_.chance(1, 2)) say(key, socket, visit, {});
+  if (const auto code = listen_until(now() + longest_wait, socket, visit))
+    return accept_close(socket, visit, *code);
+  report("poison_survived", key, "socket " + std::to_string(visit.open) + " is still open");
+  leave_room(socket, visit, WebSocket::no_close_frame, false);
 }
 
 // Some clients are gone before the 101, perhaps after the commit.
-bool Clients::shake_hands(const std::string& key, WebSocket& socket, Visit& visit) {
-  const Host& entry = cluster_.entry();
-  visit.entry = entry.name;
-  const std::string target = "/rooms/" + key + "/" + std::to_string(visit.open);
+Visit& Clients::enter_room(const std::string& key, WebSocket& socket, Visit wanted) {
+  Script opening = script_in_room(15);
+  if (rng_.chance(1, 20)) opening.status = std::array{429, 502, 503, 504}[rng_.below(4)];
+  const Script closing{.failing_runs = rng_.chance(1, 8) ? 1 + static_cast<int>(rng_.below(3)) : 0,
+                       .failure = rng_.chance(1, 2) ? 500 : 503};
+  const Host& entry = cluster_.entry(wanted.entry);
+  wanted.entry = entry.name;
+  wanted.open = history_.add({Operation::Kind::socket_open, key, opening}).id;
+  wanted.close = history_.add({Operation::Kind::socket_close, key, closing}).id;
+  wanted.has_heartbeat = rng_.chance(1, 3);
+  Visit& visit = cluster_.rooms()[key].visits[wanted.open] = wanted;
+
+  const std::string target =
+      (visit.has_heartbeat ? "/heartbeat/" : "/rooms/") + key + "/" + std::to_string(visit.open);
   Call& made = history_.calls.emplace_back(Call{key, 0, entry.name, "GET " + target, {now()}});
+  visit.handshake = &made;
   made.client_left = rng_.chance(1, 10);
   const Duration brief = between(rng_, 0s, 2ms + 10 * plan_.network.latency + 4 * plan_.store_latency);
-  made.response = socket.open({entry.ip, ingress_port}, target, made.client_left ? brief : 70s);
+  made.response = socket.open({entry.ip, ingress_port}, target,
+                              std::string(Room::first_protocol) + ", " + std::string(Room::second_protocol),
+                              made.client_left ? brief : 70s);
   made.span.end = now();
-  return made.response.status == 101;
+  if (made.response.status == 101 && made.response.field("sec-websocket-protocol") == Room::second_protocol) {
+    visit.accepted = now();
+    return visit;
+  }
+  if (made.response.status == 101)
+    visit.turned_away = listen_until(now() + longest_wait, socket, visit).value_or(0);
+  visit.ended = now();
+  return visit;
 }
 
 std::optional<int> Clients::converse(const std::string& key, WebSocket& socket, Visit& visit) {
@@ -118,21 +242,42 @@ std::optional<int> Clients::converse(const std::string& key, WebSocket& socket, 
     if (const auto code = listen_until(std::min(now() + pause_in_room(8s), Plan::load_ends), socket, visit))
       return code;
     if (now() >= Plan::load_ends) break;
-    for (auto left = 1 + rng_.below(3); left > 0; --left) say(key, socket, visit);
+    for (auto left = 1 + rng_.below(3); left > 0; --left) say(key, socket, visit, script_of_message());
+    if (rng_.chance(1, 3)) probe(socket, visit);
     if (!stays && rng_.chance(1, 3)) return std::nullopt;
   }
-  // The load is shorter than the time after which an entry gives up a mute client.
+  // A mute client stays until its entry must have given it up.
   while (!leaves_rooms_ || (visit.is_mute && now() <= visit.accepted + Visit::longest_mute_time))
     if (const auto code = listen_until(now() + 500ms, socket, visit)) return code;
   return std::nullopt;
 }
 
-void Clients::say(const std::string& key, WebSocket& socket, Visit& visit) {
+// Some messages are put off a few times, and a few until ringside gives up.
+Script Clients::script_of_message() {
   Script script = script_in_room(60);
   if (rng_.chance(1, 60))
     script.status = Script::refusal;
   else if (rng_.chance(1, 5))
     script.writes = Script::Writes::nothing;
+  if (!rng_.chance(1, 15)) return script;
+  script.failure = std::array{429, 502, 503, 504}[rng_.below(4)];
+  script.failing_runs =
+      rng_.chance(1, 8) ? std::numeric_limits<int>::max() : 1 + static_cast<int>(rng_.below(4));
+  script.takes = std::min<Duration>(script.takes, 2ms);
+  if (Script::means_not_now(script.failure) && rng_.chance(1, 2)) script.retry_after = 2s;
+  return script;
+}
+
+void Clients::probe(WebSocket& socket, Visit& visit) {
+  if (visit.has_heartbeat && rng_.chance(1, 2)) {
+    visit.own_beats.push_back({now()});
+    return socket.send(Opcode::text, Heartbeat::receive);
+  }
+  visit.own_pings.push_back({now()});
+  socket.send(Opcode::ping, std::to_string(visit.own_pings.size()));
+}
+
+void Clients::say(const std::string& key, WebSocket& socket, Visit& visit, const Script& script) {
   visit.messages.push_back(history_.add({Operation::Kind::socket_message, key, script}).id);
   const std::string text = std::to_string(visit.messages.back());
   if (rng_.chance(9, 10)) return socket.send(rng_.chance(1, 4) ? Opcode::binary : Opcode::text, text);

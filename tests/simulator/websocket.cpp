@@ -20,9 +20,11 @@ std::size_t big_endian(std::string_view bytes) {
 
 }  // namespace
 
-HttpMessage WebSocket::open(Endpoint to, const std::string& target, Duration patience) {
+HttpMessage WebSocket::open(Endpoint to, const std::string& target, const std::string& protocols,
+                            Duration patience) {
   const Fields fields{{"connection", "upgrade"},
                       {"upgrade", "websocket"},
+                      {"sec-websocket-protocol", protocols},
                       {"sec-websocket-version", "13"},
                       {"sec-websocket-key", "c2ltdWxhdGVkIGNsaWVudA=="}};
   connection_ = fetch_upgrade(to, {"GET", target, fields}, patience);
