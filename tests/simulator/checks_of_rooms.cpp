@@ -16,7 +16,7 @@ constexpr Duration harmless_silence = 4s;  // an entry that is silent for longer
 constexpr Duration fatal_pause = 25s;      // one that pauses for longer must be
 constexpr Duration output_time = 3s;       // from a turn to its clients, without a failure
 constexpr Duration answer_time = 1s;       // for what an entry does without the owner, such as a pong
-constexpr Duration idle_time = 700ms;      // less than the backoff after a close handler's first failure
+constexpr Duration idle_limit = 700ms;     // less than the backoff after a close handler's first failure
 constexpr Duration expiry_time = 5s;       // from the expiry of a socket to its Close frame
 constexpr Duration drain_timeout = 30s;    // the default
 constexpr int most_lost_attempts = 3;      // of a message that is in flight when its app or host dies
@@ -433,12 +433,13 @@ class RoomJudge {
       report("late_close", visit, last.end, "is open, and has expired at " + seconds(ttls.back().end));
   }
 
-  // 1001 has no cause here, and 1008 and 1011 are only for the app's verdict or bug.
+  // 1001 has no cause here, and 1008 and 1011 are only for the app's verdict or bug. Each of the two pings of a mute
+  // client may be up to a second early.
   bool has_cause(const Visit& visit, int code) {
     switch (code) {
       case WebSocket::no_close_frame:
         return death_of_entry(visit) != forever ||
-               (visit.is_mute && visit.ended > life_of(visit).begin + Visit::mute_time - 1s);
+               (visit.is_mute && visit.ended > life_of(visit).begin + Visit::mute_time - 2s);
       case 1008: return has_response(visit, Script::refusal);
       case 1011: return has_response(visit, 500) || has_crashed_three_apps(visit);
       case 1012:
@@ -565,7 +566,7 @@ class RoomJudge {
     const auto check_wait = [&](Time since, Id event, const std::string& name) {
       if (runs_[event].empty()) return;
       const Span wait{since, runs_[event].front()->span.begin};
-      if (longest_idle_time(wait) > idle_time && history_.is_calm(wait))
+      if (longest_idle_time(wait) > idle_limit && history_.is_calm(wait))
         report("needless_wait", visit, wait.end,
                "has waited for its " + name + " event since " + seconds(since) + ", while the key was idle");
     };

@@ -14,8 +14,8 @@ struct Heartbeat {
 
 // One socket, from the beginning of its handshake.
 struct Visit {
-  static constexpr Duration ping_interval = 25s;              // the default
-  static constexpr Duration mute_time = ping_interval + 10s;  // ringside waits 10 s for the pong
+  static constexpr Duration ping_interval = 25s;            // the default
+  static constexpr Duration mute_time = 2 * ping_interval;  // the pong is due with the next ping
   static constexpr Duration longest_mute_time = mute_time + 5s;
 
   Id open = 0, close = 0;      // operations; `open` also names the visit
