@@ -225,8 +225,12 @@ class RoomJudge {
       for (const Time at : arrivals) check_wait({std::exchange(last, at), at}, period + answer_time, what);
       check_wait({last}, period + answer_time, what);
     };
-    for (const Span ping : visit.own_pings) check_wait(ping, answer_time, "a pong");
-    for (const Span beat : visit.own_beats) check_wait(beat, answer_time, "the reply to a heartbeat");
+    // Ringside reads no further frames once it has decided to close a socket.
+    const auto check_answer = [&](Span wait, const std::string& what) {
+      if (wait.end != forever || !may_be_cut_short(visit)) check_wait(wait, answer_time, what);
+    };
+    for (const Span ping : visit.own_pings) check_answer(ping, "a pong");
+    for (const Span beat : visit.own_beats) check_answer(beat, "the reply to a heartbeat");
     check_period(visit.pings, Visit::ping_interval, "a ping");
     if (visit.has_heartbeat)
       check_period(visit.beats, Heartbeat::every, "a heartbeat");
@@ -314,10 +318,14 @@ class RoomJudge {
 
   // --- the end of a socket
 
-  // An entry keeps the socket of a client that has left until its messages are handled.
+  // Whether the entry may keep the socket after the connection has ended, until its messages are handled.
+  static bool may_linger(const Visit& visit) {
+    return (visit.client_left || visit.has_expired) && !visit.messages.empty();
+  }
+
   Span life_of(const Visit& visit) {
     const std::vector<const Run*>& closes = runs_[visit.close];
-    const bool lingers = visit.client_left && !visit.messages.empty() && !closes.empty();
+    const bool lingers = may_linger(visit) && !closes.empty();
     return {history_.operation(visit.open).began,
             lingers ? std::max(visit.ended, closes.front()->span.begin) : visit.ended};
   }
@@ -387,6 +395,20 @@ class RoomJudge {
     return crashes >= most_lost_attempts && has_lost_three_attempts(visit);
   }
 
+  // An entry cannot tell whether a message had reached the app of a member that is lost. So a message can use up its
+  // attempts without any run, for example while it waits behind a poison message.
+  bool has_met_three_failures(const Visit& visit) {
+    if (visit.messages.empty()) return false;
+    const Id waiting = *std::find_if_not(visit.messages.begin(), visit.messages.end() - 1,
+                                         [&](Id message) { return is_handled(message); });
+    const Span wait{history_.operation(waiting).began, life_of(visit).end};
+    std::size_t failures = 0;
+    for (const auto& [fault, span] : history_.faults)
+      if (!fault.is_planned() && !fault.is_of_store() && wait.overlaps(span))
+        failures += fault.members.count();
+    return failures >= most_lost_attempts;
+  }
+
   bool has_had_all_proxy_errors(const Visit& visit) {
     return std::ranges::any_of(visit.messages, [&](Id message) {
       return count_runs(message, Script::is_of_proxy) >= most_proxy_errors;
@@ -415,10 +437,10 @@ class RoomJudge {
   }
 
   // A renewal counts only if it can have reached the entry in time.
-  bool may_have_expired(const Visit& visit) {
+  bool may_have_expired(const Visit& visit, Time by) {
     const std::vector<Span> ttls = ttls_of(visit);
     return std::ranges::any_of(ttls, [&](Span ttl) {
-      return ttl.end <= life_of(visit).end && std::ranges::none_of(ttls, [&](Span renewal) {
+      return ttl.end <= by && std::ranges::none_of(ttls, [&](Span renewal) {
                return renewal.begin > ttl.begin && renewal.begin + answer_time < ttl.end &&
                       !history_.has_failure({renewal.begin, ttl.end});
              });
@@ -443,11 +465,12 @@ class RoomJudge {
       case 1008: return has_response(visit, Script::refusal);
       case 1011: return has_response(visit, 500) || has_crashed_three_apps(visit);
       case 1012:
-        if (visit.has_expired) return may_have_expired(visit);
+        if (visit.has_expired) return may_have_expired(visit, visit.ended);
         return has_entry_left(visit) || may_seem_dead(visit) ||
                (was_closed_by_app(visit) && history_.has_failure(life_of(visit)));
       case 1013:
-        return has_timed_out(visit) || has_had_all_proxy_errors(visit) || has_lost_three_attempts(visit);
+        return has_timed_out(visit) || has_had_all_proxy_errors(visit) || has_lost_three_attempts(visit) ||
+               has_met_three_failures(visit);
       default: return code == Room::disconnect_code;  // its reason is judged as output
     }
   }
@@ -464,7 +487,7 @@ class RoomJudge {
                each.span.begin + drain_timeout - answer_time < life.end));
     };
     return was_closed_by_app(visit) || has_cause(visit, 1011) || has_cause(visit, 1013) ||
-           may_have_expired(visit) || death_of_entry(visit) != forever || may_seem_dead(visit) ||
+           may_have_expired(visit, life.end) || death_of_entry(visit) != forever || may_seem_dead(visit) ||
            std::ranges::any_of(history_.faults, stops_too_soon);
   }
 
@@ -504,7 +527,7 @@ class RoomJudge {
   // `first` is the first run of its close event.
   void check_close(const Visit& visit, const Run& first) {
     const Time came = first.span.begin, entry_died = death_of_entry(visit);
-    const Time left = visit.client_left ? std::max(visit.ended, end_of_messages(visit, came)) : visit.ended;
+    const Time left = may_linger(visit) ? std::max(visit.ended, end_of_messages(visit, came)) : visit.ended;
     const Time gone = std::min({left, entry_died, long_pause_of_entry(visit)});
     if (came > gone + close_time && !may_delay_close({gone, came}))
       report("late_close", visit, came, "has been gone since " + seconds(gone));
