@@ -15,6 +15,8 @@ class RoomHandler {
     const bool writes = script.writes != Script::Writes::nothing;
     const std::string id = std::to_string(run_.id);
     response_.status = script.failing_runs-- > 0 ? script.failure : script.status;
+    // The turn of an open is stored after a 4xx, like that of a plain request, although no socket comes of it.
+    if (event_ == "open" && response_.status == 429) return finish();
     if (script.retry_after > 0s) response_.fields["retry-after"] = std::to_string(script.retry_after / 1s);
     if (writes) response_.fields["ringside-state"] = id;
     if (writes && room_.has_stream) effects_ += R"(,{"append":"log","json":)" + id + "}";
@@ -34,12 +36,16 @@ class RoomHandler {
       cluster_.crash(process_.host, script.ends == Script::Ends::app_and_daemon);
       sleep(1ms);  // this returns only if the member was spared
     }
+    return finish();
+  }
+
+ private:
+  HttpMessage finish() {
     run_.status = response_.status;
     run_.span.end = now();
     return response_;
   }
 
- private:
   Operation& find_operation() {
     if (event_ == "resume")
       return history_.add({Operation::Kind::socket_resume, request_.field("ringside-key")});

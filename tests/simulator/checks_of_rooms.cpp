@@ -109,9 +109,32 @@ class RoomJudge {
     return "output " + to_string(index) + (run == 0 ? " without a turn" : " of run " + to_string(run));
   }
 
+  // The story of a violation has only the last few seconds of its key, and nothing of what clients have seen.
+  std::string story_of(const Visit& visit) {
+    std::string story;
+    const auto add_event = [&](const char* name, Id event) {
+      story += std::string("\n  ") + name + " " + to_string(event) + ":";
+      if (event != visit.close) story += " sent at " + seconds(history_.operation(event).began) + ";";
+      const std::vector<const Run*>& runs = runs_[event];
+      for (const Run* run : std::span(runs).last(std::min<std::size_t>(runs.size(), 6)))
+        story += " " + to_string(run->status) + " at " + run->host + " " + seconds(run->span.begin) +
+                 (commits_.contains(run->id) ? ", committed;" : ";");
+    };
+    add_event("open", visit.open);
+    for (const Id message : visit.messages) add_event("message", message);
+    add_event("close", visit.close);
+    if (visit.code != 0)
+      story += std::string("\n  ended by ") + (visit.client_left ? "the client" : "ringside") + " at " +
+               seconds(visit.ended) + " with " + to_string(visit.code);
+    if (visit.answer)
+      story += ", answered at " + seconds(visit.answer->at) + " with " + to_string(visit.answer->code);
+    return visit.reason.empty() ? story : story + " (" + visit.reason + ")";
+  }
+
   void report(std::string check, const Visit& visit, Time at, const std::string& text) {
     found_.push_back(
-        {std::move(check), key_, at, "socket " + to_string(visit.open) + " at " + visit.entry + " " + text});
+        {std::move(check), key_, at,
+         "socket " + to_string(visit.open) + " at " + visit.entry + " " + text + story_of(visit)});
   }
 
   std::ptrdiff_t count_runs(Id operation, const std::function<bool(int status)>& is_such) {
@@ -320,7 +343,7 @@ class RoomJudge {
 
   // Whether the entry may keep the socket after the connection has ended, until its messages are handled.
   static bool may_linger(const Visit& visit) {
-    return (visit.client_left || visit.has_expired) && !visit.messages.empty();
+    return (visit.client_left || visit.has_expired()) && !visit.messages.empty();
   }
 
   Span life_of(const Visit& visit) {
@@ -465,7 +488,7 @@ class RoomJudge {
       case 1008: return has_response(visit, Script::refusal);
       case 1011: return has_response(visit, 500) || has_crashed_three_apps(visit);
       case 1012:
-        if (visit.has_expired) return may_have_expired(visit, visit.ended);
+        if (visit.has_expired()) return may_have_expired(visit, visit.ended);
         return has_entry_left(visit) || may_seem_dead(visit) ||
                (was_closed_by_app(visit) && history_.has_failure(life_of(visit)));
       case 1013:

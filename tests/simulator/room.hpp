@@ -32,8 +32,8 @@ struct Visit {
   Time accepted = forever;           // the app's 101 has come
   Time ended = forever;              // the client has begun to leave, or has seen the end
   bool client_left = false;
-  int code = 0;              // of the side that has ended it; 0: it is open, or was not accepted
-  bool has_expired = false;  // according to the reason in ringside's Close frame
+  int code = 0;          // of the side that has ended it; 0: it is open, or was not accepted
+  std::string reason{};  // in ringside's Close frame
   // Set if the client waited for the answer to its own Close frame.
   struct Answer {
     Time at;
@@ -47,6 +47,7 @@ struct Visit {
   std::vector<Time> pings{}, beats{};          // when those of ringside arrived
 
   [[nodiscard]] bool is_open() const { return accepted != forever && ended == forever; }
+  [[nodiscard]] bool has_expired() const { return reason == "the socket has expired"; }
   // A Close frame with another code is ringside's own, which crossed the client's.
   [[nodiscard]] bool is_close_confirmed() const { return answer && answer->code == code; }
 };

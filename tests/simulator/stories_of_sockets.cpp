@@ -41,7 +41,7 @@ std::optional<int> listen_until(Time deadline, WebSocket& socket, Visit& visit) 
     if (frame->opcode == Opcode::ping && !visit.is_mute && visit.is_open())
       socket.send(Opcode::pong, frame->payload);
     if (frame->opcode != Opcode::close) continue;
-    visit.has_expired = frame->payload == "the socket has expired";
+    visit.reason = frame->payload;
     return frame->code;
   }
   return std::nullopt;
