@@ -255,6 +255,11 @@ ingress:
   # true|false. Default false: HTTP proxies use X-Forwarded-For. This is for load balancers that
   # pass on TCP.
   proxy_protocol: false
+  # How often each held socket gets a ping, or an EventSource a comment. Keep it below the idle
+  # timeout of the proxies in front. A client that has not answered by the next ping is
+  # disconnected.
+  # DURATION, 1s to 1h. Default 25s: many load balancers close a connection after 30 s of silence.
+  ping_interval: 25s
 
 # Requests that listen.ingress serves, and the key of each, selected by path. The first matching
 # route is used. See config/guide/routes.md. `ringside route --explain` shows what a request

@@ -525,8 +525,7 @@ inline constexpr auto stream_pause = 10ms, stream_pause_max = 500ms;  // before 
 inline constexpr std::size_t socket_message_bytes = 1 << 20;  // in either direction
 inline constexpr std::size_t socket_state_bytes = 1024;       // of an attachment
 inline constexpr std::size_t socket_input_bytes = 16 << 10;   // input that a socket may always buffer
-inline constexpr std::size_t socket_queue_bytes = 1
-                                                  << 20;  // of its queued messages, while memory is plentiful
+inline constexpr std::size_t socket_queue_bytes = 1 << 20;    // of queued messages, if memory allows
 // A client is closed if it is this far behind and reads nothing for this long.
 inline constexpr std::size_t socket_backlog_bytes = 1 << 20;
 inline constexpr auto socket_stall_time = 10s;
@@ -540,19 +539,20 @@ inline constexpr std::size_t turn_output_bytes = 8 << 20;  // of one turn's send
 inline constexpr int socket_crashes = 3;     // attempts of a message that may end with the app or its host
 inline constexpr int socket_unanswered = 5;  // attempts that may end with a timeout, 502 or 504
 inline constexpr auto socket_unanswered_pause = 500ms;  // after the first of those; it doubles
-inline constexpr int socket_last_messages = 100;        // are handled in any case after a client has vanished
-inline constexpr auto socket_last_messages_time =
-    1h;  // longest wait for a busy key after the client has left
+// The messages of a client that has left wait this long for a busy key. If it has sent no Close frame, only this many do.
+inline constexpr auto socket_last_messages_time = 1h;
+inline constexpr int socket_last_messages = 100;
+// Opens stop waiting for a close after this many attempts have reached no app.
+inline constexpr int socket_close_failures = 30;
+inline constexpr std::size_t urgent_at_once = 8;  // deliveries of closes, besides those of other messages
 inline constexpr auto socket_pause = 20ms,
                       socket_pause_max = 500ms;  // before a message or a push is repeated
 inline constexpr std::size_t socket_batch = 8;   // replies in a crowded room that leave together,
 inline constexpr auto socket_batch_time = 4ms;   // unless that takes longer; also the period of its commits
-inline constexpr auto socket_pong_time =
-    10s;  // a client has until the next ping to answer, but at least this
-inline constexpr auto socket_open_time =
-    10s;  // an open has until the first ping would be due, but at least this
-inline constexpr auto reconnect_time = 1s,
-                      reconnect_time_max = 30s;         // the pause of a client that is turned away
+// A pong and an open may take one ingress.ping_interval, but at least this long.
+inline constexpr auto socket_pong_time = 10s, socket_open_time = 10s;
+// The pause of a client that is turned away.
+inline constexpr auto reconnect_time = 1s, reconnect_time_max = 30s;
 inline constexpr auto socket_ttl_max = 10 * 365 * 24h;  // a longer one would overflow the steady clock
 inline constexpr std::size_t heartbeat_bytes = 1024;    // of a text in a route's heartbeat
 inline constexpr auto socket_close_time = 2s;           // longest wait for the owner to confirm a close

@@ -145,9 +145,10 @@ std::optional<Socket::End> Socket::schedule_retry(Instant now, Attempt attempt, 
                                                limits::socket_pause_max);
   delivery.due = now + with_jitter(std::max(backoff, retry_after), rng);
   // A client that has left cannot be told to send the message again, so only the app itself can refuse it.
-  const bool is_orphan =
-      ending_ && (ending_->end.cause == Cause::client || std::holds_alternative<Gone>(client_));
-  if (is_orphan && attempt != declined && now < delivery.began + limits::socket_last_messages_time)
+  const bool may_have_left =
+      ending_ ? ending_->end.cause == Cause::client || std::holds_alternative<Gone>(client_)
+              : has_backpressure_;
+  if (may_have_left && attempt != declined && now < delivery.began + limits::socket_last_messages_time)
     delivery.deadline = delivery.due + timeout_;
   if (delivery.due < delivery.deadline) return std::nullopt;
   return End{Cause::overloaded, websocket::try_again_later, "no app has handled a message in time"};
@@ -199,6 +200,7 @@ Socket::Step Socket::poll_client(Instant now, Connected& client) {
   // An expired client must get no more output, however long its last messages take.
   if (now >= client.expires_at) {
     client.expires_at = never;
+    client.has_expired = true;
     end({Cause::app, websocket::service_restart, "the socket has expired"});
     ending_->close_at = std::min(ending_->close_at, now + limits::socket_close_time);
   }
@@ -215,6 +217,7 @@ Socket::Step Socket::poll_client(Instant now, Connected& client) {
   if (now < client.ping_at) return Step::none;
   // Pings go out whatever else is sent, because some proxies watch each direction on its own.
   client.ping_at = next_tick(now, client.periods.ping);
+  if (has_backpressure_) heard();
   if (ending_ || now < after(client.silent_since, limits::socket_pong_time)) {
     client.silent_since = std::min(client.silent_since, now);
     return Step::ping;

@@ -62,6 +62,8 @@ class Socket {
   void client_read(Instant now);  // it has taken some of the output that was waiting for it
   // Sets the bytes that wait for the client. Returns true if it has just fallen behind, so that its progress matters.
   bool set_backlog(Instant now, std::size_t bytes);
+  // Whether input is left unread for lack of room. A pong or a Close frame may be in it.
+  void set_backpressure(bool is_on) { has_backpressure_ = is_on; }
   void client_left(Instant now);  // call end() after the rest of its input
   // Queues a message, which has `timeout` from when it is first in line. Requires takes_frames().
   void add_message(Message, Millis timeout);
@@ -89,7 +91,8 @@ class Socket {
   [[nodiscard]] bool is_closing() const { return std::holds_alternative<Closing>(client_); }
   [[nodiscard]] bool takes_frames() const { return !ending_ && !is_opening(); }
   [[nodiscard]] bool takes_output() const {
-    return is_opening() || std::holds_alternative<Connected>(client_);
+    const auto* const client = std::get_if<Connected>(&client_);
+    return client != nullptr ? !client->has_expired : is_opening();
   }
   [[nodiscard]] bool has_messages() const { return !queue_.empty(); }
   [[nodiscard]] std::size_t message_bytes() const { return queue_bytes_; }  // the memory of the queue
@@ -111,7 +114,7 @@ class Socket {
     Instant stalled_since = never;  // it is behind, and has read nothing since
     Instant far_behind_since = never;
     Instant expires_at = never;
-    bool has_backlog = false;
+    bool has_backlog = false, has_expired = false;
 
     [[nodiscard]] Instant too_slow_at() const;
   };
@@ -120,7 +123,7 @@ class Socket {
   };
   struct Gone {
     Instant since;
-    std::int64_t messages;  // those that had begun by then
+    std::int64_t messages;  // the value of message_number() at that time
   };
   // The attempts of the first message in the queue.
   struct Delivery {
@@ -153,6 +156,7 @@ class Socket {
   std::optional<Delivery> delivery_;
   std::optional<Ending> ending_;
   Millis timeout_{};
+  bool has_backpressure_ = false;
   std::int64_t messages_ = 0;
 };
 

@@ -10,7 +10,7 @@ namespace {
 
 // Wider than a bisection, because each part that contains a slow key costs a timeout.
 constexpr std::size_t parts_of_failed_read = 16;
-constexpr int most_failed_parts = 4;  // of one batch; with more, the server is at fault
+constexpr std::size_t most_unreadable = 3;  // keys of one batch; with more, the server is at fault
 
 std::string_view key_to_read(std::string_view key) {
   return key;
@@ -25,7 +25,6 @@ template <class Result>
 struct ServerThreads::ReadResults {
   std::vector<Result> found;  // in the order of the batch, with placeholders for unreadable keys
   std::vector<std::string> unreadable;
-  int failures = 0;
 };
 
 // After a restart of the server the cached rows are read again. If this thread has failed, it tries the new server
@@ -91,7 +90,8 @@ store::Answer<void> ServerThreads::read_in_parts(std::span<const Item> items, co
     return {};
   }
   const bool is_down = service_.store.servers[id_].is_down || service_.store.is_read_late(Clock::now(), id_);
-  if (stopping_ || is_down || ++results.failures > most_failed_parts || !probe_reads()) return found.error();
+  if (stopping_ || is_down || results.unreadable.size() == most_unreadable || !probe_reads())
+    return found.error();
   if (items.size() == 1) {
     results.found.emplace_back();
     shared_.health.read_failed(results.unreadable.emplace_back(key_to_read(items.front())), found.error());

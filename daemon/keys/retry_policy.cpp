@@ -4,6 +4,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/retry_after.hpp"
+#include "daemon/keys/roster.hpp"
 
 namespace ringside::keys {
 namespace {
@@ -70,10 +71,12 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng) {
   }
 
   // With growing pauses a busy app would be idle between bursts of attempts.
-  const Millis usual = is_crash          ? pause_after_crashes(attempts.crashes)
-                       : is_failure      ? pause_after(message.failures)
-                       : outcome == busy ? pause_after(1) + Millis(rng.below(600))
-                                         : Millis::zero();
+  // Opens wait for a close that has reached no app yet, so it must be there soon after the app is back.
+  const Millis usual = is_untried_close(message) ? pause_after(1)
+                       : is_crash                ? pause_after_crashes(attempts.crashes)
+                       : is_failure              ? pause_after(message.failures)
+                       : outcome == busy         ? pause_after(1) + Millis(rng.below(600))
+                                                 : Millis::zero();
   // A closed connection may have cost the server a worker, with all its requests.
   const Millis for_workers = outcome == closed ? pause_after_crashes(attempts.closed) / 2 : Millis::zero();
   const Millis pause = with_jitter(std::max({usual, for_workers, attempt.retry_after}), rng);

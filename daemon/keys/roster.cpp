@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "proto/websocket/codes.hpp"
 
@@ -155,8 +156,8 @@ SocketEvent parse_socket_event(std::string_view text) {
 // --- the order of closes and opens
 
 bool is_untried_close(const Message& message) {
-  return message.own_options && message.failures == 0 && message.attempts.runs == 0 &&
-         !message.options().socket.empty() &&
+  return message.own_options && message.attempts.runs == 0 &&
+         message.failures < limits::socket_close_failures && !message.options().socket.empty() &&
          kind_of_socket_event(message.options().socket) == SocketEvent::Kind::close;
 }
 
@@ -170,9 +171,9 @@ EarlierCloses::EarlierCloses(const RosterPtr& roster) {
 // Closes wait in the roster only while the outbox has untried ones. A pause holds up the closes, but nobody else.
 bool EarlierCloses::are_pending(const RosterPtr& roster, const OutboxPtr& outbox, const PausedPaths& paused) {
   const auto messages = messages_of(outbox);
-  const auto first =
-      std::ranges::find_if(messages, [](const MessagePtr& each) { return is_untried_close(*each); });
-  if (first == messages.end() || paused.has((*first)->path())) return false;
+  const auto first = std::ranges::find_if(
+      messages, [&](const MessagePtr& each) { return is_untried_close(*each) && !paused.has(each->path()); });
+  if (first == messages.end()) return false;
   if (!last_message_ && !find_socket(roster, last_in_roster_)) last_message_ = messages.back()->number;
   return !last_message_ || (*first)->number <= *last_message_;
 }

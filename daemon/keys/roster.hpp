@@ -65,7 +65,7 @@ struct SocketEvent {
 [[nodiscard]] SocketEvent parse_socket_event(std::string_view);  // the result points into the text
 [[nodiscard]] SocketEvent::Kind kind_of_socket_event(std::string_view);
 
-// Whether the message is the close event of a socket, and has not had an attempt. Opens wait for such a message.
+// Whether the message is the close event of a socket, and no app has had it yet. Opens wait for such a message.
 [[nodiscard]] bool is_untried_close(const Message&);
 
 // The closes that had reached a key when an open was next in line. The open waits until each has had an attempt, so that
@@ -77,8 +77,10 @@ class EarlierCloses {
   [[nodiscard]] bool are_pending(const RosterPtr&, const OutboxPtr&, const PausedPaths&);
 
  private:
-  SocketId last_in_roster_;                   // closes enter the outbox in the order of their ids
-  std::optional<std::int64_t> last_message_;  // Message::number; is known once that one has entered
+  // Closes move from the roster to the outbox in the order of their ids, so it is enough to watch the last one.
+  SocketId last_in_roster_;
+  // Once that has moved, the open waits for the untried closes up to this Message::number.
+  std::optional<std::int64_t> last_message_;
 };
 
 // --- changes. One for a socket that is not in the roster has no effect.
@@ -98,7 +100,7 @@ struct SendToSocket {  // a close also removes the socket
   Payload payload;
   std::int64_t reply_to = 0;
 };
-struct Broadcast {  // likewise
+struct Broadcast {  // a close removes all these sockets
   SocketId except;
   Payload payload;
 };

@@ -105,7 +105,9 @@ Begun Table::begin(std::string_view name, Access access, Now now, Seen& seen) {
   // The row of a key that another member holds is read for each request.
   if (!stays_.empty() && !stays_.holder(name, StayUse::visit, now.steady).member.empty()) access.tenure = 0;
   Key& key = open(name);
+  const bool opens_socket = access.opens_socket;
   const Begun begun = key.begin(std::move(access), now, seen, context_);
+  if (opens_socket) start_closes(key, now);
   rest(key);
   return begun;
 }
@@ -242,6 +244,7 @@ void Table::read(std::span<const Loaded> rows, Now now, ServerId server,
       key->read_failed(now, context_);
     else
       key->read(loaded, now, context_);
+    start_closes(*key, now);
     if (before || (was_known && key->row.streams)) end_watches(key->name, before, key->stored_streams());
     rest(*key);
   }
@@ -428,6 +431,12 @@ void Table::use_timer(Key& key, const std::function<void(OutboxTimer&)>& use) {
     --alarms_;
   }
   tidy(key);
+}
+
+// Only a write or a poll sets a key's timer. A key that has just moved here has had neither, and its opens would wait.
+void Table::start_closes(Key& key, Now now) {
+  if (key.known && key.row.outbox && std::ranges::any_of(key.traffic->queue.waiting, &Access::opens_socket))
+    use_timer(key, [&](OutboxTimer& timer) { timer.listed(next_due(key.row.outbox), now); });
 }
 
 void Table::add_alarm(const Alarm& alarm, Now now) {

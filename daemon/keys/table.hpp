@@ -134,9 +134,8 @@ class Table {
   void add_alarm(const Alarm&, Now);
   [[nodiscard]] MessagePtr claim(std::string_view key, Now);
   void end_due(const Due&, DueEnd, Now);
-  void set_paused(PausedPaths paused) {
-    context_.paused = std::move(paused);
-  }  // a poll finds resumed messages
+  // A poll finds the messages that this resumes.
+  void set_paused(PausedPaths paused) { context_.paused = std::move(paused); }
 
   // --- adapters
 
@@ -201,6 +200,7 @@ class Table {
   void evict(Key&);
   void tidy(Key&);
   void use_timer(Key&, const std::function<void(OutboxTimer&)>& use);
+  void start_closes(Key&, Now);
   void end_watches(std::string_view key, const StreamsPtr& before = {}, const StreamsPtr& after = {});
   void end_lookups(ServerQueue&, Now);
 

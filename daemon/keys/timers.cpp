@@ -80,7 +80,7 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
 void OutboxTimer::plan(Now now) {
   if (pause_.alarm && pause_.alarm != alarm_id(key().row.alarm)) pause_ = {};
   const Next first = next(now);
-  const Instant due = first.at == Instant::min() ? Instant() : std::max(first.at, now.steady);
+  const Instant due = first.at == Instant::min() ? urgent_time : std::max(first.at, now.steady);
   if (queued() && due > std::max(at(), now.steady)) cancel();
   if (due != never &&
       (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed() || first.has_paused))

@@ -79,6 +79,9 @@ enum class DueEnd : std::uint8_t {
   elsewhere,  // another member serves the key
 };
 
+// The time of a timer whose message is urgent. It sorts before all others.
+inline constexpr Instant urgent_time{};
+
 // Chooses the next message of a key that this node serves. Exists from shortly before one is due until none is.
 //
 // The cached row may be stale or evicted, so a Due only begins a *look*: the scheduler reads the row as a request

@@ -77,7 +77,7 @@ struct TurnQueue {
     bool is_looked_up = false;        // the lookup has finished
     bool was_late = false;            // the message was late before its lookup began
     bool unchecked = false;           // the store cannot be read, so the request gets the cached row
-    // Is set while an open lets these go first. It keeps its place, but holds up nobody.
+    // The close events that the open of a socket waits for. Meanwhile it keeps its place, and others may pass it.
     std::optional<EarlierCloses> closes{};
   };
   struct Committing {  // a response that waits until its version is stored

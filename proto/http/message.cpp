@@ -90,11 +90,16 @@ bool list_contains(std::string_view list, std::string_view token) noexcept {
 }
 
 bool accepts_event_stream(const std::vector<Field>& fields) noexcept {
-  constexpr std::string_view type = "text/event-stream";
+  // This runs for every GET, and the usual lists have no hyphen, so most need not be parsed.
+  const auto may_name_it = [](const Field& field) {
+    return field.known == Name::accept && field.value.find('-') != field.value.npos;
+  };
+  return std::ranges::any_of(fields, may_name_it) && accepts(fields, "text/event-stream");
+}
+
+bool accepts(const std::vector<Field>& fields, std::string_view type) noexcept {
   for (const Field& field : fields) {
     if (field.known != Name::accept) continue;
-    // This runs for every GET, and the usual lists have no hyphen, so most need not be parsed.
-    if (field.value.find('-') == field.value.npos) continue;
     for (std::string_view list = field.value; !list.empty();) {
       std::string_view range = take_unquoted(list, ',');
       if (equals_ignore_case(take_unquoted(range, ';'), type) && !has_zero_weight(range)) return true;

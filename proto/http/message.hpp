@@ -93,8 +93,9 @@ struct ResponseHead {
   constexpr std::string_view type = "text/event-stream";
   return value.size() >= type.size() && equals_ignore_case(value.substr(0, type.size()), type);
 }
-// Whether Accept names text/event-stream with a weight above zero (RFC 9110 12.5.1). Wildcards do not count,
+// Whether Accept names this media type with a weight above zero (RFC 9110 12.5.1). Wildcards do not count,
 // because nearly every client sends one.
+[[nodiscard]] bool accepts(const std::vector<Field>&, std::string_view type) noexcept;
 [[nodiscard]] bool accepts_event_stream(const std::vector<Field>&) noexcept;
 
 // RFC 9110 9.2: methods that may be repeated without changing the outcome.

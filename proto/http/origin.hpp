@@ -43,8 +43,7 @@ inline void make_internal(RequestHead& head, std::string_view origin) {
            "origin, such as https://shop.example";
   if (status == 401 || status == 403)
     return "the app may not accept the Host or Origin of ringside's own requests, or may want a CSRF token "
-           "or a "
-           "login; set app.origin to the app's public origin, and exempt requests with the header "
+           "or a login; set app.origin to the app's public origin, and exempt requests with the header "
            "Ringside-Internal (config/guide/host-and-csrf.md)";
   if (status == 419 || status == 422)  // how Laravel and Rails refuse a request without a token
     return "the app may want a CSRF token; exempt requests with the header Ringside-Internal "

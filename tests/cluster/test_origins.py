@@ -212,7 +212,7 @@ class Accept(OwnRooms):
     NOT_ASKING = (["text/event-stream;q=0"], ["text/html, text/event-stream; Q=0.000"], ["text/event-streams"], ["text/*, */*"],
                   ['text/html;a="b, text/event-stream,"'])
 
-    def assert_read_as_a_list(self, port, path, is_event_stream):
+    def assert_read_as_a_list(self, port, path, is_event_stream, asking=ASKING):
         for values in self.ASKING + self.NOT_ASKING:
             with self.subTest(values):
                 connection = http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_SECONDS)
@@ -222,7 +222,7 @@ class Accept(OwnRooms):
                     connection.putheader("Accept", value)
                 connection.endheaders()
                 with connection.getresponse() as response:
-                    self.assertEqual((response.status, is_event_stream(response)), (200, values in self.ASKING))
+                    self.assertEqual((response.status, is_event_stream(response)), (200, values in asking))
 
     def test_sockets_streams_and_other_routes_read_it_as_a_list(self):
         self.start()
@@ -230,6 +230,6 @@ class Accept(OwnRooms):
         self.create(key, b"1", Content_Type=JSON)
         for port, path in ((self.entry.ingress, f"/rooms/{key}/ws"), (self.a.api_port, f"/v1/stream/{key}")):
             self.assert_read_as_a_list(port, path, lambda response: response.headers["Content-Type"] == "text/event-stream")
-        # A request for an event stream has no time limit.
+        # A request for an event stream has no time limit, but one that also accepts HTML is probably for a page.
         self.assert_read_as_a_list(self.a.api_port, route(plain := self.key()),
-                                   lambda _: "Ringside-Deadline" not in self.apps.requests[plain][-1].headers)
+                                   lambda _: "Ringside-Deadline" not in self.apps.requests[plain][-1].headers, self.ASKING[-1:])

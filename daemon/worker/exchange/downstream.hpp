@@ -43,9 +43,8 @@ class Downstream {
   // The exchange has ended, and the response is this stream. Only a client can get one.
   virtual void serve_stream(const api::StreamRead&) { abort_reply(); }
   virtual void serve_socket(const api::AcceptedSocket&) { abort_reply(); }  // likewise
-  virtual void turn_away(api::Response&&) {
-    abort_reply();
-  }  // likewise, with a response of ask_to_reconnect()
+  // The exchange has ended, and the client is to get this response of ask_to_reconnect().
+  virtual void turn_away(api::Response&&) { abort_reply(); }
   // Returns the bytes of the response that the client has not read yet.
   [[nodiscard]] virtual std::size_t reply_backlog() const { return 0; }
   // Returns the memory that the connection has allocated for this request, in both directions.

@@ -207,8 +207,10 @@ int IncomingRequest::retries(const Context& context) const {
   return metadata.retries >= 0 ? std::min(most, metadata.retries) : most;
 }
 
+// htmx and Datastar accept events beside HTML in every request. Those are mostly for a page, and need their turn.
 bool IncomingRequest::is_event_stream() const {
-  return http().method == "GET" && http::accepts_event_stream(http().fields);
+  return http().method == "GET" && http::accepts_event_stream(http().fields) &&
+         !http::accepts(http().fields, "text/html");
 }
 
 bool IncomingRequest::reads_stream(const Context& context) const {

@@ -37,9 +37,8 @@ class UpstreamHead {
   void add(std::string_view name, std::string_view value, http::Name known = http::Name::ringside) {
     head_.fields.push_back({name, value, known});
   }
-  [[nodiscard]] std::string_view app_origin() const {
-    return view_->app_settings.origin;
-  }  // valid as long as the head
+  // The result is valid as long as the head.
+  [[nodiscard]] std::string_view app_origin() const { return view_->app_settings.origin; }
   void remove(http::Name);                         // removes a field that the client sent
   void fit() { fit_head(head_, client_fields_); }  // call after the last add() or remove()
 

@@ -45,7 +45,8 @@ api::Response ask_to_reconnect(const http::RequestHead& head, Reconnects client,
     response.content_type = "text/event-stream";
     response.body = ": " + cause + "\nretry: " + std::to_string(with_jitter(wait, rng).count()) + "\n\n";
     response.headers.emplace_back("Cache-Control", "no-store");
-    // A failed CORS check is final too. No app has been asked, and the response reveals nothing of it.
+    // A failed CORS check is final too. The page learns only that we are busy, or on a socket's route, whose origin
+    // check it has passed, the app's status.
     if (const auto origin = http::find(head.fields, http::Name::origin))
       response.headers.insert(response.headers.end(), {{"Access-Control-Allow-Origin", std::string(*origin)},
                                                        {"Access-Control-Allow-Credentials", "true"}});

@@ -124,13 +124,6 @@ void HeldSocket::set_ttl(Instant now, Millis ttl) {
   core_.expire_at(ttl == Millis::zero() ? never : now + ttl);
 }
 
-// Call before the core judges the client by the time.
-void HeldSocket::look_for_signs_of_life(Instant now) {
-  if (client_ == nullptr || core_.is_opening()) return;
-  if (input_room() == 0) core_.heard();  // its pong waits behind input that we are not reading
-  measure_progress(now);
-}
-
 // An EventSource cannot answer a ping, so the acknowledgements of TCP count. For a WebSocket they count only while its
 // ping may be stuck behind other output, because a proxy goes on acknowledging long after its client has vanished.
 void HeldSocket::measure_progress(Instant now) {
@@ -149,11 +142,14 @@ void HeldSocket::schedule() {
 
 bool HeldSocket::advance(Instant now) {
   using Step = forward::Socket::Step;
-  if (!timer_.pending() || now >= timer_.due()) look_for_signs_of_life(now);
+  // The core is about to judge the client by the time, so it needs to know what the client has read.
+  if ((!timer_.pending() || now >= timer_.due()) && client_ != nullptr && !core_.is_opening())
+    measure_progress(now);
   if (const auto answer = request_ ? request_->answer() : std::nullopt) take_answer(now, *answer);
   if (!core_.is_sending()) leave_place();
   pass_output(now);
   read_frames();
+  core_.set_backpressure(!input_.empty() && !takes_data());
   for (Step step; (step = core_.poll(now)) != Step::none; carry_out(now, step))
     if (step == Step::remove) return false;
 
@@ -172,8 +168,9 @@ void HeldSocket::take_answer(Instant now, MessageRequest::Answer answer) {
   all_.give_back(std::move(request_));
   const auto attempt = attempt_of(answer);
   core_.attempt_ended(now, attempt, context_.rng, answer.retry_after);
-  // These pauses are long, and may concern only this client. The others of its room go on meanwhile.
-  if (attempt == declined || attempt == unanswered) leave_place();
+  // A message keeps its place through a short pause, but not if it may go on waiting for long.
+  if (attempt == declined || attempt == unanswered || !core_.takes_frames() || gate_ == &all_.last_attempts_)
+    leave_place();
   if (answer.ttl) set_ttl(now, *answer.ttl);
   if (answer.status == socket_is_gone) return core_.give_up(HeldSockets::unlisted());
   if (attempt != answered || answer.status / 100 == 2) return;
@@ -255,7 +252,7 @@ void HeldSocket::carry_out(Instant now, forward::Socket::Step step) {
   }
 }
 
-// A message keeps its place while it pauses. Last attempts run one at a time, so that a message which ends the app does
+// Last attempts run one at a time, so that a message which ends the app does
 // not use up those of others.
 void HeldSocket::seek_place(Instant now) {
   forward::MessageGate& gate = core_.is_last_attempt() ? all_.last_attempts_ : all_.messages_;

@@ -79,7 +79,6 @@ class HeldSocket {
   void send_own(std::string bytes, bool is_paced = false);  // bytes that no other socket shares
   void send_heartbeat(const std::string& text);
   void set_ttl(Instant now, Millis);
-  void look_for_signs_of_life(Instant now);
   void measure_progress(Instant now);
   [[nodiscard]] bool advance(Instant now);  // false: the socket is to be destroyed
   void take_answer(Instant now, MessageRequest::Answer);

@@ -148,7 +148,7 @@ void Delivery::finish(const OwnResult& result) {
 }
 
 void Delivery::leave_window() {
-  if (slot_) scheduler_.windows_.of(lane_).end(*std::exchange(slot_, std::nullopt), Clock::now());
+  if (slot_) window_->end(*std::exchange(slot_, std::nullopt), Clock::now());
   scheduler_.run_soon();
 }
 
@@ -289,11 +289,16 @@ void Scheduler::run() {
   if (const auto& config = context_.config; config.app.max_concurrency > 0)
     windows_.of(Lane::moved)
         .resize(serves_only_moves(context_) ? deliveries_at_once(config) : moves_at_once(config));
+  while (reserve_.opens_at() <= now.steady && service_.peek_due(Lane::stored) == keys::urgent_time) {
+    auto due = service_.take_due(Lane::stored, now);
+    if (!due) break;
+    deliver(Lane::stored, reserve_, std::move(*due), now);
+  }
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
-    const keys::SendWindow& window = windows_.of(lane);
+    keys::SendWindow& window = windows_.of(lane);
     while (auto due = window.opens_at() <= now.steady ? take_next(lane, now) : std::nullopt)
-      deliver(lane, std::move(*due), now);
+      deliver(lane, window, std::move(*due), now);
     const Instant next =
         lane == Lane::stored && destinations_.can_resume() ? now.steady : service_.next_due(lane);
     wake_at = std::min(wake_at, std::max(next, window.opens_at()));
@@ -311,13 +316,14 @@ void Scheduler::run() {
           "let the handler answer sooner; if the app takes few requests at once, set app.max_concurrency"}});
 }
 
-void Scheduler::deliver(Lane lane, keys::Due due, Now now) {
+void Scheduler::deliver(Lane lane, keys::SendWindow& window, keys::Due due, Now now) {
   if (spare_.empty()) spare_.push_back(&deliveries_.emplace_back(*this, context_));
   Delivery& delivery = *spare_.back();
   spare_.pop_back();
   delivery.due = std::move(due);
   delivery.lane_ = lane;
-  delivery.slot_ = windows_.of(lane).begin(now.steady);
+  delivery.window_ = &window;
+  delivery.slot_ = window.begin(now.steady);
   delivery.began_ = now.wall;
   delivery.is_marked_ = delivery.is_gone_ = false;
   if (lane != Lane::stored) return context_.adapter->deliver(delivery);

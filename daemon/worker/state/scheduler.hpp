@@ -53,8 +53,9 @@ class Delivery final : Downstream {
 
   Scheduler& scheduler_;
   keys::Lane lane_{};
-  std::optional<keys::SendWindow::Slot>
-      slot_;  // nullopt: the request is not for this node's app, or not any more
+  keys::SendWindow* window_ = nullptr;  // that has given the slot
+  // nullopt: the request is not for this node's app, or not any more.
+  std::optional<keys::SendWindow::Slot> slot_;
   bool is_committing_ = false;
   bool is_marked_ = false;  // the attempt may have stored a mark of keys::Suspicion
   bool is_gone_ = false;    // the message was cancelled or replaced before it was sent
@@ -88,7 +89,7 @@ class Scheduler {
   void run_soon();
   void run();
   [[nodiscard]] std::optional<keys::Due> take_next(keys::Lane, Now);
-  void deliver(keys::Lane, keys::Due, Now);
+  void deliver(keys::Lane, keys::SendWindow&, keys::Due, Now);
   void look(Delivery&);
   void take_permits(Delivery&);
   void begin_attempt(Delivery&);
@@ -107,6 +108,8 @@ class Scheduler {
   std::map<std::pair<keys::ServerId, bool>, keys::AlarmPolls> polls_;  // by server and AlarmScan::of_messages
   keys::Destinations destinations_;
   keys::PerLane<keys::SendWindow> windows_;
+  // Slots for urgent messages only, so that long jobs cannot keep the clients waiting who wait for those.
+  keys::SendWindow reserve_{limits::urgent_at_once, 0};
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
   std::vector<Delivery*> spare_;
   std::size_t committing_ = 0;  // deliveries that have left their window to wait for the store

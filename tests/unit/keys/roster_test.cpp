@@ -1,6 +1,7 @@
 // The sockets of a key, and the way of their output to an entry.
 #include "daemon/keys/output_queue.hpp"
 #include "daemon/keys/process_watch.hpp"
+#include "daemon/keys/retry_policy.hpp"
 #include "tests/unit/keys/table_node.hpp"
 
 namespace ringside::roster_test {
@@ -130,7 +131,7 @@ TEST_CASE("an open lets earlier closes go first, and neither blocks them nor wai
   room.commit({.sockets = {SendToSocket{there, close}}});
   CHECK(room.events().empty());
   const bool fails = GENERATE(false, true);
-  first.failures = 1;
+  first.failures = first.attempts.runs = 1;
   room.commit(fails ? Change{.messages = {{first.id, first}}} : Change{.delivered = first.id});
   CHECK(room.events() == "100 runs");
 }
@@ -150,6 +151,34 @@ TEST_CASE("an open waits for the closes that have not entered the outbox yet, un
   for (; room.events().find("1001 runs") == std::string::npos; room.write(room.take()), ++closes)
     room.commit({.delivered = room.store["k"].outbox->messages.front()->id});
   CHECK(closes == 100);
+}
+
+TEST_CASE("an open starts the delivery of a close that its key has brought from another member") {
+  Room former;
+  former.commit({.sockets = {SendToSocket{here, {Payload::Kind::close, Value::make({}), 1000}}}});
+  former.write(former.take());
+  Node next;
+  next.store = former.store;
+  REQUIRE(next.begin(1, "k", {.opens_socket = true}) == Begun::waits);
+  next.read();
+  CHECK(next.events().empty());
+  CHECK(next.table.next_due(Lane::stored) == urgent_time);
+}
+
+TEST_CASE("a close that has found no app is retried soon, and still goes before opens") {
+  Room room;
+  room.commit({.sockets = {SendToSocket{here, {Payload::Kind::close, Value::make({}), 1000}}}});
+  room.write(room.take());
+  Message close = *room.store["k"].outbox->messages.front();
+  int attempts = 0;
+  for (; is_untried_close(close); ++attempts) {
+    REQUIRE(close.due - room.now.wall <= 1250ms);
+    FailedAttempt attempt{};
+    attempt.outcome = FailedAttempt::Outcome::unavailable;
+    attempt.began = attempt.ended = room.now.wall = close.due;
+    close = after_attempt(close, attempt, room.rng);
+  }
+  CHECK(attempts == 30);
 }
 
 TEST_CASE("a flood of large output leaves room for other keys") {
