@@ -436,7 +436,7 @@ void Table::use_timer(Key& key, const std::function<void(OutboxTimer&)>& use) {
 // Only a write or a poll sets a key's timer. A key that has just moved here has had neither, and its opens would wait.
 void Table::start_closes(Key& key, Now now) {
   if (key.known && key.row.outbox && std::ranges::any_of(key.traffic->queue.waiting, &Access::opens_socket))
-    use_timer(key, [&](OutboxTimer& timer) { timer.listed(next_due(key.row.outbox), now); });
+    use_timer(key, [&](OutboxTimer& timer) { timer.listed(keys::next_due(key.row.outbox), now); });
 }
 
 void Table::add_alarm(const Alarm& alarm, Now now) {
