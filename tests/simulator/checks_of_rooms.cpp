@@ -498,6 +498,15 @@ class RoomJudge {
     }
   }
 
+  // Whether the entry was told to leave, and drain.timeout passed while it still had the socket.
+  bool has_outlasted_drain(const Visit& visit) {
+    const Span life = life_of(visit);
+    return std::ranges::any_of(history_.faults, [&](const History::Played& each) {
+      return each.fault.kind == Fault::Kind::restart && each.fault.hits(visit.entry) &&
+             life.overlaps(each.span) && each.span.begin + drain_timeout - answer_time < life.end;
+    });
+  }
+
   // Whether something but the client's Close frame may have ended the socket while messages were waiting. An entry
   // that already has that frame when it is told to leave has all of drain.timeout for them.
   bool may_be_cut_short(const Visit& visit) {
@@ -505,20 +514,18 @@ class RoomJudge {
     const auto stops_too_soon = [&](const History::Played& each) {
       if (!each.fault.hits(visit.entry) || !life.overlaps(each.span)) return false;
       return each.fault.kind == Fault::Kind::shutdown ||
-             (each.fault.kind == Fault::Kind::restart &&
-              (each.span.begin < visit.ended + answer_time ||
-               each.span.begin + drain_timeout - answer_time < life.end));
+             (each.fault.kind == Fault::Kind::restart && each.span.begin < visit.ended + answer_time);
     };
     return was_closed_by_app(visit) || has_cause(visit, 1011) || has_cause(visit, 1013) ||
            may_have_expired(visit, life.end) || death_of_entry(visit) != forever || may_seem_dead(visit) ||
-           std::ranges::any_of(history_.faults, stops_too_soon);
+           has_outlasted_drain(visit) || std::ranges::any_of(history_.faults, stops_too_soon);
   }
 
   void check_end(const Visit& visit) {
     if (visit.code == 0) return;
     if (!visit.client_left && !has_cause(visit, visit.code))
       report("needless_close", visit, visit.ended, "was closed with " + to_string(visit.code));
-    if (visit.answer && visit.answer->code == WebSocket::no_close_frame &&
+    if (visit.answer && visit.answer->code == WebSocket::no_close_frame && !has_outlasted_drain(visit) &&
         !history_.has_failure({visit.ended, visit.answer->at}))
       report("late_close", visit, visit.answer->at,
              "has got no answer to its Close frame of " + seconds(visit.ended));
