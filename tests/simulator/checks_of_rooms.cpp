@@ -558,7 +558,10 @@ class RoomJudge {
   void check_close(const Visit& visit, const Run& first) {
     const Time came = first.span.begin, entry_died = death_of_entry(visit);
     const Time left = may_linger(visit) ? std::max(visit.ended, end_of_messages(visit, came)) : visit.ended;
-    const Time gone = std::min({left, entry_died, long_pause_of_entry(visit)});
+    // A paused entry may pass a handshake on long after its client has left.
+    const Id open = commit_of(visit.open);
+    const Time gone = std::max(std::min({left, entry_died, long_pause_of_entry(visit)}),
+                               open == 0 ? Time() : history_.run(open).span.begin);
     if (came > gone + close_time && !may_delay_close({gone, came}))
       report("late_close", visit, came, "has been gone since " + seconds(gone));
 
