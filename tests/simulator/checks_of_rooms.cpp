@@ -242,9 +242,8 @@ class RoomJudge {
       if (std::min(wait.end, end) > due && !history_.has_fault({wait.begin, due}, pauses_entry, 0s))
         report("late_keepalive", visit, due, "has waited for " + what + " since " + seconds(wait.begin));
     };
-    const auto check_period = [&](const std::vector<Time>& arrivals, Duration period,
+    const auto check_period = [&](Time last, const std::vector<Time>& arrivals, Duration period,
                                   const std::string& what) {
-      Time last = visit.accepted;
       for (const Time at : arrivals) check_wait({std::exchange(last, at), at}, period + answer_time, what);
       check_wait({last}, period + answer_time, what);
     };
@@ -254,9 +253,9 @@ class RoomJudge {
     };
     for (const Span ping : visit.own_pings) check_answer(ping, "a pong");
     for (const Span beat : visit.own_beats) check_answer(beat, "the reply to a heartbeat");
-    check_period(visit.pings, Visit::ping_interval, "a ping");
-    if (visit.has_heartbeat)
-      check_period(visit.beats, Heartbeat::every, "a heartbeat");
+    check_period(visit.accepted, visit.pings, Visit::ping_interval, "a ping");
+    if (visit.has_heartbeat)  // the first one is rounded up to a whole second
+      check_period(visit.accepted + 1s, visit.beats, Heartbeat::every, "a heartbeat");
     else if (!visit.beats.empty())
       report("wrong_output", visit, visit.beats.front(), "has got the heartbeat of another route");
   }
