@@ -242,9 +242,8 @@ class RoomJudge {
       if (std::min(wait.end, end) > due && !history_.has_fault({wait.begin, due}, pauses_entry, 0s))
         report("late_keepalive", visit, due, "has waited for " + what + " since " + seconds(wait.begin));
     };
-    const auto check_period = [&](const std::vector<Time>& arrivals, Duration period,
+    const auto check_period = [&](Time last, const std::vector<Time>& arrivals, Duration period,
                                   const std::string& what) {
-      Time last = visit.accepted;
       for (const Time at : arrivals) check_wait({std::exchange(last, at), at}, period + answer_time, what);
       check_wait({last}, period + answer_time, what);
     };
@@ -254,9 +253,9 @@ class RoomJudge {
     };
     for (const Span ping : visit.own_pings) check_answer(ping, "a pong");
     for (const Span beat : visit.own_beats) check_answer(beat, "the reply to a heartbeat");
-    check_period(visit.pings, Visit::ping_interval, "a ping");
-    if (visit.has_heartbeat)
-      check_period(visit.beats, Heartbeat::every, "a heartbeat");
+    check_period(visit.accepted, visit.pings, Visit::ping_interval, "a ping");
+    if (visit.has_heartbeat)  // the first one is rounded up to a whole second
+      check_period(visit.accepted + 1s, visit.beats, Heartbeat::every, "a heartbeat");
     else if (!visit.beats.empty())
       report("wrong_output", visit, visit.beats.front(), "has got the heartbeat of another route");
   }
@@ -498,6 +497,15 @@ class RoomJudge {
     }
   }
 
+  // Whether the entry was told to leave, and drain.timeout passed while it still had the socket.
+  bool has_outlasted_drain(const Visit& visit) {
+    const Span life = life_of(visit);
+    return std::ranges::any_of(history_.faults, [&](const History::Played& each) {
+      return each.fault.kind == Fault::Kind::restart && each.fault.hits(visit.entry) &&
+             life.overlaps(each.span) && each.span.begin + drain_timeout - answer_time < life.end;
+    });
+  }
+
   // Whether something but the client's Close frame may have ended the socket while messages were waiting. An entry
   // that already has that frame when it is told to leave has all of drain.timeout for them.
   bool may_be_cut_short(const Visit& visit) {
@@ -505,20 +513,18 @@ class RoomJudge {
     const auto stops_too_soon = [&](const History::Played& each) {
       if (!each.fault.hits(visit.entry) || !life.overlaps(each.span)) return false;
       return each.fault.kind == Fault::Kind::shutdown ||
-             (each.fault.kind == Fault::Kind::restart &&
-              (each.span.begin < visit.ended + answer_time ||
-               each.span.begin + drain_timeout - answer_time < life.end));
+             (each.fault.kind == Fault::Kind::restart && each.span.begin < visit.ended + answer_time);
     };
     return was_closed_by_app(visit) || has_cause(visit, 1011) || has_cause(visit, 1013) ||
            may_have_expired(visit, life.end) || death_of_entry(visit) != forever || may_seem_dead(visit) ||
-           std::ranges::any_of(history_.faults, stops_too_soon);
+           has_outlasted_drain(visit) || std::ranges::any_of(history_.faults, stops_too_soon);
   }
 
   void check_end(const Visit& visit) {
     if (visit.code == 0) return;
     if (!visit.client_left && !has_cause(visit, visit.code))
       report("needless_close", visit, visit.ended, "was closed with " + to_string(visit.code));
-    if (visit.answer && visit.answer->code == WebSocket::no_close_frame &&
+    if (visit.answer && visit.answer->code == WebSocket::no_close_frame && !has_outlasted_drain(visit) &&
         !history_.has_failure({visit.ended, visit.answer->at}))
       report("late_close", visit, visit.answer->at,
              "has got no answer to its Close frame of " + seconds(visit.ended));
@@ -551,7 +557,10 @@ class RoomJudge {
   void check_close(const Visit& visit, const Run& first) {
     const Time came = first.span.begin, entry_died = death_of_entry(visit);
     const Time left = may_linger(visit) ? std::max(visit.ended, end_of_messages(visit, came)) : visit.ended;
-    const Time gone = std::min({left, entry_died, long_pause_of_entry(visit)});
+    // A paused entry may pass a handshake on long after its client has left.
+    const Id open = commit_of(visit.open);
+    const Time gone = std::max(std::min({left, entry_died, long_pause_of_entry(visit)}),
+                               open == 0 ? Time() : history_.run(open).span.begin);
     if (came > gone + close_time && !may_delay_close({gone, came}))
       report("late_close", visit, came, "has been gone since " + seconds(gone));
 
