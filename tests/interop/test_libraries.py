@@ -163,6 +163,21 @@ class Turns:
             wait_until(lambda: re.search(f"key .{key}. has changed", log.read_text()), WAIT_SECONDS, "the change is logged", [app])
         self.assertEqual(log.read_text().count("is not stored"), 2)
 
+    def test_a_change_in_place_after_the_head_fails_a_job_an_alarm_or_a_socket_event(self):
+        app = self.start_app("")
+        message = {"Ringside-Socket-Event": "message", "Ringside-Socket": "1", "Ringside-Socket-State": "[1]"}
+
+        def outcome(event, late):
+            script = json.dumps({"steps": [["push", 2]], "late": [late]})
+            answer = fetch(self.port, "/run", "POST", {"Ringside-Key": "k", "Ringside-State": "[1]", **event}, script, WAIT_SECONDS)
+            return answer.status, of_ringside(answer.headers)
+
+        for event in ({"Ringside-Message-Id": "1"}, {"Ringside-Alarm": "2040-01-01T00:00:00Z"}, message):
+            self.assertEqual(outcome(event, ["get"]), (200, {"ringside-state": "[1,2]"}), event)
+            self.assertEqual(outcome(event, ["push", 3]), (500, {}), event)
+        self.assertEqual(outcome(message, ["push_attachment", 3]), (500, {}))
+        wait_until(lambda: re.search("key .k. has changed", (self.folder / "app.log").read_text()), WAIT_SECONDS, "the cause is logged", [app])
+
     def turn(self, *steps, key=KEY, status=200):
         answer = self.host.get(route(key, "/run"), method="POST", body=json.dumps({"steps": steps}, ensure_ascii=False).encode(), timeout=WAIT_SECONDS)
         self.assertEqual(answer.status, status, answer.body)

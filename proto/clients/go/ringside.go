@@ -236,7 +236,9 @@ func Handle[V any](handler func(*Turn[V], http.ResponseWriter, *http.Request) er
 			must(handler(t, held.withInterfaces(), r))
 			if t.hasLateChange() {
 				log.Printf("ringside: the key %q has changed after the head of the response; the change is not stored", t.Key)
-				if !held.isFlushed {
+				if held.isEvent { // its response is still held, and would acknowledge a change that is lost
+					must(errors.New("change the turn before flushing the response"))
+				} else if !held.isFlushed {
 					must(errors.New("change the turn before writing a large response"))
 				}
 			}

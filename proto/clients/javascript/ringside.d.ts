@@ -26,7 +26,10 @@ export interface StreamOptions {
   retention?: string;
 }
 
-/** What one request reads and changes. A change after the head of the response throws, or is logged if it is in place. */
+/**
+ * What one request reads and changes. A change after the head of the response throws, or is logged if it is in place.
+ * Either one fails a job, an alarm or a socket event.
+ */
 export class Turn<Value = any> {
   /** Makes a turn for a test. It needs no daemon. */
   constructor(key: string, value?: Value, request?: Partial<Pick<Turn, "sender" | "messageId" | "attempt" | "socket" | "event" | "attachment" | "closeCode">>);

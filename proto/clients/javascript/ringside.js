@@ -15,7 +15,7 @@ const SEND_HEADERS = {
   timeout: "Ringside-Timeout", max_attempts: "Ringside-Max-Attempts", on_dead: "Ringside-On-Dead",
 };
 const STREAM_HEADERS = {ttl: "Stream-TTL", expires_at: "Stream-Expires-At", retention: "Ringside-Retention"};
-const BEGIN = Symbol("begin"), LOAD = Symbol("load"), FINISH = Symbol("finish"), END = Symbol("end");
+const BEGIN = Symbol("begin"), LOAD = Symbol("load"), FINISH = Symbol("finish"), END = Symbol("end"), VERIFY = Symbol("verify");
 // The global agent may use a proxy. This one also closes an idle connection before ringside does.
 const agent = new http.Agent({keepAlive: true, timeout: 2000});
 
@@ -51,6 +51,7 @@ class Turn {
   #sent; // the value, the attachment and their JSON when the head left, unless the turn has failed
   #hasLeft = false;
   #hasEnded = false;
+  #hasLogged = false;
 
   constructor(key, value, {sender = "", messageId = "", attempt = 0, socket = "", event = "", attachment, closeCode = 0} = {}) {
     Object.assign(this, {key, value, sender, messageId, attempt, socket, event, attachment, closeCode});
@@ -190,14 +191,23 @@ class Turn {
   }
 
   // An assignment after the head throws, but only a comparison finds a change in place.
+  #hasLateChange() {
+    try {
+      return this.#sent !== undefined && ascii(this.#sent.values) !== this.#sent.json;
+    } catch {
+      return true; // it was JSON when the head left
+    }
+  }
+
+  // Throws if a held response would acknowledge a change that is lost.
+  [VERIFY]() {
+    if (this.#hasLateChange()) throw new Error(`the key ${ascii(this.key)} has changed after the head of the response; change it before responding`);
+  }
+
   [END]() {
     this.#hasEnded = true;
-    try {
-      if (!this.#sent || ascii(this.#sent.values) === this.#sent.json) return;
-    } catch {
-      // The value is no longer JSON, so it has changed.
-    }
-    this.#sent = undefined;
+    if (this.#hasLogged || !this.#hasLateChange()) return;
+    this.#hasLogged = true;
     console.error(`ringside: the key ${ascii(this.key)} has changed after the head of the response; the change is not stored`);
   }
 }
@@ -240,6 +250,7 @@ function fetchHandler(handler) {
       body?.cancel(error).catch(console.error);
       throw error;
     });
+    if (isHeld) turn[VERIFY]();
     // A copy, because the headers of a redirect are immutable, and an app may return one Response to many requests.
     return new Response(body, {status: response.status, statusText: response.statusText, headers: [...response.headers, ...headers]});
   };
@@ -335,7 +346,8 @@ function attach(request, response, turn) {
     const isHeld = isSuccess(status) && isEvent((name) => request.headers[name]) && !holdCalls;
     if (isHeld || changes.calls.length) {
       const release = holdCalls ? holdCalls() : holdSocket(response, socket, isHeld ? fail : () => {});
-      Promise.all([inOrder(changes.calls), isHeld && Promise.race([failed, handlersHaveFinished()])]).then(() => release(), (error) => {
+      const ready = Promise.all([inOrder(changes.calls), isHeld && Promise.race([failed, handlersHaveFinished()])]);
+      ready.then(() => isHeld && turn[VERIFY]()).then(() => release(), (error) => {
         if (error) console.error(error);
         response.statusCode = 500; // for the app's access log
         release(error instanceof RingsideError ? error.code : "");

@@ -104,6 +104,8 @@ const ofNode = {
   async job_fails_after_its_response(_, response) { response.end("done"); await sleep(50); fail(); },
   job_fails_at_once_after_its_response(_, response) { response.end("done"); fail(); },
   async job_fails_in_its_body(_, response) { response.write("half"); await sleep(50); fail(); },
+  job_fails_by_a_change_after_its_response(request, response) { response.end("done"); request.turn.value.push("late"); },
+  async job_fails_by_a_later_change(request, response) { response.end("done"); await sleep(50); request.turn.value.push("late"); },
   async job_outlasts_the_idle_timeout(_, response) { response.end("done"); await sleep(2500); },
 };
 

@@ -90,6 +90,7 @@ def with_fastapi():
         "job_fails_in_its_body": lambda _: StreamingResponse(broken(PAGE)),
         "job_fails_in_the_background": lambda _: Response(background=BackgroundTask(fail)),
         "job_fails_at_its_commit": lambda _: "done",
+        "job_fails_by_a_late_change": lambda _: "done",
         "fails_in_the_background": lambda _: Response("done", headers={"Connection": "close"}, background=BackgroundTask(fail)),
         "fails_at_its_commit": lambda _: Response("done", headers={"Connection": "close"}),
     }
@@ -103,6 +104,8 @@ def with_fastapi():
         yield
         if name.endswith("fails_at_its_commit"):
             fail()
+        elif name == "job_fails_by_a_late_change":
+            ringside.current().value.append("late")
 
     @app.api_route("/{name}", methods=["GET", "HEAD", "POST"], dependencies=[Depends(database)])
     def view(name: str, request: Request):

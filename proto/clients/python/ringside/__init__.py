@@ -184,13 +184,20 @@ class Turn:
         if self._has_left:
             raise RuntimeError("the head of the response has left, so the turn cannot change")
 
-    def _report_late_change(self) -> None:
+    def _has_late_change(self) -> bool:
         """An assignment raises, but only a comparison finds a change in place."""
         try:
-            has_changed = self._sent is not None and self._sent != (_ascii(self.value), _ascii(self.attachment))
+            return self._sent is not None and self._sent != (_ascii(self.value), _ascii(self.attachment))
         except (TypeError, ValueError):  # it was JSON when the head left
-            has_changed = True
-        if has_changed:
+            return True
+
+    def _verify(self) -> None:
+        """Raises if a held response would acknowledge a change that is lost."""
+        if self._has_late_change():
+            raise RuntimeError(f"the key {self.key!r} has changed after the head of the response; change it before responding")
+
+    def _report_late_change(self) -> None:
+        if self._has_late_change():
             logging.getLogger("ringside").error("the key %r has changed after the head of the response; the change is not stored", self.key)
 
     def _has_changes(self) -> bool:
@@ -255,7 +262,8 @@ class _Held:
     """The output of a 2xx response to a job, an alarm or a socket event.
 
     ringside takes that response as the acknowledgement, but frameworks run more of the handler after it, such as a
-    dependency that commits after its `yield`. So it is held back until the app has finished, and dropped if the app raises.
+    dependency that commits after its `yield`. So it is held back until the app has finished, and dropped if the app raises
+    or changes the turn after the head.
     """
 
     def __init__(self) -> None:
@@ -312,6 +320,7 @@ class ASGI:
             await send({"type": "http.response.body"})
         else:
             if held and any(event["type"] != "http.response.start" and not event.get("more_body") for event in held.parts):
+                turn._verify()
                 for event in held.parts:  # an incomplete response is never sent, and the server reports that with a 500
                     await send(event)
         finally:
@@ -358,6 +367,7 @@ class WSGI:
                 for part in parts:
                     held.add(part, len(part))
             if head:
+                turn._verify()
                 start_response(*head)
             return held.parts
         # The server recognizes a file by its type, and then uses sendfile. It also takes the Content-Length from a list of one part.
