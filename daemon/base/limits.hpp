@@ -553,6 +553,7 @@ inline constexpr auto socket_batch_time = 4ms;   // unless that takes longer; al
 inline constexpr auto socket_pong_time = 10s, socket_open_time = 10s;
 // The pause of a client that is turned away.
 inline constexpr auto reconnect_time = 1s, reconnect_time_max = 30s;
+inline constexpr auto event_stream_break_time = 200ms;  // from its last event until it is broken off
 inline constexpr auto socket_ttl_max = 10 * 365 * 24h;  // a longer one would overflow the steady clock
 inline constexpr std::size_t heartbeat_bytes = 1024;    // of a text in a route's heartbeat
 inline constexpr auto socket_close_time = 2s;           // longest wait for the owner to confirm a close

@@ -69,6 +69,10 @@ void Socket::client_left(Instant now) {
   client_ = Gone{now, messages_};
 }
 
+void Socket::abort_at(Instant time) {
+  if (auto* const closing = std::get_if<Closing>(&client_)) closing->until = std::min(closing->until, time);
+}
+
 void Socket::expire_at(Instant time) {
   if (auto* const client = std::get_if<Connected>(&client_)) client->expires_at = time;
 }
@@ -197,10 +201,10 @@ Socket::Step Socket::poll_client(Instant now, Connected& client) {
     set_backlog(now, 0);
     shed(now, {Cause::overloaded, websocket::try_again_later, "the client reads too slowly"});
   }
-  // An expired client must get no more output, however long its last messages take.
+  // An expired socket does not stay open until its last messages have been handled.
   if (now >= client.expires_at) {
     client.expires_at = never;
-    client.has_expired = true;
+    has_expired_ = true;
     end({Cause::app, websocket::service_restart, "the socket has expired"});
     ending_->close_at = std::min(ending_->close_at, now + limits::socket_close_time);
   }

@@ -68,6 +68,7 @@ class Socket {
   // Queues a message, which has `timeout` from when it is first in line. Requires takes_frames().
   void add_message(Message, Millis timeout);
   void attempt_ended(Instant now, Attempt, Rng&, Millis retry_after = {});
+  void abort_at(Instant);   // shortens the time for which a closing client may linger
   void expire_at(Instant);  // `never` removes the expiry
 
   // The ways to end. An end that loses messages replaces an earlier one, so that nobody takes it for a clean close.
@@ -91,9 +92,10 @@ class Socket {
   [[nodiscard]] bool is_closing() const { return std::holds_alternative<Closing>(client_); }
   [[nodiscard]] bool takes_frames() const { return !ending_ && !is_opening(); }
   [[nodiscard]] bool takes_output() const {
-    const auto* const client = std::get_if<Connected>(&client_);
-    return client != nullptr ? !client->has_expired : is_opening();
+    return is_opening() || std::holds_alternative<Connected>(client_);
   }
+  // An expired client must get nothing more from the app while it waits for its Close frame.
+  [[nodiscard]] bool has_expired() const { return has_expired_; }
   [[nodiscard]] bool has_messages() const { return !queue_.empty(); }
   [[nodiscard]] std::size_t message_bytes() const { return queue_bytes_; }  // the memory of the queue
   [[nodiscard]] const End& ending() const { return ending_->end; }
@@ -114,7 +116,7 @@ class Socket {
     Instant stalled_since = never;  // it is behind, and has read nothing since
     Instant far_behind_since = never;
     Instant expires_at = never;
-    bool has_backlog = false, has_expired = false;
+    bool has_backlog = false;
 
     [[nodiscard]] Instant too_slow_at() const;
   };
@@ -156,7 +158,7 @@ class Socket {
   std::optional<Delivery> delivery_;
   std::optional<Ending> ending_;
   Millis timeout_{};
-  bool has_backpressure_ = false;
+  bool has_backpressure_ = false, has_expired_ = false;
   std::int64_t messages_ = 0;
 };
 

@@ -30,6 +30,10 @@ func main() {
 	http.HandleFunc("/deposits", func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, strconv.FormatInt(deposits.Load(), 10))
 	})
+	http.HandleFunc("/echo/", func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.Write(body)
+	})
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		count, _ := strconv.Atoi(r.Header.Get("Ringside-State"))

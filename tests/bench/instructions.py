@@ -6,6 +6,7 @@ threads outside the kernel. Unlike a time, the count does not depend on what els
 share an iteration of the event loop, so the row with 64 clients differs by about 1 % between runs, and the row `get` by 0.1 %.
 The row `message` counts the send, the delivery and the removal of a message that does not fail. It and `state` have so few requests
 that the work of each second counts, so that of an idle member is subtracted. They can still differ by 2 %. Repeat them: `--only state,state`.
+The row `echo` counts a message on a held WebSocket and its reply, which change no state.
 The row `state` needs a quiet machine. On a busy one the work of the store for each request differs, and the row by up to 15 %.
 """
 import argparse
@@ -14,6 +15,7 @@ import http.client
 import math
 import pathlib
 import re
+import socket
 import subprocess
 import sys
 import tempfile
@@ -29,7 +31,8 @@ from writes import go_app  # noqa: E402
 
 KEYS = [f"key-{n}" for n in range(200)]
 ROWS = {"get": ("GET", 1, False), "get-64": ("GET", 64, False), "state": ("POST", 1, True),  # method, clients, with a store
-        "message": ("POST", 1, True)}
+        "message": ("POST", 1, True), "echo": ("POST", 1, True)}
+SOCKET_ROUTES = '[{match: "/echo/{room}", key: "{room}", socket: true}]'
 # Under callgrind a member is slow, and it would run its periodic work more often for each request.
 FLAGS = ["--workers", "1", "--net-io", "epoll", "--gossip-period", "5s"]
 
@@ -57,6 +60,25 @@ def send_messages(entry, app_port, keys):
     return len(keys)
 
 
+def open_socket(port):
+    client = socket.create_connection(("127.0.0.1", port), timeout=60)
+    client.sendall(b"GET /echo/tea HTTP/1.1\r\nHost: rooms.example\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+                   b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
+    if not client.recv(4096).startswith(b"HTTP/1.1 101"):
+        sys.exit("the socket was refused")
+    return client
+
+
+def send_echoes(client, number):
+    """Returns their number. The frames have a mask of zeros."""
+    for _ in range(number):
+        client.sendall(b"\x81\x85\0\0\0\0hello")
+        received = b""
+        while not received.endswith(b"hello"):  # a ping may come in between
+            received = client.recv(4096) or sys.exit("the socket was closed")
+    return number
+
+
 def count(program, row, app_port, options):
     """The instructions of a request at its entry and at its owner."""
     method, clients, has_store = ROWS[row]
@@ -64,6 +86,9 @@ def count(program, row, app_port, options):
         folder = pathlib.Path(name)
         flags = FLAGS + (["--state-store", f"file:{folder}/state.db"] if has_store else [])
         entry, owner = cluster.add("a", flags=flags), cluster.add("b", app_address=f"127.0.0.1:{app_port}", flags=flags)
+        ingress = free_port()
+        if row == "echo":
+            entry.flags = [*entry.flags, "--listen-ingress", f"127.0.0.1:{ingress}", "--routes", SOCKET_ROUTES]
         for host in (owner, entry):
             host.seeds = [owner.peer]
             callgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={folder}/{host.name}.out"]
@@ -71,7 +96,11 @@ def count(program, row, app_port, options):
             cluster.wait_ready(host, 120)
         cluster.wait_agreed(60)
 
+        client = open_socket(ingress) if row == "echo" else None
+
         def load(seconds):
+            if client:
+                return send_echoes(client, 2 * len(KEYS) * math.ceil(seconds))
             if row == "message":  # both programs get the same number, because each receipt makes the store larger
                 return send_messages(entry, app_port, KEYS * math.ceil(seconds))
             result = measure.measure(Scenario(row, entry.api_port, KEYS), [options.build / "bench_load", entry.api_port, clients, 0, seconds, method])

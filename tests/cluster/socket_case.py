@@ -135,10 +135,19 @@ class WebSocket:
         self.vanish()
 
 
+def read_line(file):
+    """Returns b"" at the end of a response, and sets `file.broke_off` if that end was not clean."""
+    try:
+        return file.readline()
+    except (ConnectionResetError, http.client.IncompleteRead):
+        file.broke_off = True
+        return b""
+
+
 def read_event(file):
     """Returns the name and the data of the next server-sent event, or None at the end."""
     name, data = "message", []
-    while line := file.readline().decode():
+    while line := read_line(file).decode():
         field, _, value = line.removesuffix("\n").partition(":")
         if line == "\n" and data:
             return name, "\n".join(data)
@@ -290,7 +299,8 @@ class SocketSteps(StreamSteps):
     def assert_told_to_retry(self, response):
         """An EventSource reconnects after a 200 that ends, but never after an error status. Returns Ringside-Error."""
         self.assertEqual((response.status, response.headers["Content-Type"]), (200, "text/event-stream"))
-        body = response.read()
+        body = b"".join(iter(lambda: read_line(response), b""))
+        self.assertTrue(getattr(response, "broke_off", False), "a client built on fetch() takes a clean end as final")
         self.assertRegex(body, rb"(?m)^retry: ?[1-9]\d*\n")
         self.assertNotIn("message", [name for name, _ in read_events(io.BytesIO(body))])
         return response.headers["Ringside-Error"]

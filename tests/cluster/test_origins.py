@@ -113,6 +113,13 @@ class OwnRequests(OwnRooms):
 
 
 class SocketEvents(OwnRooms):
+    def test_a_message_has_the_forwarded_port_that_its_origin_names(self):
+        self.start("a", *TRUSTED)
+        client = self.connect(self.room(), Origin="https://shop.example:8443", X_Forwarded_Host="shop.example", X_Forwarded_Port="8443")
+        client.echo()
+        headers = self.events(client.key, "message")[0].headers
+        self.assertEqual((headers["Origin"], headers["X-Forwarded-Port"]), ("https://shop.example:8443", "8443"))
+
     def test_messages_and_closes_name_the_site_that_the_client_has_connected_to(self):
         self.start("a", *TRUSTED, "--app-origin", "https://shop.example")
         tls = {"X_Forwarded_Proto": "https"}
@@ -123,6 +130,7 @@ class SocketEvents(OwnRooms):
                 ({}, site("http://rooms.example")),
                 ({"Host": "shop.example"}, site("https://shop.example")),
                 ({"Host": "Rooms.example:443", **tls}, site("https://rooms.example", Host="Rooms.example:443", X_Forwarded_Host="Rooms.example:443")),
+                ({"Host": "inner", "Forwarded": "host=rooms.example", **tls}, site("https://rooms.example", Host="inner", X_Forwarded_Host="inner")),
                 ({"Host": "inner:8080", "X_Forwarded_Host": "rooms.example", **tls}, site("https://rooms.example", Host="inner:8080"))):
             with self.subTest(headers):
                 client = self.connect(self.room(), **headers)

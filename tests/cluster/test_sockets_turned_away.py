@@ -10,8 +10,8 @@ import pytest
 
 from keyed import WAIT_SECONDS
 from senders import CRASH, PATIENT, Hold, outcome
-from socket_case import (EVENT_SOURCE, ROUTES, TEXT, UPGRADE, OwnRooms, SharedRooms, WebSocket, close_frame, frame, read_event, respond, total,
-                         with_ingress)
+from socket_case import (EVENT_SOURCE, ROUTES, TEXT, UPGRADE, OwnRooms, SharedRooms, WebSocket, close_frame, frame, read_event, read_events, respond,
+                         total, with_ingress)
 from support import fetch, metric, route
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized, pytest.mark.data_plane]
@@ -62,7 +62,8 @@ class ByTheApp(SharedRooms):
     def test_an_event_source_is_told_to_retry_over_http2(self):
         url = f"http://127.0.0.1:{self.entry.ingress}/rooms/{self.room(open=respond(status=503))}/ws"
         done = subprocess.run(["curl", "-sS", "--fail", "--http2-prior-knowledge", "-H", "Accept: text/event-stream", url],
-                              capture_output=True, timeout=WAIT_SECONDS, check=True)
+                              capture_output=True, timeout=WAIT_SECONDS, check=False)
+        self.assertEqual(done.returncode, 92, "curl's code for a stream that was reset")
         self.assertRegex(done.stdout, rb"(?m)^retry: ?\d+\n")
 
     def test_an_app_that_holds_its_own_connections_keeps_its_status(self):
@@ -106,7 +107,7 @@ class ByRingside(OwnRooms):
         answer = self.in_background(fetch, self.a.ingress, f"/rooms/{self.room(plain=report)}/report", "POST", timeout=60)
         report.arrived()
         self.a.daemon.kill(signal.SIGTERM)
-        self.assertEqual([read_event(reader)[0] for _ in range(2)], ["message", "close"])
+        self.assertEqual(([name for name, _ in read_events(reader)], reader.broke_off), (["message", "close"], True))
         self.assertEqual((self.assert_turned_away(self.dial(key), 1012), self.assert_told_to_retry(self.dial_events(key))), ("draining", "draining"))
         report.release()
         self.assertEqual((answer.result().status, self.a.daemon.wait(WAIT_SECONDS)), (200, 0))

@@ -36,8 +36,7 @@ api::Problem too_large(const Context& context, const std::string& size) {
 ClientRequest::ClientRequest(Context& context, Downstream& connection)
     : context_(context),
       connection_(connection),
-      timer_(context.timers,
-             [this] { kind_ == Kind::refusal ? answer(*std::exchange(refusal_, nullptr)) : check_body(); }),
+      timer_(context.timers, [this] { kind_ == Kind::refusal ? end_refusal() : check_body(); }),
       exchange_(context, connection) {}
 
 void ClientRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
@@ -365,13 +364,25 @@ void ClientRequest::serve_socket(const api::AcceptedSocket& accepted) {
   context_.access_log.end(record_, AccessRecord::End::whole);  // its events have lines of their own
 }
 
-// Many WebSocket clients reset their backoff after a handshake, and would come back at once. So they get a pause here.
+// Many WebSocket clients reset their backoff after a handshake, and would come back at once. So they wait before it.
+// An event stream is broken off, because clients built on fetch() take a clean end as final. The pause lets a proxy pass
+// the response on first; otherwise it could report the break as its own 502.
 void ClientRequest::turn_away(api::Response&& response) {
   refused_ = true;  // the next attempt needs a new connection, which a load balancer can send elsewhere
-  if (response.status != 101) return answer(response);
   kind_ = Kind::refusal;
-  refusal_ = std::make_unique<api::Response>(std::move(response));
   timer_.after(with_jitter(limits::reconnect_time, context_.rng));
+  if (response.status == 101) {
+    delayed_response_ = std::make_unique<api::Response>(std::move(response));
+    return;
+  }
+  http::ResponseHead head = head_of(response);
+  head.framing = {http::BodyKind::chunked};
+  connection_.send_reply(head, false);
+  connection_.send_reply_body(response.body);
+}
+
+void ClientRequest::end_refusal() {
+  delayed_response_ ? answer(*std::exchange(delayed_response_, nullptr)) : connection_.abort_reply();
 }
 
 void ClientRequest::refuse(const api::Problem& problem) {

@@ -161,7 +161,7 @@ class ClientRequest {
     adapter,   // a request for the adapter's API
     stream,    // a read of a key's stream
     socket,    // a held socket
-    refusal,   // a WebSocket that is about to be turned away
+    refusal,   // a WebSocket or an EventSource that is being turned away
   };
 
   void begin_search(const http::RequestHead&, const Client&);
@@ -178,6 +178,7 @@ class ClientRequest {
   void answer_api();
   void refuse(const api::Problem&);
   void answer(const api::Response&);
+  void end_refusal();
   void check_body();
   [[nodiscard]] bool is_delayed() const;
   [[nodiscard]] ExchangeHandle& exchange() {
@@ -197,9 +198,9 @@ class ClientRequest {
   bool body_ended_ = false, refused_ = false, response_began_ = false;
   bool tunnel_ = false;  // the connection has been upgraded
   forward::BodyPace pace_;
-  std::unique_ptr<ApiRequest> api_;         // only for a request for the API; usually null
-  std::unique_ptr<BodySearch> search_;      // usually null; remains as long as the exchange keeps the body
-  std::unique_ptr<api::Response> refusal_;  // of Kind::refusal
+  std::unique_ptr<ApiRequest> api_;     // only for a request for the API; usually null
+  std::unique_ptr<BodySearch> search_;  // usually null; remains as long as the exchange keeps the body
+  std::unique_ptr<api::Response> delayed_response_;  // of Kind::refusal
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins
   std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins

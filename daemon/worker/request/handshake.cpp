@@ -12,10 +12,11 @@ namespace {
 
 constexpr std::string_view nonce_field = "sec-websocket-key";
 // The headers of the handshake that later events repeat unchanged.
-constexpr std::array<std::pair<std::string_view, http::Name>, 3> client_fields{
+constexpr std::array<std::pair<std::string_view, http::Name>, 4> client_fields{
     {{"X-Forwarded-For", http::Name::x_forwarded},
      {"X-Forwarded-Host", http::Name::x_forwarded},
-     {"Forwarded", http::Name::forwarded}}};
+     {"Forwarded", http::Name::forwarded},
+     {"X-Forwarded-Port", http::Name::x_forwarded}}};
 
 bool is_among(std::string_view word, std::initializer_list<std::string_view> words) {
   return std::ranges::any_of(words,
@@ -30,13 +31,15 @@ std::string_view first_element_of(const http::RequestHead& head, std::string_vie
 
 // The host that the client asked for, according to X-Forwarded-Host or Forwarded. Empty if neither tells.
 std::string_view forwarded_host(const http::RequestHead& head) {
-  if (const auto host = first_element_of(head, "x-forwarded-host"); !host.empty()) return host;
+  // ringside itself copies Host into X-Forwarded-Host if the proxy has sent only Forwarded.
+  const auto host = first_element_of(head, "x-forwarded-host");
+  if (!host.empty() && host != head.authority) return host;
   for (auto pairs = first_element_of(head, "forwarded"); !pairs.empty();) {
     std::string_view value = http::trim(take_until(pairs, ';'));
     if (!http::equals_ignore_case(take_until(value, '='), "host")) continue;
     return take_prefix(value, "\"") ? take_until(value, '"') : value;
   }
-  return {};
+  return host;
 }
 
 // Splits an authority, and leaves the port empty if it is the default of the scheme.

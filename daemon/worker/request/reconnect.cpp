@@ -44,7 +44,7 @@ api::Response ask_to_reconnect(const http::RequestHead& head, Reconnects client,
         std::clamp<Millis>(refusal.retry_after, limits::reconnect_time, limits::reconnect_time_max);
     response.content_type = "text/event-stream";
     response.body = ": " + cause + "\nretry: " + std::to_string(with_jitter(wait, rng).count()) + "\n\n";
-    response.headers.emplace_back("Cache-Control", "no-store");
+    response.headers = {{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
     // A failed CORS check is final too. The page learns only that we are busy, or on a socket's route, whose origin
     // check it has passed, the app's status.
     if (const auto origin = http::find(head.fields, http::Name::origin))

@@ -295,7 +295,19 @@ void HeldSocket::pass_output(Instant now) {
   if (core_.set_backlog(now, output_.backlog())) measure_progress(now);
   if (!output_.empty()) return;
   if (feed_) feed_->drained();
-  if (core_.is_closing()) client_->send_reply_end({});
+  if (core_.is_closing()) end_connection(now);
+}
+
+// Readers of events that are built on fetch(), such as Datastar, reconnect only if their response breaks off. So it does
+// if they should come back, once they and any proxy in between have had all output.
+void HeldSocket::end_connection(Instant now) {
+  const std::uint16_t code = core_.ending().code;
+  const bool should_return = code == websocket::service_restart || code == websocket::try_again_later ||
+                             code == websocket::abnormal_closure;
+  if (handshake.is_websocket || !should_return) return client_->send_reply_end({});
+  if (client_->reply_progress(output_.sent()) >= output_.sent())
+    return core_.abort_at(now + limits::event_stream_break_time);
+  timer_.after(limits::event_stream_break_time);
 }
 
 std::size_t HeldSocket::queued_bytes() const {
@@ -328,7 +340,7 @@ void HeldSocket::follow(const Result<api::StreamRead, api::Problem>& read, bool 
 // Requires an accepted socket. One that is not listed may still get the app's close.
 bool HeldSocket::takes_feed() const {
   if (core_.takes_frames()) return true;
-  return core_.takes_output() &&
+  return core_.takes_output() && !core_.has_expired() &&
          (core_.ending().cause == Cause::app || core_.ending().cause == Cause::unlisted);
 }
 

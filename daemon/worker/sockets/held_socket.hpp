@@ -90,6 +90,7 @@ class HeldSocket {
   void leave_place();
   void send_message(Instant now);
   void pass_output(Instant now);
+  void end_connection(Instant now);
   void answer_ping();
   void send_control(std::string_view frame);
   [[nodiscard]] std::size_t queued_bytes() const;  // of messages and output, without the OutputBytes

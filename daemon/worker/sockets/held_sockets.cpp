@@ -1,6 +1,7 @@
 #include "daemon/worker/sockets/held_sockets.hpp"
 
 #include "daemon/net/clock.hpp"
+#include "daemon/obs/log.hpp"
 #include "daemon/worker/exchange/connection_room.hpp"
 #include "daemon/worker/request/handshake.hpp"
 
@@ -132,12 +133,20 @@ void HeldSockets::give_back(std::unique_ptr<MessageRequest> request) {
 }
 
 void HeldSockets::cut(Cut what) {
+  std::uint64_t unfinished = 0;
   for (auto& [number, socket] : sockets_) {
     if (socket.request_) socket.request_->cut(what);
     if (what == Cut::hanging || !context_.view->drain.leaving) continue;
+    unfinished += socket.core_.has_messages();
     socket.core_.shed(Clock::now(), leaving());
     socket.schedule();
   }
+  if (unfinished > 0)
+    obs::log(
+        obs::Level::warn, "socket_messages_dropped",
+        {{"sockets", unfinished},
+         {"cause", "this member has to leave, and the app has not handled all messages of these sockets"},
+         {"remedy", "raise drain.timeout above the longest turn of a key that has sockets"}});
 }
 
 // --- output
@@ -166,6 +175,7 @@ void HeldSockets::deliver(const keys::Output& output) {
       socket.closed_by_owner({cause, payload.code, std::string(payload.data->bytes())});
       continue;
     }
+    if (socket.core_.has_expired()) continue;
     auto& bytes = encoded[socket.handshake.is_websocket];
     if (!bytes)
       bytes = std::make_shared<const OutputBytes>(
