@@ -16,8 +16,10 @@ std::string why(const std::string& target, const Result<ringpop::Response>& answ
   return target + ": " + (rejection != nullptr ? rejection->message : "not the answer that was asked for");
 }
 
-ringpop::Change suspicion(const std::string& address, std::int64_t incarnation) {
-  return {address, ringpop::Status::suspect, incarnation, "", 0, {}};
+// A suspect stays in the ring. Without its labels it would lose its name and weight there, and its keys would move.
+ringpop::Change suspicion(const std::string& address, std::int64_t incarnation,
+                          const ringpop::Labels& labels) {
+  return {address, ringpop::Status::suspect, incarnation, "", 0, labels};
 }
 
 // The members that each side has to suspect before the two lists can be merged. The changes name no source,
@@ -35,9 +37,9 @@ Repair repair(const Membership& ours, std::span<const ringpop::Change> theirs) {
     const Standing here{known->status, known->incarnation};  // labels are left out of the comparison
     const Standing there{row.status, row.incarnation};
     if (reachable(there.status) && !reachable(here.status) && overrides(here, there))
-      found.for_them.push_back(suspicion(row.address, here.incarnation));
+      found.for_them.push_back(suspicion(row.address, here.incarnation, row.labels));
     if (reachable(here.status) && !reachable(there.status) && overrides(there, here))
-      found.for_us.push_back(suspicion(row.address, there.incarnation));
+      found.for_us.push_back(suspicion(row.address, there.incarnation, known->labels));
   }
   return found;
 }

@@ -74,6 +74,20 @@ TEST_CASE("members that the other side considers faulty are suspected first, so 
   CHECK(bench.notices<HealEnded>().at(0).reached == 1);
 }
 
+TEST_CASE("the suspicions of a heal keep the members' labels, so that no key moves") {
+  const ringpop::Labels ours{{std::string(ringpop::identity_label), "b"}},
+      theirs{{std::string(ringpop::identity_label), "c"}};
+  Halves bench;
+  bench.ping({say(friendly, Status::alive, then + 1, ours)});
+  bench.heal({lost});
+  bench.answer_join(bench.sends<ringpop::Join>().at(0),
+                    {say(friendly, Status::faulty, then + 1, ours), say(lost, Status::alive, then, theirs)});
+  CHECK(bench.status(friendly) == Status::suspect);
+  CHECK(bench.row(friendly)->labels == ours);
+  CHECK(bench.notices<RingInputChanged>().empty());
+  CHECK(std::get<ringpop::Ping>(bench.sends<ringpop::Ping>().at(0).body).changes.at(0).labels == theirs);
+}
+
 TEST_CASE("lists that do not contradict each other are merged, both ways") {
   Halves bench;
   bench.heal({lost});
