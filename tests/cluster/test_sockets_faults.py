@@ -57,7 +57,7 @@ class Player:
             self.end = "broken"
         elif not self.id and b"\r\n\r\n" in self.unread:
             head, self.unread = self.unread.split(b"\r\n\r\n", 1)
-            if head.startswith(b"HTTP/1.1 101"):
+            if head.startswith(b"HTTP/1.1 101") and b"Ringside-Error" not in head:  # a client that is turned away gets 101 too
                 self.id = re.search(r"(?i)x-socket: (\w+)", head.decode())[1]
             else:
                 self.end = head.decode()
