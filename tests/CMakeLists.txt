@@ -61,6 +61,8 @@ set(daemons $<TARGET_FILE:ringside_simulator>)
 check(whole_daemons simulator 5400 ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
+  # Only these seeds have gateways, and so poison messages that outlive their host.
+  check(whole_daemons_sockets simulator 5400 ${patient} ${daemons} --sockets --count 100 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
   check(whole_daemons_year simulator 5400 ${patient} ${daemons} --year)
   check(whole_daemons_same_twice simulator 5400 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
   cases(test_core gossip ${patient} $<TARGET_FILE:test_core>)
