@@ -123,8 +123,9 @@ class Silence(ServerTest):
         for host in a, b:  # their names would win a tie
             self.assertEqual(host.get("/v1/faults/*", method="PUT", body=b'{"drop": true}').status, 200)
         self.wait(lambda: ring_of(c) == ring_of(d) == "cd", "the others have taken their keys")
+        # One isolated member may lose to the other first, and only that is logged. So this asks for the present verdict.
         for host in a, b:
-            self.wait_logged(host, "outvoted", "cannot reach c")
+            self.wait(lambda: b"cannot reach c, which uses the same store" in host.get("/v1/self").body, f"{host.name} gives way to c")
         self.assertEqual(logged(c, "outvoted") + logged(d, "outvoted"), [])
 
     def test_a_killed_and_a_stopped_member_leave_no_row_and_no_doubt(self):
