@@ -143,7 +143,8 @@ void Clients::visit_room(const std::string& key) {
   if (!visit.is_open()) return;
   if (const auto code = converse(key, socket, visit)) return accept_close(socket, visit, *code);
   constexpr std::array own_codes = {Room::leaving_code, WebSocket::no_code, WebSocket::no_close_frame};
-  leave_room(socket, visit, own_codes[rng_.below(own_codes.size())], rng_.chance(3, 4));
+  const bool waits = rng_.chance(3, 4);  // compilers draw the arguments of one call in different orders
+  leave_room(socket, visit, own_codes[rng_.below(own_codes.size())], waits);
 }
 
 // The client reconnects as soon as its close is confirmed, while other turns keep the close event waiting.
