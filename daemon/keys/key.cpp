@@ -78,10 +78,9 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
   const bool is_decided =
       !wish.repeat || wish.response || (!needs_lookup && !traffic->queue.is_running(wish.repeat));
 
-  // The opens that wait for closes must not fill the queue for those closes. They only count against further opens.
-  const auto queued = std::ranges::count_if(traffic->queue.waiting, [&wish](const TurnQueue::Waiting& each) {
-    return each.takes_turn && (!each.closes || wish.opens_socket);
-  });
+  // The opens that wait for closes are in nobody's way, least of all that of those closes. They only limit further opens.
+  const auto queued = std::ranges::count_if(
+      traffic->queue.waiting, [](const TurnQueue::Waiting& each) { return each.takes_turn && !each.closes; });
   const bool is_next = queued == 0 || context.settings.concurrency == 0;
   if (is_decided && has_row &&
       (!wish.takes_turn ||
@@ -90,7 +89,9 @@ Begun Key::begin(Access access, Now now, Seen& seen, KeyContext& context) {
     run(wish, now, seen);
     return Begun::runs;
   }
-  if (wish.takes_turn && std::cmp_greater_equal(queued, context.settings.queue)) return Begun::queue_full;
+  const auto rivals =
+      wish.opens_socket ? std::ranges::count_if(traffic->queue.waiting, &Access::takes_turn) : queued;
+  if (wish.takes_turn && std::cmp_greater_equal(rivals, context.settings.queue)) return Begun::queue_full;
   if (needs_lookup && wish.read == 0) want_lookup(wish, context);
   auto& waiting = traffic->queue.waiting;
   waiting.insert(std::ranges::upper_bound(waiting, wish.arrived, {}, &Access::arrived), std::move(wish));

@@ -368,7 +368,6 @@ void ClientRequest::serve_socket(const api::AcceptedSocket& accepted) {
 // An event stream is broken off, because clients built on fetch() take a clean end as final. The pause lets a proxy pass
 // the response on first; otherwise it could report the break as its own 502.
 void ClientRequest::turn_away(api::Response&& response) {
-  refused_ = true;  // the next attempt needs a new connection, which a load balancer can send elsewhere
   kind_ = Kind::refusal;
   timer_.after(with_jitter(limits::reconnect_time, context_.rng));
   if (response.status == 101) {
