@@ -194,7 +194,7 @@ std::vector<std::string> fields_of_config() {
   std::string part;  // being parsed
   std::smatch match;
   for (std::string line; std::getline(header, line);) {
-    line = line.substr(0, line.find("//"));
+    line = line.substr(0, (" " + line).find(" //"));  // a URL is no comment
     if (std::regex_search(line, match, begin)) {
       part = match[1];
       open.assign(1, parts[match[3]]);  // the fields of its base, if it has one

@@ -156,9 +156,10 @@ TEST_CASE("a webhook with only a path is posted to the app's current address") {
   REQUIRE(run_until(world.io, [&] { return world.metrics.webhook_retried.value() == 2; }));
   view = std::make_shared<api::View>(*view);
   view->app_settings.protocol = config::AppProtocol::http1;
+  view->app_settings.origin = "https://shop.example";
   world.hooks->on_view(view);
   REQUIRE(run_until(world.io, [&] { return world.metrics.webhook_delivered.value() == 1; }));
-  CHECK(world.told.front().head.starts_with("POST /ring/events HTTP/1.1\r\nHost: " + world.server.address()));
+  CHECK(world.told.front().head.starts_with("POST /ring/events HTTP/1.1\r\nHost: shop.example\r\n"));
 }
 
 TEST_CASE("a control plane posts its state to its webhooks when it starts") {
