@@ -59,6 +59,10 @@ class ByTheApp(SharedRooms):
         self.assert_told_to_retry(response)
         self.assertEqual(response.headers.get_all("Access-Control-Allow-Origin"), [origin])
 
+    def test_the_invitation_to_retry_has_no_connection_close(self):
+        """With it, Node's fetch() takes the reset for a clean end (undici 6.21.3; findings/undici-reset-ends-a-chunked-response.sh)."""
+        self.assertIsNone(self.dial_events(self.room(open=respond(status=503))).headers["Connection"])
+
     def test_an_event_source_is_told_to_retry_over_http2(self):
         url = f"http://127.0.0.1:{self.entry.ingress}/rooms/{self.room(open=respond(status=503))}/ws"
         done = subprocess.run(["curl", "-sS", "--fail", "--http2-prior-knowledge", "-H", "Accept: text/event-stream", url],
