@@ -1,5 +1,5 @@
 # Layers from the bottom up; scripts/check_layers.py holds the table of who may include whom.
-foreach(dir base json calendar security ring swim forward routes keys store obs trace config net key_service api sim control worker run cli tools app)
+foreach(dir base json calendar security ring swim forward routes ownership keys store obs trace config net key_service api sim control worker run cli tools app)
   add_subdirectory(${dir})
 endforeach()
 if(RINGSIDE_DAPR)

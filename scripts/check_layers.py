@@ -15,7 +15,7 @@ import tempfile
 
 BELOW_WORKER = ["daemon/base", "daemon/json", "daemon/security", "daemon/ring", "daemon/forward", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
                 "daemon/trace", "daemon/api", "proto/"]
-KEYS = ["daemon/keys", "daemon/key_service", "daemon/store/store.hpp"]
+KEYS = ["daemon/ownership", "daemon/keys", "daemon/key_service", "daemon/store/store.hpp"]
 
 
 def in_worker(*folders):
@@ -42,19 +42,20 @@ LAYERS = {
     "daemon/json": ["daemon/base", "proto/http/"],
     "daemon/routes": ["daemon/base", "daemon/json", "proto/http/"],
     "daemon/calendar": ["daemon/base"],
-    "daemon/keys": ["daemon/base", "daemon/calendar", "daemon/ring", "proto/websocket/codes.hpp"],
-    "daemon/store": ["daemon/base", "daemon/keys", "proto/http/"],
+    "daemon/ownership": ["daemon/base", "daemon/ring"],
+    "daemon/keys": ["daemon/base", "daemon/calendar", "daemon/ring", "daemon/ownership", "proto/websocket/codes.hpp"],
+    "daemon/store": ["daemon/base", "daemon/keys", "daemon/ownership/presence.hpp", "proto/http/"],
     "daemon/obs": ["daemon/base"],
     "daemon/trace": ["daemon/base", "proto/http/"],
     "daemon/config": ["daemon/base", "daemon/routes"],
     "daemon/net": ["daemon/base", "daemon/security", "daemon/obs", "daemon/config/config.hpp", "daemon/ring/snapshot.hpp", "proto/"],
-    "daemon/api": ["daemon/base", "daemon/json", "daemon/keys/layout.hpp", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
+    "daemon/api": ["daemon/base", "daemon/json", "daemon/ownership/layout.hpp", "daemon/ring", "daemon/store/store.hpp", "daemon/obs", "daemon/config/config.hpp", "daemon/config/syntax.hpp",
                    "daemon/routes/callbacks.hpp", "daemon/routes/rule.hpp", "proto/ringpop", "proto/http/", "proto/websocket"],
     "daemon/sim": ["daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "proto/ringpop"],
-    "daemon/control": ["daemon/base", "daemon/keys/handover.hpp", "daemon/keys/releases.hpp", "daemon/keys/takeover.hpp", "daemon/keys/lease_arbiter.hpp",
+    "daemon/control": ["daemon/base", "daemon/ownership",
                        "daemon/key_service/key_service.hpp", "daemon/security", "daemon/ring", "daemon/swim", "daemon/obs", "daemon/routes/rule.hpp", "daemon/config", "daemon/net",
                        "daemon/trace", "daemon/api", "proto/"],
-    "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp",
+    "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/ownership", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp",
                            "daemon/net/write_batch.hpp"],
     "daemon/worker/request": in_worker(),
     "daemon/worker/exchange": in_worker("request"),  # it knows no feature, and so nothing of keys
@@ -117,11 +118,11 @@ OUTSIDE = [
 ]
 
 # Folders whose assertions stay on in the release build.
-ALWAYS_ASSERT = ["daemon/keys", "daemon/key_service", "daemon/forward"]
+ALWAYS_ASSERT = ["daemon/ownership", "daemon/keys", "daemon/key_service", "daemon/forward"]
 
 # Pure code: same input, same output, on every compiler. No clock, chance, thread, file or socket, and nothing whose
 # order differs between libraries.
-PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/dapr", "daemon/keys", "daemon/sim"]
+PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/dapr", "daemon/ownership", "daemon/keys", "daemon/sim"]
 IMPURE_INCLUDES = {"random", "iostream", "fstream", "thread", "mutex", "shared_mutex", "condition_variable", "future",
                    "unordered_map", "unordered_set", "ctime", "time.h", "unistd.h", "filesystem", "syncstream"}
 IMPURE_PREFIXES = ("sys/", "netinet/", "arpa/")

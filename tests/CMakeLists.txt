@@ -6,7 +6,7 @@ if(RINGSIDE_DAPR)
   set(adapter ringside_dapr)
   set(adapter_stage_tests unit/dapr_stages)
 endif()
-ringside_test(test_state DIRS unit/calendar unit/keys unit/store ${adapter_tests} LINK ringside_keys ringside_store ${adapter})
+ringside_test(test_state DIRS unit/calendar unit/ownership unit/keys unit/store ${adapter_tests} LINK ringside_keys ringside_store ${adapter})
 ringside_test(test_service DIRS unit/obs unit/trace unit/config unit/api unit/run unit/cli unit/tools unit/security LINK ringside_security ringside_trace ringside_obs ringside_config ringside_api ringside_tools nlohmann_json::nlohmann_json)
 ringside_test(test_net DIRS unit/net unit/control unit/key_service unit/stages ${adapter_stage_tests} unit/worker unit/app LINK ringside_app ringside_control ringside_worker nlohmann_json::nlohmann_json)
 if(NOT RINGSIDE_SANITIZE)  # sanitizers bring a malloc of their own

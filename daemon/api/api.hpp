@@ -77,7 +77,7 @@ struct Context {
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats
   bool logs_full = false;                           // this worker has reached limits::log_streams
   std::string (*recent_log)(obs::Level) = nullptr;  // returns the last log lines; null: none are available
-  // Returns the name of the member that serves the key (keys/placement.hpp); empty: there is none.
+  // Returns the name of the member that serves the key (ownership/placement.hpp); empty: there is none.
   std::function<std::string(std::string_view key)> served_by{};
 };
 

@@ -17,7 +17,7 @@
 #include "daemon/base/peer_kind.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/config/config.hpp"
-#include "daemon/keys/layout.hpp"
+#include "daemon/ownership/layout.hpp"
 #include "daemon/ring/ownership_history.hpp"
 #include "daemon/ring/snapshot.hpp"
 #include "daemon/routes/callbacks.hpp"
@@ -168,9 +168,9 @@ struct View : Process {
   std::map<std::string, Measured, std::less<>> measured;  // round trips and flapping, by member address
   std::vector<SessionSuffix> session_suffixes;            // sorted by suffix; empty without session routes
   // Determines which of this node's keys are still waiting for their former owners to hand them over.
-  keys::AwaitedReports awaited;
+  ownership::AwaitedReports awaited;
   // A former owner's handover report is overdue, so that member may still change keys (see
-  // keys::Takeover::has_overdue()).
+  // ownership::Takeover::has_overdue()).
   bool lacks_report = false;
   int local_health = 0;  // how slow this node itself seems (swim/local_health.hpp); 0 is healthy
   std::uint32_t membership_checksum = 0;

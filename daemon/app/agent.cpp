@@ -235,7 +235,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     // Drop all pins when can_pin_keys() turns false, because other members may take those keys over. Do so
     // again when it turns true, because a worker with an outdated view may have pinned a key in the meantime.
     if (std::exchange(can_hold_keys_, api::can_pin_keys(*view)) != api::can_pin_keys(*view))
-      shared_->key_service.scan_pins([](const std::string&, keys::Pin& pin) { pin.give_up(); });
+      shared_->key_service.scan_pins([](const std::string&, ownership::Pin& pin) { pin.give_up(); });
     if (workers_.empty()) return start_workers(view);
     for (auto& worker : workers_) worker->set_view(view);
   }
@@ -293,7 +293,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   }
   keys::KeyService& key_service() override { return shared_->key_service; }
   void give_up_keys(const std::vector<std::string>& keys) override {
-    for (const std::string& key : keys) shared_->key_service.use_pin(key, &keys::Pin::give_up);
+    for (const std::string& key : keys) shared_->key_service.use_pin(key, &ownership::Pin::give_up);
     for (auto& worker : workers_) worker->end_moved();
   }
 #if RINGSIDE_DAPR
@@ -329,7 +329,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   void adopt_gossip(net::Stream::Released connection, std::string remote) override {
     control_->adopt_gossip(std::move(connection), std::move(remote));
   }
-  void announce(std::string key, std::function<void(keys::Announced)> done) override {
+  void announce(std::string key, std::function<void(ownership::Announced)> done) override {
     control_->announce(std::move(key), std::move(done));
   }
   void check_app() override { control_->check_app(); }

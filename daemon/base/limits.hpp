@@ -435,7 +435,7 @@ inline constexpr auto store_check = 1s;      // health check interval for a serv
 inline constexpr auto clock_tolerance = 1s;  // a larger offset from the store's clock is logged
 // A longer stall counts as a process pause, after which reads that look overdue aren't blamed on the store.
 inline constexpr auto state_pause = 750ms;
-// A member's lease lasts this long from the start of its renewal (keys/lease_arbiter.hpp). Other members wait
+// A member's lease lasts this long from the start of its renewal (ownership/lease_arbiter.hpp). Other members wait
 // a little longer (member_lease_wait) before they consider it expired, to allow for clock drift.
 inline constexpr auto member_lease = 2750ms;
 inline constexpr auto member_lease_wait = 3s;

@@ -11,16 +11,16 @@
 namespace ringside::control {
 namespace {
 
-keys::GossipView::Status gossip_view_of(const swim::MemberRow& row) {
-  using enum keys::GossipView::Status;
+ownership::GossipView::Status gossip_view_of(const swim::MemberRow& row) {
+  using enum ownership::GossipView::Status;
   if (swim::is_gone(row.labels)) return gone;
   if (row.status == ringpop::Status::suspect) return suspect;
   const bool is_dead = row.status == ringpop::Status::faulty || row.status == ringpop::Status::tombstone;
   return is_dead || row.silent ? absent : heard;
 }
 
-keys::MemberRecord::Role role_in(const api::View& view, bool is_settled) {
-  using enum keys::MemberRecord::Role;
+ownership::MemberRecord::Role role_in(const api::View& view, bool is_settled) {
+  using enum ownership::MemberRecord::Role;
   if (view.ring->find_address(view.address)) return owner;
   const bool may_stand_in = view.drain.leaving && view.ring->servers().empty();
   if (api::has_drained(view.drain)) return may_stand_in ? holder : idle;
@@ -45,21 +45,21 @@ void ArbiterDriver::stop() {
   if (std::exchange(is_active_, false)) plane_.workers_.key_service().member_lease.mute();
 }
 
-void ArbiterDriver::use(const std::function<void(keys::LeaseArbiter&)>& use) const {
+void ArbiterDriver::use(const std::function<void(ownership::LeaseArbiter&)>& use) const {
   if (is_active_) plane_.workers_.key_service().member_lease.use(use);
 }
 
 void ArbiterDriver::on_view() {
   if (!is_active_) return;
   const api::View& view = *plane_.view;
-  keys::GossipView next{.self = {.cluster = view.cluster,
-                                 .name = view.name,
-                                 .address = view.address,
-                                 .ring = view.ring->checksum()},
-                        .has_joined = gossip_view_.has_joined || view.has_joined,
-                        .isolated_since = plane_.node->isolated_since(),
-                        .is_unanswered = plane_.node->is_unanswered(),
-                        .lacks_report = view.lacks_report};
+  ownership::GossipView next{.self = {.cluster = view.cluster,
+                                      .name = view.name,
+                                      .address = view.address,
+                                      .ring = view.ring->checksum()},
+                             .has_joined = gossip_view_.has_joined || view.has_joined,
+                             .isolated_since = plane_.node->isolated_since(),
+                             .is_unanswered = plane_.node->is_unanswered(),
+                             .lacks_report = view.lacks_report};
   bool have_keys_moved = next.self.ring != gossip_view_.self.ring;
   for (const swim::MemberRow& row : plane_.node->members()) {
     if (row.address == view.address) continue;
@@ -68,22 +68,22 @@ void ArbiterDriver::on_view() {
     next.peers[row.address] = {status, has_store && reachable(row.status)};
     // Keys that are pinned to a member move when it becomes absent or returns, even if the ring doesn't
     // change.
-    constexpr auto absent = keys::GossipView::Status::absent;
+    constexpr auto absent = ownership::GossipView::Status::absent;
     if ((status == absent) != (gossip_view_.peers[row.address].status == absent)) have_keys_moved = true;
   }
   if (have_keys_moved) unsettled_at_ = Clock::now();
   next.self.is_settled = gossip_view_.self.is_settled && !have_keys_moved;
   next.self.role = role_in(view, next.self.is_settled);
   gossip_view_ = std::move(next);
-  use([this](keys::LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), gossip_view_); });
+  use([this](ownership::LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), gossip_view_); });
   plane_.post([this] { follow(); });  // posted, because follow() may publish another view
 }
 
 void ArbiterDriver::on_notice(const swim::Notice& notice) {
   if (const auto* death = std::get_if<swim::DeathProved>(&notice))
-    use([death](keys::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(death->address); });
+    use([death](ownership::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(death->address); });
   if (std::holds_alternative<swim::ProbeInconclusive>(notice))
-    use([](keys::LeaseArbiter& arbiter) { arbiter.on_inconclusive(Clock::now()); });
+    use([](ownership::LeaseArbiter& arbiter) { arbiter.on_inconclusive(Clock::now()); });
 }
 
 // Whether turns that started before keys last moved may still be running or uncommitted. Workers receive a
@@ -109,7 +109,7 @@ void ArbiterDriver::tick() {
   if (!gossip_view_.self.is_settled) gossip_view_.self.is_settled = !has_earlier_turns();
   on_view();
   bool asks = false;
-  use([&asks](const keys::LeaseArbiter& arbiter) { asks = arbiter.asks_peers(Clock::now()); });
+  use([&asks](const ownership::LeaseArbiter& arbiter) { asks = arbiter.asks_peers(Clock::now()); });
   if (asks) ask_for_store();
   // Gossip backs off in its search for the other side of a partition, but this member serves nothing until
   // that side is found, so try on every tick.
@@ -119,8 +119,8 @@ void ArbiterDriver::tick() {
 
 void ArbiterDriver::follow() {
   std::vector<std::string> probes, accused;
-  keys::LeaseArbiter::Verdict verdict;
-  use([&](keys::LeaseArbiter& arbiter) {
+  ownership::LeaseArbiter::Verdict verdict;
+  use([&](ownership::LeaseArbiter& arbiter) {
     probes = arbiter.take_probes();
     accused = arbiter.take_accused();
     verdict = arbiter.verdict(Clock::now());
@@ -132,7 +132,7 @@ void ArbiterDriver::follow() {
 }
 
 // Applies a new verdict. If this member has to stop serving, ViewMaker logs the reason.
-void ArbiterDriver::take(keys::LeaseArbiter::Verdict verdict) {
+void ArbiterDriver::take(ownership::LeaseArbiter::Verdict verdict) {
   const auto before = std::exchange(verdict_, std::move(verdict));
   plane_.workers_.key_service().store.fails_only_here = verdict_.lacks_store;
   if (before.in_doubt != verdict_.in_doubt)
@@ -149,7 +149,7 @@ void ArbiterDriver::probe(const std::string& address) {
   plane_.peers->call(address, json_call(net::ringside_service, has_store_endpoint, "{}"),
                      Clock::now() + limits::store_check, [this, address](const net::CallResult& result) {
                        if (!result && result.error().code == make_error_code(Errc::refused))
-                         use([&](keys::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(address); });
+                         use([&](ownership::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(address); });
                      });
 }
 
@@ -160,19 +160,20 @@ void ArbiterDriver::ask_for_store() {
   for (std::size_t left = std::min(servers.size(), limits::store_check_peers); left > 0; --left) {
     const std::size_t index = asked_peer_++ % servers.size();
     if (servers[index].address == plane_.self) continue;
-    plane_.peers->call(servers[index].address, json_call(net::ringside_service, has_store_endpoint, "{}"),
-                       Clock::now() + limits::store_check, [this, index](const net::CallResult& result) {
-                         if (!is_active_ || !result || result->code != 0 || result->arg3 != "true") return;
-                         asked_peer_ = index;
-                         use([](keys::LeaseArbiter& arbiter) { arbiter.on_peer_has_store(Clock::now()); });
-                         follow();
-                       });
+    plane_.peers->call(
+        servers[index].address, json_call(net::ringside_service, has_store_endpoint, "{}"),
+        Clock::now() + limits::store_check, [this, index](const net::CallResult& result) {
+          if (!is_active_ || !result || result->code != 0 || result->arg3 != "true") return;
+          asked_peer_ = index;
+          use([](ownership::LeaseArbiter& arbiter) { arbiter.on_peer_has_store(Clock::now()); });
+          follow();
+        });
   }
 }
 
 void ArbiterDriver::receive(const net::IncomingCall& call) const {
   bool vouches = false;
-  use([&vouches](const keys::LeaseArbiter& arbiter) { vouches = arbiter.vouches(Clock::now()); });
+  use([&vouches](const ownership::LeaseArbiter& arbiter) { vouches = arbiter.vouches(Clock::now()); });
   call.responder.answer(0, vouches ? "true" : "false");
   // A caller that isn't a living member may have found this member's lease in the store. If the caller is a
   // restarted seed, it knows no member to join, so contact the seeds from here.

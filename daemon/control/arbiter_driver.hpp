@@ -1,4 +1,4 @@
-// Connects gossip to the lease arbiter (keys/lease_arbiter.hpp), which uses leases in the store to decide
+// Connects gossip to the lease arbiter (ownership/lease_arbiter.hpp), which uses leases in the store to decide
 // whether a silent member is dead or just cut off. Also makes the calls to other members that the arbiter
 // needs. It is only active with state.store, and runs on the control thread.
 #pragma once
@@ -7,16 +7,16 @@
 #include <string>
 #include <string_view>
 
-#include "daemon/keys/lease_arbiter.hpp"
 #include "daemon/net/incoming_call.hpp"
 #include "daemon/net/timers.hpp"
+#include "daemon/ownership/lease_arbiter.hpp"
 #include "daemon/swim/notice.hpp"
 
 namespace ringside::control {
 
 class ControlPlane;
 
-// Responds with `true` if the member owns keys and can reach its store (keys::LeaseArbiter::vouches()), and
+// Responds with `true` if the member owns keys and can reach its store (ownership::LeaseArbiter::vouches()), and
 // with `false` otherwise.
 inline constexpr std::string_view has_store_endpoint = "/has-store";
 
@@ -31,25 +31,25 @@ class ArbiterDriver {
   void on_notice(const swim::Notice&);
   void receive(const net::IncomingCall&) const;
 
-  [[nodiscard]] const keys::LeaseArbiter::Verdict& verdict() const { return verdict_; }
+  [[nodiscard]] const ownership::LeaseArbiter::Verdict& verdict() const { return verdict_; }
 
  private:
-  void use(const std::function<void(keys::LeaseArbiter&)>&) const;
+  void use(const std::function<void(ownership::LeaseArbiter&)>&) const;
   [[nodiscard]] bool has_earlier_turns() const;
   void tick();
   void follow();
-  void take(keys::LeaseArbiter::Verdict);
+  void take(ownership::LeaseArbiter::Verdict);
   void probe(const std::string& address);
   void ask_for_store();
 
   ControlPlane& plane_;
   net::Timer timer_;
   bool is_active_ = false;
-  keys::GossipView gossip_view_;
+  ownership::GossipView gossip_view_;
   Instant unsettled_at_{};  // the last time that keys may have moved
   // Index of the ring server to ask next. It sticks with a server that can reach the store.
   std::size_t asked_peer_ = 0;
-  keys::LeaseArbiter::Verdict verdict_;
+  ownership::LeaseArbiter::Verdict verdict_;
 };
 
 }  // namespace ringside::control

@@ -21,7 +21,7 @@
 #include "daemon/control/handover_driver.hpp"
 #include "daemon/control/pin_directory.hpp"
 #include "daemon/control/ringpop/ringpop_tools.hpp"
-#include "daemon/keys/handover.hpp"
+#include "daemon/ownership/handover.hpp"
 
 namespace ringside::keys {
 class KeyService;
@@ -137,7 +137,8 @@ class ControlPlane final : api::Admin, ControlState {
   void check_app();
   // Probes another member now, because a connection to it broke or was refused.
   void peer_lost(const std::string& address);
-  void announce(std::string key, std::function<void(keys::Announced)> done);  // see PinDirectory::announce()
+  void announce(std::string key,
+                std::function<void(ownership::Announced)> done);  // see PinDirectory::announce()
 
  private:
   friend class PinDirectory;

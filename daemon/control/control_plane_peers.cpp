@@ -22,7 +22,7 @@ void ControlPlane::receive(net::IncomingCall call) {
   post([this, call = std::move(call)]() mutable { dispatch(std::move(call)); });
 }
 
-void ControlPlane::announce(std::string key, std::function<void(keys::Announced)> done) {
+void ControlPlane::announce(std::string key, std::function<void(ownership::Announced)> done) {
   post([this, key = std::move(key), done = std::move(done)]() mutable {
     directory_.announce(std::move(key), std::move(done));
   });
@@ -31,12 +31,13 @@ void ControlPlane::announce(std::string key, std::function<void(keys::Announced)
 std::string ControlPlane::load_for_ping() const {
   if (!view || !view->routes || !routes::need_loads(*view->routes) || api::ringpop_member(*view) != nullptr)
     return {};
-  return keys::to_text(workers_.key_service().loads.own());
+  return ownership::to_text(workers_.key_service().loads.own());
 }
 
 void ControlPlane::on_load(const std::string& peer, std::string_view text) {
-  if (const auto load = keys::read_load(text); load && view && view->ring->find_address(peer))
-    workers_.key_service().loads.with([&](keys::Loads& loads, keys::Load) { loads.report(peer, *load); });
+  if (const auto load = ownership::read_load(text); load && view && view->ring->find_address(peer))
+    workers_.key_service().loads.with(
+        [&](ownership::Loads& loads, ownership::Load) { loads.report(peer, *load); });
 }
 
 void ControlPlane::dispatch(net::IncomingCall call) {
@@ -63,11 +64,11 @@ void ControlPlane::dispatch(net::IncomingCall call) {
   if (request.service == net::ringside_service && request.arg1 == api::keyring_endpoint)
     return receive_keyring_verb(call);
   if (request.service == net::ringside_service && view && is_trusted) {
-    if (request.arg1 == keys::held_keys_endpoint || request.arg1 == keys::released_keys_endpoint)
+    if (request.arg1 == ownership::held_keys_endpoint || request.arg1 == ownership::released_keys_endpoint)
       return holders_.receive(call);
     if (request.arg1 == has_store_endpoint) return arbiter_.receive(call);
-    if (request.arg1 == keys::lost_keys_endpoint) return holders_.receive_loss(call);
-    if (request.arg1 == keys::learned_keys_endpoint || request.arg1 == keys::still_held_endpoint)
+    if (request.arg1 == ownership::lost_keys_endpoint) return holders_.receive_loss(call);
+    if (request.arg1 == ownership::learned_keys_endpoint || request.arg1 == ownership::still_held_endpoint)
       return directory_.receive(call);
     if (request.arg1 == api::key_endpoint || request.arg1 == api::past_owner_endpoint)
       return receive_key_question(call);

@@ -13,8 +13,8 @@
 namespace ringside::control {
 namespace {
 
-keys::Layout layout_of(const api::View& view) {
-  keys::Layout layout{view.ring};
+ownership::Layout layout_of(const api::View& view) {
+  ownership::Layout layout{view.ring};
   for (const ring::Server& server : view.ring->servers()) {
     const api::MemberView* const member = api::member_at(view, server.address);
     layout.actor_types.push_back(member != nullptr ? member->actor_types : "");
@@ -32,7 +32,7 @@ Duration longest_turn(const config::Config& config, const routes::Rules& routes)
 
 // Whether a turn can outlast longest_turn(). A route with `turn: body` has no deadline, and an actor's turn
 // has a longer one.
-bool has_longer_turns(const keys::Layout& layout, const routes::Rules& routes) {
+bool has_longer_turns(const ownership::Layout& layout, const routes::Rules& routes) {
   return std::ranges::any_of(routes,
                              [](const routes::Rule& rule) { return rule.turn == routes::TurnMode::body; }) ||
          !std::ranges::all_of(layout.actor_types, &std::string::empty);
@@ -40,22 +40,22 @@ bool has_longer_turns(const keys::Layout& layout, const routes::Rules& routes) {
 
 bool stands_in_for(const api::View& view, std::string_view asker) {
   return view.has_turns && view.has_joined && api::awaits_app(view.drain) &&
-         view.app.state == api::AppState::up && keys::stands_in_before(*view.ring, view.address, asker);
+         view.app.state == api::AppState::up && ownership::stands_in_before(*view.ring, view.address, asker);
 }
 
 // Sorts the members' claims to pinned keys so that the member with the oldest incarnation wins. A key can end
 // up pinned to two members if one of them was wrongly declared dead. That member has missed changes and
 // should lose, and it will have come back with a newer incarnation. This is only a heuristic, because after a
 // partition both members have new incarnations.
-void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
+void rank_claims(std::vector<ownership::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {
     const api::MemberView* const member = api::find_member(view, name);
     return member == nullptr ? std::numeric_limits<std::int64_t>::max() : member->incarnation;
   };
-  std::ranges::sort(claims, {}, [&](const keys::HeldBy& claim) {
+  std::ranges::sort(claims, {}, [&](const ownership::HeldBy& claim) {
     return std::pair(incarnation(claim.member), std::string_view(claim.member));
   });
-  for (keys::HeldBy& claim : claims)
+  for (ownership::HeldBy& claim : claims)
     claim.outranks_owner = incarnation(claim.member) < incarnation(view.name);
 }
 
@@ -64,10 +64,10 @@ void rank_claims(std::vector<keys::HeldBy>& claims, const api::View& view) {
 // --- as the new owner
 
 void HandoverDriver::complete(api::View& view) {
-  keys::Takeover::Cluster cluster{.layout = layout_of(view),
-                                  .self = view.address,
-                                  .has_joined = view.has_joined,
-                                  .refutations = refutations_};
+  ownership::Takeover::Cluster cluster{.layout = layout_of(view),
+                                       .self = view.address,
+                                       .has_joined = view.has_joined,
+                                       .refutations = refutations_};
   digest_ = cluster.layout.digest();
   const bool has_pins = cluster.has_pins = view.routes && routes::has_pinning_route(*view.routes);
   is_active_ = is_active_ || has_pins || (view.has_turns && view.routes);
@@ -104,56 +104,56 @@ void HandoverDriver::carry_out(const api::View& view) {
   deadline_.at(takeover_.next_deadline());
 }
 
-void HandoverDriver::send(const keys::Takeover::Call& call, tchannel::CallRequest request,
+void HandoverDriver::send(const ownership::Takeover::Call& call, tchannel::CallRequest request,
                           net::CallDone then) const {
-  if (!call.via.empty()) request.headers.emplace_back(keys::relay_header, call.to);
+  if (!call.via.empty()) request.headers.emplace_back(ownership::relay_header, call.to);
   plane_.peers->call(call.via.empty() ? call.to : call.via, std::move(request),
                      Clock::now() + limits::holders_ask_time, std::move(then));
 }
 
-void HandoverDriver::carry_out(const api::View& view, keys::Takeover::AskForReport& ask) {
-  auto request = json_call(net::ringside_service, keys::held_keys_endpoint, keys::to_text(ask.question));
-  request.headers.emplace_back(keys::member_header, view.name);
+void HandoverDriver::carry_out(const api::View& view, ownership::Takeover::AskForReport& ask) {
+  auto request = json_call(net::ringside_service, ownership::held_keys_endpoint, ownership::to_text(ask.question));
+  request.headers.emplace_back(ownership::member_header, view.name);
   if (!ask.after.empty()) request.arg2 = ">" + ask.after;
   // A member that was killed while draining is rarely pinged, and calls to its address may just time out, so
   // have gossip check on it now.
   if (!view.ring->find_address(ask.call.to)) plane_.peer_lost(ask.call.to);
   send(ask.call, std::move(request), [this, call = ask.call](const net::CallResult& result) {
-    auto answer = result && result->code == 0 ? keys::read_held_answer(result->arg3) : std::nullopt;
+    auto answer = result && result->code == 0 ? ownership::read_held_answer(result->arg3) : std::nullopt;
     step([&](Instant now) { takeover_.on_report(now, call, std::move(answer)); });
   });
 }
 
-void HandoverDriver::carry_out(const api::View& view, keys::Takeover::AskForReleases& ask) {
-  auto request = json_call(net::ringside_service, keys::released_keys_endpoint,
-                           keys::to_text(keys::HeldAnswer{0, std::move(ask.received)}));
+void HandoverDriver::carry_out(const api::View& view, ownership::Takeover::AskForReleases& ask) {
+  auto request = json_call(net::ringside_service, ownership::released_keys_endpoint,
+                           ownership::to_text(ownership::HeldAnswer{0, std::move(ask.received)}));
   request.arg2 = view.address;
   send(ask.call, std::move(request), [this, call = ask.call](const net::CallResult& result) {
-    auto answer = result && result->code == 0 ? keys::read_release_answer(result->arg3) : std::nullopt;
+    auto answer = result && result->code == 0 ? ownership::read_release_answer(result->arg3) : std::nullopt;
     if (!result) plane_.peer_lost(call.to);
     step([&](Instant now) { takeover_.on_releases(now, call, std::move(answer)); });
   });
 }
 
-void HandoverDriver::carry_out(const api::View&, keys::Takeover::Await& await) const {
+void HandoverDriver::carry_out(const api::View&, ownership::Takeover::Await& await) const {
   plane_.workers_.key_service().await_release(await.key, await.former_owner);
 }
 
 // Skips the fence if the key has already moved on, or if this node is on the losing side of a partition.
 // Fencing would then fail a turn at the key's current owner.
-void HandoverDriver::carry_out(const api::View& view, keys::Release& release) const {
+void HandoverDriver::carry_out(const api::View& view, ownership::Release& release) const {
   if (!view.has_joined || plane_.workers_.owner_of(view, release.key) != view.address)
     release.needs_fence = false;
   plane_.workers_.key_service().take_over(release);
 }
 
-void HandoverDriver::carry_out(const api::View& view, keys::Takeover::Claims& claims) {
+void HandoverDriver::carry_out(const api::View& view, ownership::Takeover::Claims& claims) {
   rank_claims(claims.all, view);
   for (auto& loser : plane_.workers_.key_service().take_claims(claims.all, claims.asked))
     tell_loser(view, std::move(loser));
 }
 
-void HandoverDriver::carry_out(const api::View&, keys::Takeover::Overdue& member) {
+void HandoverDriver::carry_out(const api::View&, ownership::Takeover::Overdue& member) {
   obs::log(
       obs::Level::warn, "handover_overdue",
       {{"member", member.name},
@@ -164,12 +164,12 @@ void HandoverDriver::carry_out(const api::View&, keys::Takeover::Overdue& member
 
 // Tells `loser` to unpin keys that are also pinned to another member. If the call fails, a new round of
 // queries is scheduled.
-void HandoverDriver::tell_loser(const api::View& view, keys::HeldBy loser) {
+void HandoverDriver::tell_loser(const api::View& view, ownership::HeldBy loser) {
   if (loser.member.empty()) return plane_.workers_.give_up_keys(loser.keys);
   const api::MemberView* const member = api::find_member(view, loser.member);
   if (member == nullptr) return;
-  const std::string keys = keys::to_text(keys::HeldAnswer{view.ring->digest(), std::move(loser.keys)});
-  plane_.peers->call(member->address, json_call(net::ringside_service, keys::lost_keys_endpoint, keys),
+  const std::string keys = ownership::to_text(ownership::HeldAnswer{view.ring->digest(), std::move(loser.keys)});
+  plane_.peers->call(member->address, json_call(net::ringside_service, ownership::lost_keys_endpoint, keys),
                      Clock::now() + limits::holders_ask_time,
                      [this, name = loser.member](const net::CallResult& result) {
                        if (!result) return again_.after(limits::holders_ask_time);
@@ -196,7 +196,7 @@ bool HandoverDriver::hand_over_learned(const std::string& key, const std::string
 }
 
 void HandoverDriver::receive_loss(const net::IncomingCall& call) const {
-  const auto lost = keys::read_held_answer(call.request.arg3);
+  const auto lost = ownership::read_held_answer(call.request.arg3);
   if (!lost) return reject(call.responder, "ringside.bad-request", "no keys");
   // Unpins the keys only if the sender has the same ring, because otherwise the sender may not be their
   // owner.
@@ -209,8 +209,8 @@ void HandoverDriver::relay(const net::IncomingCall& call, const std::string& to)
     return reject(call.responder, "ringside.bad-request", "no such member");
   auto request = json_call(net::ringside_service, call.request.arg1, call.request.arg3);
   request.arg2 = call.request.arg2;
-  request.headers.emplace_back(keys::member_header,
-                               tchannel::find(call.request.headers, keys::member_header));
+  request.headers.emplace_back(ownership::member_header,
+                               tchannel::find(call.request.headers, ownership::member_header));
   send({to}, std::move(request), [responder = call.responder](const net::CallResult& result) {
     if (!result) return reject(responder, "ringside.unreachable", "the member did not respond");
     responder.answer(result->code, result->arg3);
@@ -218,11 +218,11 @@ void HandoverDriver::relay(const net::IncomingCall& call, const std::string& to)
 }
 
 void HandoverDriver::receive(const net::IncomingCall& call) {
-  if (const auto to = tchannel::find(call.request.headers, keys::relay_header); !to.empty())
+  if (const auto to = tchannel::find(call.request.headers, ownership::relay_header); !to.empty())
     return relay(call, std::string(to));
-  const bool wants_report = call.request.arg1 == keys::held_keys_endpoint;
-  Question question{call, wants_report ? keys::read_held_question(call.request.arg3) : std::nullopt};
-  const auto received = wants_report ? std::nullopt : keys::read_held_answer(call.request.arg3);
+  const bool wants_report = call.request.arg1 == ownership::held_keys_endpoint;
+  Question question{call, wants_report ? ownership::read_held_question(call.request.arg3) : std::nullopt};
+  const auto received = wants_report ? std::nullopt : ownership::read_held_answer(call.request.arg3);
   if (!question.report && !received) return reject(call.responder, "ringside.bad-request", "no question");
   const std::string asker = wants_report ? question.report->owner : call.request.arg2;
   if (received) releases_.on_received(asker, received->keys);
@@ -242,7 +242,7 @@ void HandoverDriver::on_view() {
 }
 
 void HandoverDriver::on_release() {
-  for (const keys::Release& release : plane_.workers_.key_service().take_releases())
+  for (const ownership::Release& release : plane_.workers_.key_service().take_releases())
     releases_.on_released(release);
   answer_questions(false);
 }
@@ -255,16 +255,16 @@ void HandoverDriver::answer_questions(bool is_due) {
 bool HandoverDriver::try_answer(const std::string& asker, const Question& question, bool is_due) {
   const net::CallResponder& responder = question.call.responder;
   if (!question.report) {
-    const keys::ReleaseAnswer answer = releases_.answer_to(asker);
+    const ownership::ReleaseAnswer answer = releases_.answer_to(asker);
     if (answer.releases.empty() && answer.has_more && !is_due) return false;
-    responder.answer(0, keys::to_text(answer));
+    responder.answer(0, ownership::to_text(answer));
   } else if (question.report->ring == digest_ && !stands_in_for(*plane_.view, asker)) {
     report(question);
   } else {
     if (!is_due) return false;
     // Responding with a digest that differs from the caller's makes the caller ask again.
     responder.answer(
-        0, keys::to_text(keys::HeldAnswer{question.report->ring == digest_ ? ~digest_ : digest_, {}}));
+        0, ownership::to_text(ownership::HeldAnswer{question.report->ring == digest_ ? ~digest_ : digest_, {}}));
   }
   return true;
 }
@@ -276,7 +276,7 @@ void HandoverDriver::report(const Question& question) {
     const auto& [call, asked] = question;
     if (plane_.view->ring != view->ring || asked->ring != digest_) return receive(call);
     // Prefers the address that this node's ring has for the caller's name, as the caller may have moved since.
-    const auto id = view->ring->find_name(tchannel::find(call.request.headers, keys::member_header));
+    const auto id = view->ring->find_name(tchannel::find(call.request.headers, ownership::member_header));
     const std::string& owner = id ? view->ring->server(*id).address : asked->owner;
     const std::string& page = call.request.arg2;
 
@@ -287,14 +287,14 @@ void HandoverDriver::report(const Question& question) {
     const auto is_wanted = [&](std::string_view key) {
       return may_stand_in || plane_.workers_.owner_of(*view, key) == owner;
     };
-    keys::HeldAnswer answer =
+    ownership::HeldAnswer answer =
         plane_.workers_.key_service().report(is_wanted, page.starts_with('>') ? page.substr(1) : "");
     // Any remaining pins were created by a worker with an outdated view.
     if (!api::can_pin_keys(*view)) answer.keys.clear();
     answer.ring = asked->ring;
     answer.others = takeover_.others_for(owner, asked->since);
     releases_.on_reported(asked->owner, answer.in_use);
-    call.responder.answer(0, keys::to_text(answer));
+    call.responder.answer(0, ownership::to_text(answer));
   }));
 }
 

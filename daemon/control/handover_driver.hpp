@@ -1,7 +1,7 @@
 // Does the I/O for both sides of a handover, in which keys move to a new owner after a ring change
-// (decisions/0067, 0104). As the new owner, keys::Takeover asks other members for a report of the keys that
+// (decisions/0067, 0104). As the new owner, ownership::Takeover asks other members for a report of the keys that
 // they still use or have pinned, and then waits for them to release the keys in use. As the former owner,
-// keys::Releases responds to those queries. Runs on the control thread.
+// ownership::Releases responds to those queries. Runs on the control thread.
 //
 // An incoming query is long-polled for up to limits::handover_hold, until this node has the same layout (ring
 // and actor types) as the caller, or until it releases a key.
@@ -11,11 +11,11 @@
 #include <string>
 
 #include "daemon/api/view.hpp"
-#include "daemon/keys/releases.hpp"
-#include "daemon/keys/takeover.hpp"
 #include "daemon/net/incoming_call.hpp"
 #include "daemon/net/tchannel_link.hpp"
 #include "daemon/net/timers.hpp"
+#include "daemon/ownership/releases.hpp"
+#include "daemon/ownership/takeover.hpp"
 
 namespace ringside::control {
 
@@ -47,20 +47,20 @@ class HandoverDriver {
  private:
   struct Question {
     net::IncomingCall call;
-    std::optional<keys::HeldQuestion> report;  // nullopt: the query is for releases
+    std::optional<ownership::HeldQuestion> report;  // nullopt: the query is for releases
   };
 
   // --- as the new owner
   void step(const std::function<void(Instant now)>& event);
-  void send(const keys::Takeover::Call&, tchannel::CallRequest, net::CallDone then) const;
+  void send(const ownership::Takeover::Call&, tchannel::CallRequest, net::CallDone then) const;
   void carry_out(const api::View&);
-  void carry_out(const api::View&, keys::Takeover::AskForReport&);
-  void carry_out(const api::View&, keys::Takeover::AskForReleases&);
-  void carry_out(const api::View&, keys::Takeover::Await&) const;
-  void carry_out(const api::View&, keys::Release&) const;
-  void carry_out(const api::View&, keys::Takeover::Claims&);
-  static void carry_out(const api::View&, keys::Takeover::Overdue&);
-  void tell_loser(const api::View&, keys::HeldBy);
+  void carry_out(const api::View&, ownership::Takeover::AskForReport&);
+  void carry_out(const api::View&, ownership::Takeover::AskForReleases&);
+  void carry_out(const api::View&, ownership::Takeover::Await&) const;
+  void carry_out(const api::View&, ownership::Release&) const;
+  void carry_out(const api::View&, ownership::Takeover::Claims&);
+  static void carry_out(const api::View&, ownership::Takeover::Overdue&);
+  void tell_loser(const api::View&, ownership::HeldBy);
 
   // --- as the former owner
   void relay(const net::IncomingCall&, const std::string& to) const;
@@ -73,8 +73,8 @@ class HandoverDriver {
   bool is_active_ = false;    // keys have turns or pins; otherwise this node only responds to queries
   std::uint32_t digest_ = 0;  // digest of the current layout
   std::uint64_t refutations_ = 0;
-  keys::Takeover takeover_;
-  keys::Releases releases_;
+  ownership::Takeover takeover_;
+  ownership::Releases releases_;
   std::map<std::string, Question> questions_;  // pending queries, by the caller's address
   net::Timer deadline_{timers_, [this] { step([this](Instant now) { takeover_.on_time(now); }); }};
   net::Timer again_{timers_, [this] { step([this](Instant now) { takeover_.ask_again(now); }); }};

@@ -7,7 +7,7 @@
 namespace ringside::control {
 namespace {
 
-using keys::Announced;
+using ownership::Announced;
 
 // Whether a round of /held-keys calls has confirmed that all members have this ring. Until then, a member may
 // still ask the former owner where a key is pinned.
@@ -48,15 +48,15 @@ void PinDirectory::send() {
 }
 
 void PinDirectory::send_to(const std::string& owner, std::vector<Announcement> all) {
-  keys::HeldAnswer message;
+  ownership::HeldAnswer message;
   bool is_urgent = false;
   for (const Announcement& each : all) {
     message.keys.push_back(each.key);
     if (each.is_awaited) message.in_use.push_back(each.key);
     is_urgent = is_urgent || Clock::now() >= each.until - limits::announce_time / 2;
   }
-  auto call = json_call(net::ringside_service, keys::learned_keys_endpoint, keys::to_text(message));
-  call.headers.emplace_back(keys::member_header, plane_.view->name);
+  auto call = json_call(net::ringside_service, ownership::learned_keys_endpoint, ownership::to_text(message));
+  call.headers.emplace_back(ownership::member_header, plane_.view->name);
   // Time is running out, and an owner that never records the pin would serve the key too.
   if (is_urgent) call.arg2 = "now";
   called_.insert(owner);
@@ -98,14 +98,14 @@ Announced PinDirectory::record(const std::string& key, std::string_view sender, 
     return table.has_client_turn(key) || (!former.empty() && !is_at_sender);
   };
   if (service.with_key(key, lives_elsewhere)) return Announced::taken;
-  const bool is_held_here = service.holder(key, keys::PinUse::visit, Clock::now()).here;
+  const bool is_held_here = service.holder(key, ownership::PinUse::visit, Clock::now()).here;
   if (member != nullptr && !is_held_here &&
       plane_.holders_.hand_over_learned(key, member->address, is_awaited))
     return Announced::in_use;
 
   Announced result{};
-  service.use_pin(key, [&](keys::Pin& pin) {
-    const keys::Holder known = pin.holder(Clock::now());
+  service.use_pin(key, [&](ownership::Pin& pin) {
+    const ownership::Holder known = pin.holder(Clock::now());
     const bool is_taken = known.here || (!known.is_hint && known.member != sender &&
                                          api::is_serving_holder(*plane_.view, known.member));
     const bool is_full = service.is_full() && (known.is_hint || known.member != sender);
@@ -117,9 +117,9 @@ Announced PinDirectory::record(const std::string& key, std::string_view sender, 
 }
 
 void PinDirectory::receive(const net::IncomingCall& call) const {
-  const auto message = keys::read_held_answer(call.request.arg3);
-  const std::string_view sender = tchannel::find(call.request.headers, keys::member_header);
-  const bool announces = call.request.arg1 == keys::learned_keys_endpoint;
+  const auto message = ownership::read_held_answer(call.request.arg3);
+  const std::string_view sender = tchannel::find(call.request.headers, ownership::member_header);
+  const bool announces = call.request.arg1 == ownership::learned_keys_endpoint;
   if (!message || (announces && sender.empty()) || std::ranges::any_of(message->keys, &std::string::empty))
     return reject(call.responder, "ringside.bad-request", "no keys, or no member");
   if (announces && plane_.view->has_turns && !is_agreed(*plane_.view) && call.request.arg2 != "now")
@@ -132,7 +132,7 @@ void PinDirectory::receive(const net::IncomingCall& call) const {
     if (announces)
       answer +=
           static_cast<char>(record(key, sender, std::ranges::count(message->in_use, key) > 0, is_open_here));
-    else if (const keys::Holder held = service.holder(key, keys::PinUse::visit, now); held.here)
+    else if (const ownership::Holder held = service.holder(key, ownership::PinUse::visit, now); held.here)
       answer += held.is_provisional ? 'p' : 'y';
     else
       answer += service.is_in_use(key) ? 'p' : 'n';
@@ -146,9 +146,10 @@ void PinDirectory::tick() {
   tick_.after(std::chrono::seconds(1));
   keys::KeyService& service = plane_.workers_.key_service();
   service.loads.count_sessions(static_cast<std::uint32_t>(plane_.all_metrics.sessions.count(Clock::now())));
-  service.loads.with([this](keys::Loads& loads, keys::Load) { loads.keep_only(*plane_.view->ring); });
+  service.loads.with(
+      [this](ownership::Loads& loads, ownership::Load) { loads.keep_only(*plane_.view->ring); });
   if (!service.has_pins()) return;
-  keys::Pins::ByMember unchecked;
+  ownership::Pins::ByMember unchecked;
   service.in_shards(keys::all_shards,
                     [&](keys::Table& table, std::size_t) { table.pins().take_unchecked(unchecked); });
   for (auto& [member, names] : unchecked)
@@ -166,15 +167,15 @@ void PinDirectory::check(const std::string& member, std::vector<std::string> nam
   const auto apply = [&service = plane_.workers_.key_service(), member, names,
                       asked](std::string_view answer) {
     for (std::size_t i = 0; i < names.size() && answer.size() == names.size(); ++i)
-      service.use_pin(names[i], [&](keys::Pin& pin) {
+      service.use_pin(names[i], [&](ownership::Pin& pin) {
         if (answer[i] == 'n') pin.forget(member, asked);
         if (answer[i] == 'y') pin.confirm(member, asked);
       });
   };
   if (!api::is_serving_holder(*plane_.view, member)) return apply(std::string(names.size(), 'n'));
   plane_.peers->call(api::find_member(*plane_.view, member)->address,
-                     json_call(net::ringside_service, keys::still_held_endpoint,
-                               keys::to_text(keys::HeldAnswer{0, std::move(names)})),
+                     json_call(net::ringside_service, ownership::still_held_endpoint,
+                               ownership::to_text(ownership::HeldAnswer{0, std::move(names)})),
                      asked + limits::holders_ask_time, [apply](const net::CallResult& result) {
                        if (result && result->code == 0) apply(result->arg3);
                      });

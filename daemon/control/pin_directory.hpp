@@ -1,5 +1,5 @@
 // Each owner keeps a directory of the members that its keys are pinned to (the pin holders). This class makes
-// the calls that keep the directory up to date between ring changes (keys/handover.hpp, decisions/0092). A
+// the calls that keep the directory up to date between ring changes (ownership/handover.hpp, decisions/0092). A
 // pin holder announces each newly learned key to the key's owner, and an owner periodically checks that its
 // entries are still valid. Runs on the control thread.
 #pragma once
@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "daemon/keys/handover.hpp"
 #include "daemon/net/incoming_call.hpp"
 #include "daemon/net/timers.hpp"
+#include "daemon/ownership/handover.hpp"
 
 namespace ringside::control {
 
@@ -26,21 +26,21 @@ class PinDirectory {
   void stop();
   // Tells the key's owner that the key is pinned to this node. Calls `done` exactly once, within
   // limits::announce_time plus the duration of one call, unless stop() is called first.
-  void announce(std::string key, std::function<void(keys::Announced)> done);
+  void announce(std::string key, std::function<void(ownership::Announced)> done);
   // Handles a call to learned_keys_endpoint or still_held_endpoint.
   void receive(const net::IncomingCall&) const;
 
  private:
   struct Announcement {
     std::string key;
-    std::function<void(keys::Announced)> done;
+    std::function<void(ownership::Announced)> done;
     Instant until;
     bool is_awaited = false;  // the owner's last response was Announced::in_use
   };
   void send();
   void send_to(const std::string& owner, std::vector<Announcement>);
-  [[nodiscard]] keys::Announced record(const std::string& key, std::string_view sender, bool is_awaited,
-                                       bool& is_open_here) const;
+  [[nodiscard]] ownership::Announced record(const std::string& key, std::string_view sender, bool is_awaited,
+                                            bool& is_open_here) const;
   void tick();
   void check(const std::string& member, std::vector<std::string> keys) const;
 

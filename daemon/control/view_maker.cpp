@@ -371,7 +371,8 @@ void ViewMaker::warn_of_self(const swim::Node& node, const ViewInputs& circumsta
              "can connect to, publish the port, or open the firewall for it"});
 }
 
-void ViewMaker::warn_of_lease_verdict(const keys::LeaseArbiter::Verdict& verdict, api::View& view) const {
+void ViewMaker::warn_of_lease_verdict(const ownership::LeaseArbiter::Verdict& verdict,
+                                      api::View& view) const {
   view.awaits_lease = verdict.awaits_lease;
   view.gives_way = verdict.gives_way();
   if (!verdict.outvoted_by.empty())

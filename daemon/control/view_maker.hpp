@@ -15,8 +15,8 @@
 #include "daemon/config/config.hpp"
 #include "daemon/control/app/app_watch.hpp"
 #include "daemon/control/membership/peer_kinds.hpp"
-#include "daemon/keys/lease_arbiter.hpp"
 #include "daemon/obs/catalog.hpp"
+#include "daemon/ownership/lease_arbiter.hpp"
 #include "daemon/swim/node.hpp"
 #include "daemon/swim/shared_settings.hpp"
 
@@ -40,7 +40,7 @@ struct PhaseInput {
   std::size_t known = 0;          // members that are not faulty, including this node
   int min_members = 1;
   std::string store_trouble{};  // why the state store has not been reached yet; empty: no error
-  std::string outvoted_by{};    // see keys::LeaseArbiter::Verdict
+  std::string outvoted_by{};    // see ownership::LeaseArbiter::Verdict
 };
 struct PhaseOutput {
   api::Phase phase = api::Phase::joining;
@@ -76,7 +76,7 @@ class ViewMaker {
     std::optional<swim::SharedSetting> mismatched_setting{};
     std::span<const api::Warning> store_warnings{};
     std::shared_ptr<const api::AdapterView> adapter{};
-    keys::LeaseArbiter::Verdict silence{};
+    ownership::LeaseArbiter::Verdict silence{};
   };
   std::shared_ptr<api::View> make(const swim::Node&, const ViewInputs&);
 
@@ -88,7 +88,7 @@ class ViewMaker {
   void warn_of_shares(api::View&) const;
   void warn_of_settings(const std::vector<swim::MemberRow>&, const ViewInputs&, api::View&) const;
   void warn_of_self(const swim::Node&, const ViewInputs&, api::View&) const;
-  void warn_of_lease_verdict(const keys::LeaseArbiter::Verdict&, api::View&) const;
+  void warn_of_lease_verdict(const ownership::LeaseArbiter::Verdict&, api::View&) const;
   void add_error(api::View&, api::Warning) const;
 
   const config::Config& config_;

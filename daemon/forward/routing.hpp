@@ -84,7 +84,7 @@ struct Cluster {
   bool joined = true;            // this node has joined the cluster; false: the ring is not valid yet
   bool app_unavailable = false;  // nothing is listening at the address of this node's app
 
-  // Where the request's key is served (keys/placement.hpp).
+  // Where the request's key is served (ownership/placement.hpp).
   Peer owner{};                  // the member that serves the key; an empty address: there is none
   bool is_holder = false;        // `owner` is the key's pin holder, not its owner in the ring
   bool awaits_handover = false;  // `owner` is this node, but another member may still use the key

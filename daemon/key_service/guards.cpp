@@ -192,10 +192,11 @@ void TransactionGuard::release() {
   transaction_.live_streams.clear();
 }
 
-bool PinGuard::acquire(std::string_view key, PinUse use, const std::function<bool(Pin&)>& may_enter) {
+bool PinGuard::acquire(std::string_view key, ownership::PinUse use,
+                       const std::function<bool(ownership::Pin&)>& may_enter) {
   RINGSIDE_ASSERT(!use_);
   key_ = key;
-  service_.use_pin(key, [&](Pin& pin) {
+  service_.use_pin(key, [&](ownership::Pin& pin) {
     if (!may_enter(pin)) return;
     const Instant now = Clock::now();
     pin.enter(use, now);
@@ -206,16 +207,16 @@ bool PinGuard::acquire(std::string_view key, PinUse use, const std::function<boo
 }
 
 void PinGuard::accept(Millis idle) {
-  if (!use_ || use_ == PinUse::visit || std::exchange(is_accepted_, true)) return;
+  if (!use_ || use_ == ownership::PinUse::visit || std::exchange(is_accepted_, true)) return;
   idle_ = idle;
-  if (was_provisional_) service_.use_pin(key_, &Pin::accept);
+  if (was_provisional_) service_.use_pin(key_, &ownership::Pin::accept);
 }
 
 void PinGuard::release() {
   if (!std::exchange(use_, std::nullopt)) return;
   // Read the clock before use_pin() does, so that the table sees a pin with an idle time of 0s as expired and
   // removes it at once.
-  service_.use_pin(key_, [this, now = Clock::now()](Pin& pin) { pin.leave(idle_, now); });
+  service_.use_pin(key_, [this, now = Clock::now()](ownership::Pin& pin) { pin.leave(idle_, now); });
   idle_.reset();
   is_accepted_ = false;
 }

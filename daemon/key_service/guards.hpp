@@ -132,7 +132,7 @@ class TransactionGuard {
   Transaction transaction_;  // guarded by the transaction table's lock while is_active()
 };
 
-// Keeps a key pinned to this member while the app handles a request for it (keys/pin.hpp).
+// Keeps a key pinned to this member while the app handles a request for it (ownership/pin.hpp).
 class PinGuard {
  public:
   explicit PinGuard(KeyService& service) : service_(service) {}
@@ -142,7 +142,8 @@ class PinGuard {
 
   // Calls Pin::enter() on the key's pin if `may_enter` agrees, and returns whether it did. Both happen under
   // one lock, so that two workers can't pin a new key to different members.
-  bool acquire(std::string_view key, PinUse, const std::function<bool(Pin&)>& may_enter);
+  bool acquire(std::string_view key, ownership::PinUse,
+               const std::function<bool(ownership::Pin&)>& may_enter);
   // The next three functions record the request's outcome, and must be called before release(). The default
   // outcome is refused. A new pin is only kept if the request was accepted, and then lasts until it has been
   // unused for `idle`. A request that got no response still restarts the idle timer of an existing pin,
@@ -152,15 +153,15 @@ class PinGuard {
   void await_response() { set_idle(Millis::zero()); }
   void refuse() { set_idle(std::nullopt); }
   void release();
-  [[nodiscard]] std::optional<PinUse> use() const { return use_; }  // nullopt: not acquired
+  [[nodiscard]] std::optional<ownership::PinUse> use() const { return use_; }  // nullopt: not acquired
 
  private:
   void set_idle(std::optional<Millis> idle) {
-    if (use_ && use_ != PinUse::visit && !is_accepted_) idle_ = idle;
+    if (use_ && use_ != ownership::PinUse::visit && !is_accepted_) idle_ = idle;
   }
 
   KeyService& service_;
-  std::optional<PinUse> use_;
+  std::optional<ownership::PinUse> use_;
   std::optional<Millis> idle_;  // for Pin::leave()
   bool is_accepted_ = false;
   bool was_provisional_ = false;  // whether the pin was provisional at acquire()

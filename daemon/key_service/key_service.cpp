@@ -194,23 +194,23 @@ void KeyService::set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths p
 
 // --- pinned keys
 
-Slices KeyService::slices_with_pins() {
-  Slices slices;
+ring::Slices KeyService::slices_with_pins() {
+  ring::Slices slices;
   if (has_pins_) in_shards(all_shards, [&](Table& table, std::size_t) { slices |= table.pins().slices(); });
   return slices;
 }
 
-Holder KeyService::holder(std::string_view name, PinUse use, Instant now) {
+ownership::Holder KeyService::holder(std::string_view name, ownership::PinUse use, Instant now) {
   if (!has_pins_) return {};
   return with_key(name, [&](Table& table) { return table.pins().holder(name, use, now); });
 }
 
-void KeyService::use_pin(std::string_view key, const std::function<void(Pin&)>& use) {
+void KeyService::use_pin(std::string_view key, const std::function<void(ownership::Pin&)>& use) {
   if (!has_pins_) has_pins_ = true;
   with_key(key, [&](Table& table) { table.use_pin(key, Clock::now(), use); });
 }
 
-void KeyService::scan_pins(const Pins::Visit& visit, const std::string& after) {
+void KeyService::scan_pins(const ownership::Pins::Visit& visit, const std::string& after) {
   std::vector<std::string> cursors(shards_.size(), after);
   for (ShardSet unfinished = has_pins_ ? all_shards : 0; unfinished != 0;)
     in_shards(std::exchange(unfinished, 0), [&](Table& table, std::size_t shard) {
@@ -222,12 +222,12 @@ void KeyService::scan_pins(const Pins::Visit& visit, const std::string& after) {
 // --- handover
 
 // Deques collect the key names, because a vector's reallocation would keep a shard locked for too long.
-HeldAnswer KeyService::report(const std::function<bool(std::string_view)>& is_wanted,
+ownership::HeldAnswer KeyService::report(const std::function<bool(std::string_view)>& is_wanted,
                               const std::string& after) {
   std::deque<std::string> held, in_use;
   const Instant now = Clock::now();
   scan_pins(
-      [&](const std::string& key, const Pin& pin) {
+      [&](const std::string& key, const ownership::Pin& pin) {
         if (pin.holder(now).here && is_wanted(key)) held.push_back(key);
       },
       after);
@@ -239,13 +239,13 @@ HeldAnswer KeyService::report(const std::function<bool(std::string_view)>& is_wa
     });
   std::ranges::sort(held);
   std::ranges::sort(in_use);
-  HeldAnswer answer;
+  ownership::HeldAnswer answer;
   for (std::size_t bytes = 0; bytes < limits::held_page_bytes && !(held.empty() && in_use.empty());) {
     const std::string key = held.empty()     ? in_use.front()
                             : in_use.empty() ? held.front()
                                              : std::min(held.front(), in_use.front());
     for (const auto& [from, to] : {std::pair(&held, &answer.keys), {&in_use, &answer.in_use}}) {
-      if (!from->empty() && from->front() == key) bytes += page_bytes(to->emplace_back(key));
+      if (!from->empty() && from->front() == key) bytes += ownership::page_bytes(to->emplace_back(key));
       while (!from->empty() && from->front() == key) from->pop_front();  // a scan may visit a key twice
     }
   }
@@ -254,29 +254,30 @@ HeldAnswer KeyService::report(const std::function<bool(std::string_view)>& is_wa
 
 // Adds the new claims before dropping the old ones, so that a key that is claimed again is never briefly
 // unpinned.
-std::vector<HeldBy> KeyService::take_claims(const std::vector<HeldBy>& claims, Instant asked) {
+std::vector<ownership::HeldBy> KeyService::take_claims(const std::vector<ownership::HeldBy>& claims,
+                                                       Instant asked) {
   std::vector<std::string> silent;
-  for (const HeldBy& claim : claims)
+  for (const ownership::HeldBy& claim : claims)
     if (!claim.has_answered) silent.push_back(claim.member);
-  const ClaimRound round{asked, silent};
+  const ownership::ClaimRound round{asked, silent};
 
-  std::vector<HeldBy> losers(1);
-  for (const HeldBy& claim : claims) {
+  std::vector<ownership::HeldBy> losers(1);
+  for (const ownership::HeldBy& claim : claims) {
     losers.push_back({claim.member, {}});
     for (const std::string& key : claim.keys) {
-      Pin::Verdict verdict{};
-      use_pin(key, [&](Pin& pin) { verdict = pin.claim(claim, round, Clock::now()); });
-      if (verdict == Pin::Verdict::loses) losers.back().keys.push_back(key);
-      if (verdict == Pin::Verdict::displaces_this_node) losers.front().keys.push_back(key);
+      ownership::Pin::Verdict verdict{};
+      use_pin(key, [&](ownership::Pin& pin) { verdict = pin.claim(claim, round, Clock::now()); });
+      if (verdict == ownership::Pin::Verdict::loses) losers.back().keys.push_back(key);
+      if (verdict == ownership::Pin::Verdict::displaces_this_node) losers.front().keys.push_back(key);
     }
   }
-  scan_pins([&round](const std::string&, Pin& pin) { pin.end_round(round); });
-  std::erase_if(losers, [](const HeldBy& each) { return each.keys.empty(); });
+  scan_pins([&round](const std::string&, ownership::Pin& pin) { pin.end_round(round); });
+  std::erase_if(losers, [](const ownership::HeldBy& each) { return each.keys.empty(); });
   return losers;
 }
 
-std::vector<Release> KeyService::take_releases() {
-  std::vector<Release> all;
+std::vector<ownership::Release> KeyService::take_releases() {
+  std::vector<ownership::Release> all;
   in_shards(with_releases_.exchange(0), [&all](Table& table, std::size_t) {
     std::ranges::move(table.take_releases(), std::back_inserter(all));
   });
@@ -290,7 +291,7 @@ void KeyService::await_release(std::string_view key, const std::string& former_o
   });
 }
 
-void KeyService::take_over(const Release& release) {
+void KeyService::take_over(const ownership::Release& release) {
   with_key(release.key, [&](Table& table) { table.take_over(release, now()); });
   --awaited_;
 }

@@ -115,37 +115,38 @@ class KeyService {
   [[nodiscard]] WaitPaths waits_of(std::uint64_t transaction_id) const;
   void set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths);
 
-  // --- pinned keys (keys/pin.hpp)
+  // --- pinned keys (ownership/pin.hpp)
 
   [[nodiscard]] bool has_pins() const { return has_pins_; }  // false until the first key is pinned
-  [[nodiscard]] Slices slices_with_pins();
-  [[nodiscard]] Holder holder(std::string_view key, PinUse, Instant now);
-  void use_pin(std::string_view key, const std::function<void(Pin&)>& use);
+  [[nodiscard]] ring::Slices slices_with_pins();
+  [[nodiscard]] ownership::Holder holder(std::string_view key, ownership::PinUse, Instant now);
+  void use_pin(std::string_view key, const std::function<void(ownership::Pin&)>& use);
   // Like scan(), but visits the pins of the keys that sort after `after`. Control thread only.
-  void scan_pins(const Pins::Visit&, const std::string& after = {});
+  void scan_pins(const ownership::Pins::Visit&, const std::string& after = {});
   // Whether the limit on pinned keys is reached, so that no new key may be pinned.
   [[nodiscard]] bool is_full() const { return metrics_.placed.value() >= limits::placed_keys; }
   // Whether this member, as an owner, may assign another pin to a different member.
   [[nodiscard]] bool may_grant() const { return granted_ < limits::granted_keys; }
   SharedLoads loads;
 
-  // --- handover, on the control thread (keys/handover.hpp)
+  // --- handover, on the control thread (ownership/handover.hpp)
 
   // Reports the keys that are pinned to this member or in use here, among those that `is_wanted` accepts.
   // Returns the page that follows the key `after`. Each key reported as in use later produces a Release.
-  [[nodiscard]] HeldAnswer report(const std::function<bool(std::string_view key)>& is_wanted,
-                                  const std::string& after = {});
+  [[nodiscard]] ownership::HeldAnswer report(const std::function<bool(std::string_view key)>& is_wanted,
+                                             const std::string& after = {});
   // Replaces the other members' claims on keys that this member owns. A claim reports that a key is pinned to
   // that member. Returns the claims that lose to a competing claim, where an empty `member` means this
   // member. `asked` is when this round of claims began.
-  [[nodiscard]] std::vector<HeldBy> take_claims(const std::vector<HeldBy>&, Instant asked);
+  [[nodiscard]] std::vector<ownership::HeldBy> take_claims(const std::vector<ownership::HeldBy>&,
+                                                           Instant asked);
   // Sets the callback that runs, on any thread, when take_releases() has something to return. Call before the
   // workers start.
   void on_release(std::function<void()> callback) { on_release_ = std::move(callback); }
-  [[nodiscard]] std::vector<Release> take_releases();
+  [[nodiscard]] std::vector<ownership::Release> take_releases();
   // The next four functions forward to the key's Table. The last two may be called on any thread.
   void await_release(std::string_view key, const std::string& former_owner);
-  void take_over(const Release&);
+  void take_over(const ownership::Release&);
   [[nodiscard]] std::string former_owner_of(std::string_view key);
   [[nodiscard]] bool is_in_use(std::string_view key);
   // If false, former_owner_of() is empty for every key.

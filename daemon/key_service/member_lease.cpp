@@ -9,19 +9,19 @@
 namespace ringside::keys {
 namespace {
 
-store::Answer<Renewal> run_round(store::Store& store, const LeaseArbiter::Round& round,
-                                 std::vector<Presence>& rows) {
+store::Answer<ownership::Renewal> run_round(store::Store& store, const ownership::LeaseArbiter::Round& round,
+                                            std::vector<ownership::Presence>& rows) {
   auto renewal = store.renew_member(round.own, round.inserts);
   if (!renewal) return renewal;
-  for (const Presence& row : round.removes)
+  for (const ownership::Presence& row : round.removes)
     if (auto removed = store.remove_member(row); !removed) return std::move(removed).error();
   if (round.reads) {
     auto found = store.members();
     if (!found) return std::move(found).error();
     rows = std::move(*found);
   }
-  for (const Presence& row : round.removes)
-    if (std::ranges::count(rows, row.id, &Presence::id) == 0)
+  for (const ownership::Presence& row : round.removes)
+    if (std::ranges::count(rows, row.id, &ownership::Presence::id) == 0)
       obs::log(obs::Level::info, "lease_ended", {{"member", row.name}, {"address", row.address}});
   return renewal;
 }
@@ -47,7 +47,7 @@ void MemberLease::close() {
   changed_.notify_all();
 }
 
-void MemberLease::use(const std::function<void(LeaseArbiter&)>& use) {
+void MemberLease::use(const std::function<void(ownership::LeaseArbiter&)>& use) {
   std::unique_lock lock(mutex_);
   const Instant before = next_round_;
   use(*arbiter_);
@@ -70,11 +70,11 @@ void MemberLease::publish() {
 std::optional<store::Failure> MemberLease::renew(store::Store& store) {
   if (Clock::now() < next_round() || is_in_round_.exchange(true)) return std::nullopt;
   std::unique_lock lock(mutex_);
-  const LeaseArbiter::Round round = arbiter_->begin_round(Clock::now());
+  const ownership::LeaseArbiter::Round round = arbiter_->begin_round(Clock::now());
   lock.unlock();
-  std::vector<Presence> rows;
+  std::vector<ownership::Presence> rows;
   const auto renewal = run_round(store, round, rows);
-  if (renewal && *renewal == Renewal::removed)
+  if (renewal && *renewal == ownership::Renewal::removed)
     obs::log(obs::Level::warn, "lease_lost",
              {{"cause",
                "another member declared this one dead, for example after a pause or a lost connection to the "

@@ -1,4 +1,4 @@
-// A thread-safe wrapper around this member's keys::LeaseArbiter, which manages its lease in the store:
+// A thread-safe wrapper around this member's ownership::LeaseArbiter, which manages its lease in the store:
 // - The control thread feeds it the gossip view.
 // - The maintenance thread of server 0 runs its rounds, each of which renews the lease and may read the other
 //   members' leases.
@@ -12,8 +12,8 @@
 #include <functional>
 #include <mutex>
 
-#include "daemon/keys/lease_arbiter.hpp"
-#include "daemon/keys/slice.hpp"
+#include "daemon/ownership/lease_arbiter.hpp"
+#include "daemon/ring/slice.hpp"
 
 namespace ringside::store {
 class Store;
@@ -30,7 +30,7 @@ class MemberLease {
   // object.
   void open(std::string id, std::function<void()> on_news);
   void mute();  // stops further calls of `on_news`
-  void use(const std::function<void(LeaseArbiter&)>&);
+  void use(const std::function<void(ownership::LeaseArbiter&)>&);
 
   // --- workers
 
@@ -76,8 +76,8 @@ class MemberLease {
 
   std::mutex mutex_;  // guards the rest
   std::condition_variable changed_;
-  std::optional<LeaseArbiter> arbiter_;
-  LeaseArbiter::Permit permit_;
+  std::optional<ownership::LeaseArbiter> arbiter_;
+  ownership::LeaseArbiter::Permit permit_;
   std::function<void()> on_news_;
   bool is_open_ = false;
 };

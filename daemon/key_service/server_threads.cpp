@@ -428,7 +428,7 @@ store::Answer<PausedPaths> ServerThreads::read_paused(store::Store& store) {
 store::Answer<void> ServerThreads::count_backlog() {
   const Instant began = Clock::now();
   if (began < backlog_count_at_) return {};
-  const Slices slices = service_.store.slices_of(id_);
+  const ring::Slices slices = service_.store.slices_of(id_);
   const auto counts =
       id_ != 0 && slices.none() ? store::MessageCounts() : ask(Role::maintainer, [&](store::Store& store) {
         const auto paused = id_ == 0 ? read_paused(store) : PausedPaths();

@@ -155,11 +155,12 @@ store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
 // Tests whether reads work again. Reads both a row and a stored response, because either SQL table may be the
 // one that failed. The key must belong to this server, or the result would depend on another server.
 store::Answer<void> ServerThreads::probe_reads() {
-  const Slices slices = service_.store.slices_of(id_);
+  const ring::Slices slices = service_.store.slices_of(id_);
   return ask(Role::reader, [&](store::Store& store) -> store::Answer<void> {
     if (slices.none()) return store.connect();
     std::string any_key;
-    for (int i = 0; !slices[static_cast<std::size_t>(slice_of(any_key))]; ++i) any_key = std::to_string(i);
+    for (int i = 0; !slices[static_cast<std::size_t>(ring::slice_of(any_key))]; ++i)
+      any_key = std::to_string(i);
     const std::string_view key = any_key;
     const WantedResponse response{{}, key};
     const auto rows = store.load(std::span(&key, 1));

@@ -1,11 +1,11 @@
-// Thread-safe access to this member's own load and the last known loads of the others (keys/loads.hpp).
+// Thread-safe access to this member's own load and the last known loads of the others (ownership/loads.hpp).
 #pragma once
 
 #include <algorithm>
 #include <mutex>
 
-#include "daemon/keys/loads.hpp"
 #include "daemon/obs/metric.hpp"
+#include "daemon/ownership/loads.hpp"
 
 namespace ringside::keys {
 
@@ -19,13 +19,13 @@ class SharedLoads {
     const std::lock_guard lock(mutex_);
     return use(others_, own_locked());
   }
-  [[nodiscard]] Load own() {
-    return with([](Loads&, Load load) { return load; });
+  [[nodiscard]] ownership::Load own() {
+    return with([](ownership::Loads&, ownership::Load load) { return load; });
   }
 
   // take() adds one request to this part of the load, and returns false instead if the part has reached
   // `bound`. Each successful take() must be followed by give_back().
-  using Part = std::uint32_t Load::*;
+  using Part = std::uint32_t ownership::Load::*;
   [[nodiscard]] bool take(Part part, std::uint32_t bound) {
     const std::lock_guard lock(mutex_);
     if (own_locked().*part >= bound) return false;
@@ -49,15 +49,15 @@ class SharedLoads {
   }
 
  private:
-  [[nodiscard]] Load own_locked() const {
+  [[nodiscard]] ownership::Load own_locked() const {
     return {static_cast<std::uint32_t>(held_keys_.value()) + sessions_ + new_sessions_ + taken_.keys,
             taken_.requests};
   }
 
   const obs::Gauge& held_keys_;
   std::mutex mutex_;
-  Loads others_;
-  Load taken_;
+  ownership::Loads others_;
+  ownership::Load taken_;
   std::uint32_t sessions_ = 0, new_sessions_ = 0, seconds_ = 0;
 };
 

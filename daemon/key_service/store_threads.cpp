@@ -54,7 +54,7 @@ void StoreThreads::follow(const store::Status& status) {
   health_.set_layout(layout_.get());
   std::vector<ServerThreads*> added;
   std::set<ServerId> gainers;
-  for (std::size_t slice = 0; slice < slice_count; ++slice) {
+  for (std::size_t slice = 0; slice < ring::slice_count; ++slice) {
     const ServerId id = layout_ ? layout_->map[slice] : 0;
     if (!servers_[id]) added.push_back((servers_[id] = std::make_unique<ServerThreads>(shared_, id)).get());
     if (service_.store.map[slice].exchange(id) != id && had_layout) gainers.insert(id);

@@ -7,9 +7,9 @@
 
 namespace ringside::keys {
 
-Slices StoreStatus::slices_of(ServerId server) const {
-  Slices slices = all_slices;  // most stores have one server
-  for (std::size_t slice = 0; slice < slice_count; ++slice)
+ring::Slices StoreStatus::slices_of(ServerId server) const {
+  ring::Slices slices = ring::all_slices;  // most stores have one server
+  for (std::size_t slice = 0; slice < ring::slice_count; ++slice)
     if (map[slice] != server) slices[slice] = false;
   return slices;
 }

@@ -53,7 +53,7 @@ struct StoreStatus {
   std::array<ServerStatus, most_servers> servers{};
   // The server of each slice. This may change at any time and may be outdated, which is harmless because a
   // server forwards the work for slices that it doesn't hold.
-  std::array<std::atomic<ServerId>, slice_count> map{};
+  std::array<std::atomic<ServerId>, ring::slice_count> map{};
 
   std::atomic<bool> fails_only_here = false;  // LeaseArbiter::Verdict::lacks_store
 
@@ -61,9 +61,9 @@ struct StoreStatus {
   std::atomic<Instant> awake_at = never, resumed_at = Instant::min();
 
   [[nodiscard]] ServerId server_of(std::uint32_t hash) const {
-    return map[static_cast<std::size_t>(slice_of(hash))];
+    return map[static_cast<std::size_t>(ring::slice_of(hash))];
   }
-  [[nodiscard]] Slices slices_of(ServerId) const;
+  [[nodiscard]] ring::Slices slices_of(ServerId) const;
   [[nodiscard]] bool is_late(Instant since, Instant now) const {
     return since != never && now - since > timeout;
   }

@@ -24,15 +24,15 @@ std::int64_t take_figure(std::string_view& text) {
 }  // namespace
 
 RepeatId message_id(WallTime time, std::string_view outbox_key, Rng& rng) {
-  return with_time({static_cast<std::uint64_t>(slice_of(outbox_key)), rng.next() | 1}, time);
+  return with_time({static_cast<std::uint64_t>(ring::slice_of(outbox_key)), rng.next() | 1}, time);
 }
 
 WallTime time_of(RepeatId message) {
   return WallTime(Millis(message.high >> time_shift));
 }
 
-Slice slice_of(RepeatId message) {
-  return static_cast<Slice>(message.high % slice_count);
+ring::Slice sender_slice(RepeatId message) {
+  return static_cast<ring::Slice>(message.high % ring::slice_count);
 }
 
 // Uses only half of the receipt's lifetime, which leaves the other half for clock skew.

@@ -15,7 +15,7 @@ inline constexpr std::string_view alarm_name = "alarm", notice_prefix = "dead:";
 // enough to find the message in any store.
 [[nodiscard]] RepeatId message_id(WallTime, std::string_view outbox_key, Rng&);
 [[nodiscard]] WallTime time_of(RepeatId message);
-[[nodiscard]] Slice slice_of(RepeatId message);
+[[nodiscard]] ring::Slice sender_slice(RepeatId message);
 // Whether the message is so old that its receipt may have expired, or may have been deleted once the message
 // was gone.
 [[nodiscard]] bool is_late(RepeatId message, WallTime now);

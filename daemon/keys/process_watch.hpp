@@ -1,7 +1,7 @@
 // Decides which of the processes that appear in socket registries are dead (decisions/0116). Pure.
 //
 // A wrong verdict only closes sockets, and doesn't violate any guarantee about state. So this class is
-// simpler than keys::LeaseArbiter, and uses longer timeouts.
+// simpler than ownership::LeaseArbiter, and uses longer timeouts.
 #pragma once
 
 #include <map>

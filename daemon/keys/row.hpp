@@ -13,7 +13,7 @@
 
 #include "daemon/base/rng.hpp"
 #include "daemon/base/time.hpp"
-#include "daemon/keys/slice.hpp"
+#include "daemon/keys/servers.hpp"
 
 namespace ringside::keys {
 
@@ -210,11 +210,11 @@ struct Alarm {
 // A scan of the alarms of some slices. The store reads them by slice, time and key.
 struct AlarmScan {
   struct Position {
-    Slice slice;
+    ring::Slice slice;
     Alarm alarm;
   };
 
-  Slices slices{};
+  ring::Slices slices{};
   WallTime from{}, until{};         // from <= due < until
   std::optional<Position> after{};  // nullopt: the first page
   // Scans for the next message of each key instead of its alarm. A page may then be unsorted, and may be

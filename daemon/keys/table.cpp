@@ -99,12 +99,14 @@ void Table::update_residence(Key& key) {
 // --- requests
 
 Begun Table::begin(std::string_view name, Access access, Now now, StateSnapshot& snapshot) {
-  if (access.is_handoff || (access.needs_pin && !pins_.holder(name, PinUse::visit, now.steady).here)) {
+  if (access.is_handoff ||
+      (access.needs_pin && !pins_.holder(name, ownership::PinUse::visit, now.steady).here)) {
     if (const auto begun = admit_handoff(name, access)) return *begun;
     access.ownership = 0;
   }
   // If the key is pinned to another member, its row is read again for every request.
-  if (!pins_.empty() && !pins_.holder(name, PinUse::visit, now.steady).member.empty()) access.ownership = 0;
+  if (!pins_.empty() && !pins_.holder(name, ownership::PinUse::visit, now.steady).member.empty())
+    access.ownership = 0;
   Key& key = open(name);
   const bool opens_socket = access.opens_socket;
   const Begun begun = key.begin(std::move(access), now, snapshot, context_);
@@ -391,8 +393,8 @@ void Table::write_failed(Now now, ServerId server, std::size_t writer) {
 
 // --- other members
 
-void Table::use_pin(std::string_view name, Instant now, const std::function<void(Pin&)>& use) {
-  pins_.use(name, now, [&](Pin& pin) {
+void Table::use_pin(std::string_view name, Instant now, const std::function<void(ownership::Pin&)>& use) {
+  pins_.use(name, now, [&](ownership::Pin& pin) {
     use(pin);
     if (Key* const key = find(name); key != nullptr && !pin.holder(now).member.empty())
       key->invalidate_cache();

@@ -14,7 +14,7 @@
 
 #include "daemon/base/text_hash.hpp"
 #include "daemon/keys/key.hpp"
-#include "daemon/keys/pin.hpp"
+#include "daemon/ownership/pin.hpp"
 
 namespace ringside::keys {
 
@@ -102,15 +102,15 @@ class Table {
   // --- other members
 
   // Calls Pins::use(). If the key is pinned to another member afterwards, the cached row becomes stale.
-  void use_pin(std::string_view key, Instant now, const std::function<void(Pin&)>& use);
-  [[nodiscard]] Pins& pins() { return pins_; }
+  void use_pin(std::string_view key, Instant now, const std::function<void(ownership::Pin&)>& use);
+  [[nodiscard]] ownership::Pins& pins() { return pins_; }
 
   // --- handovers, at the new owner (table_handover.cpp)
 
   // The member at the address `former_owner` still uses the key. Its accesses and messages wait here until take_over().
   void await_release(std::string_view key, std::string former_owner);
   [[nodiscard]] std::string former_owner_of(std::string_view key) const;  // empty: no release is awaited
-  void take_over(const Release&, Now);
+  void take_over(const ownership::Release&, Now);
 
   // --- handovers, at the former owner
 
@@ -127,7 +127,7 @@ class Table {
   void hand_over(Key&, Instant now, Lane = Lane::moved);
   void release_if_unused(const Key&);
   [[nodiscard]] bool has_releases() const { return !releases_.empty(); }
-  [[nodiscard]] std::vector<Release> take_releases() { return std::exchange(releases_, {}); }
+  [[nodiscard]] std::vector<ownership::Release> take_releases() { return std::exchange(releases_, {}); }
 
   // --- timers
 
@@ -220,10 +220,10 @@ class Table {
   std::map<const Key*, Awaited> awaited_;
   // Keys to release, each with the handoff requests that are waiting for the release.
   std::map<const Key*, std::vector<AccessId>> leaving_;
-  std::vector<Release> releases_;
+  std::vector<ownership::Release> releases_;
   // Maps a key to the stream name and access id passed to watch().
   std::multimap<std::string, std::pair<std::string, AccessId>, std::less<>> watches_;
-  Pins pins_;
+  ownership::Pins pins_;
   std::vector<std::unique_ptr<KeyActivity>> spare_;
   std::size_t bytes_ = 0, alarms_ = 0, failing_alarms_ = 0;
   bool has_evicted_served_ = false;

@@ -20,7 +20,7 @@ std::string Table::former_owner_of(std::string_view name) const {
   return at == awaited_.end() ? std::string() : at->second.former_owner;
 }
 
-void Table::take_over(const Release& release, Now now) {
+void Table::take_over(const ownership::Release& release, Now now) {
   Key& key = open(release.key);
   const auto awaited = std::move(awaited_.at(&key));
   awaited_.erase(&key);

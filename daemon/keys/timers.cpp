@@ -213,7 +213,7 @@ void SendWindow::end(Slot slot, Instant now) {
   recent_.erase(slot);
 }
 
-void AlarmPolls::tick(Now now, const Slices& slices, Instant next_due) {
+void AlarmPolls::tick(Now now, const ring::Slices& slices, Instant next_due) {
   const bool has_gained = (slices & ~std::exchange(slices_, slices)).any();
   if (slices.none()) return;
   // The current scan starts over if there are new slices, after a failure or a stall, and if the clock was

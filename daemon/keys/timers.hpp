@@ -211,7 +211,7 @@ class AlarmPolls {
  public:
   // Call once per limits::alarm_poll, with the server's slices in which this node may have keys. `next_due`:
   // the time of the earliest timer of Lane::stored.
-  void tick(Now, const Slices&, Instant next_due);
+  void tick(Now, const ring::Slices&, Instant next_due);
   // Returns the page to read; nullopt: none now. `untried`: Table::Counts::untried_alarms of all shards.
   [[nodiscard]] std::optional<AlarmScan> next(std::size_t untried);
   // Call one of these two with the result of reading the page that next() returned.
@@ -229,7 +229,7 @@ class AlarmPolls {
 
   std::optional<AlarmScan> sweep_, current_;  // the next page of each scan; nullopt: that scan is complete
   Reading reading_ = Reading::nothing;
-  Slices slices_;
+  ring::Slices slices_;
   bool is_slow_ = false;
   int swept_pages_ = 0;  // pages read in excess of that average
   WallTime covered_{};   // the current scans have covered slices_ until this time

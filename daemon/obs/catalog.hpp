@@ -115,7 +115,7 @@ struct StateMetrics {
   Gauge oldest_due;                                                   // in seconds
   Gauge keys, bytes;   // number of keys in memory, and their total size
   Gauge unstored;      // keys whose last change the store has not confirmed yet
-  Gauge held, placed;  // see keys::Pins::Counts
+  Gauge held, placed;  // see ownership::Pins::Counts
   Counter reads;       // rows read from the store
   Counter writes, writes_refused, writes_locked, writes_rejected;
   Counter store_failures;

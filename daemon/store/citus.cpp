@@ -36,7 +36,7 @@ bool read_slices(PgConnection& connection, CitusShards& shards) {
   const PgRows rows = connection.ask(
       R"(SELECT get_shard_id_for_distribution_column('ringside_state', slice)
          FROM generate_series(0, $1 - 1) AS slice ORDER BY slice)",
-      PgParameters::of(static_cast<std::int64_t>(keys::slice_count)));
+      PgParameters::of(static_cast<std::int64_t>(ring::slice_count)));
   for (int slice = 0; rows && slice < rows.size(); ++slice) {
     // If Citus has just split a shard, its slices are attributed to the first shard until the next call.
     const auto found = std::ranges::find(shards.ids, rows.number(slice, 0));

@@ -19,7 +19,7 @@ struct CitusWorker {
 // An immutable snapshot of which shard and worker holds each slice.
 struct CitusShards : Layout {
   std::vector<std::int64_t> ids;                          // shard ids of ringside_state, ascending
-  std::array<std::uint16_t, keys::slice_count> shard_of;  // for each slice, an index in `ids`
+  std::array<std::uint16_t, ring::slice_count> shard_of;  // for each slice, an index in `ids`
   std::array<std::shared_ptr<CitusWorker>, keys::most_servers> workers;  // by ServerId; null: none
 };
 using CitusShardsPtr = std::shared_ptr<const CitusShards>;

@@ -125,7 +125,7 @@ class SqlStore : public Store {
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) final;
   Answer<Page<KeyedMessage>> list_messages(const MessageScan&, int most) final;
   Answer<DeadMessages> find_dead(std::string_view key, const MessageChoice&) final;
-  Answer<MessageCounts> count_messages(const keys::Slices&, WallTime now) final;
+  Answer<MessageCounts> count_messages(const ring::Slices&, WallTime now) final;
   Answer<keys::PausedPaths> paused_paths() final;
   Answer<void> set_paused(std::string_view pattern, bool is_paused) final;
   Answer<std::vector<keys::StoredResponsePtr>> answers(std::span<const keys::WantedResponse>,
@@ -137,9 +137,9 @@ class SqlStore : public Store {
   Answer<Page<KeyedSocket>> list_sockets(const SocketScan&, int most) final;
   Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,
                                                std::int64_t from) final;
-  Answer<keys::Renewal> renew_member(const keys::Presence&, bool inserts) final;
-  Answer<void> remove_member(const keys::Presence&) final;
-  Answer<std::vector<keys::Presence>> members() final;
+  Answer<ownership::Renewal> renew_member(const ownership::Presence&, bool inserts) final;
+  Answer<void> remove_member(const ownership::Presence&) final;
+  Answer<std::vector<ownership::Presence>> members() final;
 
  protected:
   // Loads the outboxes, streams and socket registries for which row_of() left placeholders. They are never
@@ -176,7 +176,7 @@ class SqlStore : public Store {
   // Like select(), but writes a row of ringside_members. `sql` must end with a RETURNING clause.
   virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
   // Runs a query in each shard of these slices. $2 is the time, if there is one.
-  virtual Answer<void> select_in(const keys::Slices&, const ShardSql&, std::optional<WallTime>,
+  virtual Answer<void> select_in(const ring::Slices&, const ShardSql&, std::optional<WallTime>,
                                  const OnRow&) = 0;
 
   friend class Sweep;

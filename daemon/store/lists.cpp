@@ -197,7 +197,7 @@ Answer<Page<KeyedMessage>> SqlStore::list_messages(const MessageScan& scan, int 
   const auto read = [&](int rows, const OnRow& on_row) {
     return select(
         sql,
-        {key_text(first), keys::slice_of(first), scan.after_number, key_text(scan.prefix) + "\x7f", rows},
+        {key_text(first), ring::slice_of(first), scan.after_number, key_text(scan.prefix) + "\x7f", rows},
         on_row);
   };
   return read_page(most, read, message_of,

@@ -9,7 +9,7 @@ namespace {
 // checksum in the low 32 bits, then one bit for Presence::is_alone, then Presence::ring_size.
 constexpr int alone_bit = 32, ring_size_bit = 33;
 
-std::int64_t ring_column(const keys::Presence& row) {
+std::int64_t ring_column(const ownership::Presence& row) {
   return row.ring | std::int64_t{row.is_alone} << alone_bit | std::int64_t{row.ring_size} << ring_size_bit;
 }
 
@@ -17,7 +17,7 @@ std::int64_t ring_column(const keys::Presence& row) {
 
 // The UPDATE never lowers `beat`, because an abandoned statement may still run after a newer one. The INSERT
 // is a separate statement, because it can't contain a subquery in a Citus distributed schema.
-Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool inserts) {
+Answer<ownership::Renewal> SqlStore::renew_member(const ownership::Presence& own, bool inserts) {
   static const std::string insert =
       R"(INSERT INTO ringside_members (cluster, name, address, role, ring, settled, doubts, beat, id)
          VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (id) DO NOTHING RETURNING beat)";
@@ -32,37 +32,38 @@ Answer<keys::Renewal> SqlStore::renew_member(const keys::Presence& own, bool ins
          ring_column(own), std::int64_t{own.is_settled}, std::int64_t{own.doubts}, own.beat, own.id},
         on_row);
   };
-  auto renewal = keys::Renewal::removed;
+  auto renewal = ownership::Renewal::removed;
   auto done = inserts ? run(insert, [](const ResultRow&) {}) : Answer<void>();
   if (done)
     done = run(update, [&](const ResultRow& row) {
-      renewal = row.is_null(0) ? keys::Renewal::calm : keys::Renewal::in_doubt;
+      renewal = row.is_null(0) ? ownership::Renewal::calm : ownership::Renewal::in_doubt;
     });
   if (!done) return std::move(done).error();
-  if (inserts && renewal == keys::Renewal::removed)
+  if (inserts && renewal == ownership::Renewal::removed)
     return Failure{"the database has skipped this member's row; check the triggers of ringside_members"};
   return renewal;
 }
 
 // Skips a locked row, because waiting for the lock would stop this member from renewing its own lease.
-Answer<void> SqlStore::remove_member(const keys::Presence& row) {
+Answer<void> SqlStore::remove_member(const ownership::Presence& row) {
   const std::string found = "SELECT id FROM ringside_members WHERE id = $1 AND beat = $2" + skip_locked();
   return modify_row("DELETE FROM ringside_members WHERE id IN (" + found + ") RETURNING beat",
                     {row.id, row.beat}, [](const ResultRow&) {});
 }
 
-Answer<std::vector<keys::Presence>> SqlStore::members() {
-  std::vector<keys::Presence> found;
+Answer<std::vector<ownership::Presence>> SqlStore::members() {
+  std::vector<ownership::Presence> found;
   auto done = select(
       "SELECT cluster, name, address, role, ring, settled, id, beat, doubts FROM ringside_members", {},
       [&](const ResultRow& row) {
         const std::int64_t ring = row.number(4);
-        const keys::MemberRecord member_record{.cluster = key_of(row.text(0)),
-                                               .name = key_of(row.text(1)),
-                                               .address = std::string(row.text(2)),
-                                               .role = static_cast<keys::MemberRecord::Role>(row.number(3)),
-                                               .ring = static_cast<std::uint32_t>(ring),
-                                               .is_settled = row.number(5) != 0};
+        const ownership::MemberRecord member_record{
+            .cluster = key_of(row.text(0)),
+            .name = key_of(row.text(1)),
+            .address = std::string(row.text(2)),
+            .role = static_cast<ownership::MemberRecord::Role>(row.number(3)),
+            .ring = static_cast<std::uint32_t>(ring),
+            .is_settled = row.number(5) != 0};
         found.push_back({member_record, std::string(row.text(6)), row.number(7), row.number(8) != 0,
                          static_cast<std::uint32_t>(ring >> ring_size_bit), (ring >> alone_bit & 1) != 0});
       });

@@ -75,7 +75,7 @@ KeyedMessage message_of(const ResultRow& row) {
 Answer<DeadMessages> SqlStore::find_dead(std::string_view key, const MessageChoice& choice) {
   const std::string of_key = " WHERE key = $1 AND slice = $2", encoded = key_text(key),
                     messages = "SELECT " + message_column_names + " FROM ringside_messages" + of_key;
-  const std::int64_t slice = keys::slice_of(key);
+  const std::int64_t slice = ring::slice_of(key);
   DeadMessages found;
   const auto add = [&](const ResultRow& row) {
     if (auto message = message_of(row).message; choice.has(*message)) found.messages.push_back(message);
@@ -99,7 +99,7 @@ bool MessageChoice::has(const keys::Message& message) const {
 }
 
 // All these statements use partial indexes, so messages scheduled for later add no cost.
-Answer<MessageCounts> SqlStore::count_messages(const keys::Slices& slices, WallTime now) {
+Answer<MessageCounts> SqlStore::count_messages(const ring::Slices& slices, WallTime now) {
   MessageCounts counts;
   auto done =
       select_in(slices, {"SELECT count(*), count(nullif(due, 0)) FROM ringside_messages", "failures > 0"},

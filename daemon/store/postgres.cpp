@@ -129,7 +129,7 @@ class Postgres final : public SqlStore {
     return page;
   }
 
-  Answer<Millis> maintain(WallTime now, const keys::Slices& slices) override {
+  Answer<Millis> maintain(WallTime now, const ring::Slices& slices) override {
     if (auto there = connect(); !there) return std::move(there).error();
     if (!sweep_.has_more() || sweep_.is_due(now)) {
       std::vector<Shard> shards;
@@ -145,7 +145,7 @@ class Postgres final : public SqlStore {
   [[nodiscard]] const Failure& failure() { return connection().failure(); }
 
   // Groups slices by shard. Citus can lock rows, or run a subquery in a DELETE, only within a single shard.
-  [[nodiscard]] std::map<int, Numbers> by_shard(const keys::Slices& slices) const {
+  [[nodiscard]] std::map<int, Numbers> by_shard(const ring::Slices& slices) const {
     std::map<int, Numbers> parts;
     for (std::int64_t slice = 0; std::cmp_less(slice, slices.size()); ++slice)
       if (slices[static_cast<std::size_t>(slice)]) parts[session_.shard_of(slice)].push_back(slice);
@@ -172,17 +172,17 @@ class Postgres final : public SqlStore {
 
   // Searching every slice reads thousands of pages, so we first use the index by time to find the slices that
   // have alarms.
-  Answer<keys::Slices> slices_with_alarms(const keys::AlarmScan& scan, const std::string& due) {
+  Answer<ring::Slices> slices_with_alarms(const keys::AlarmScan& scan, const std::string& due) {
     const std::string sql = "SELECT slice FROM ringside_state WHERE " + session_.in_slices() + due +
                             " >= $2 AND " + due + " < $3 AND " + due + " > 0 ORDER BY " + due + " LIMIT " +
                             std::to_string(few_alarms);
-    keys::Slices found;
+    ring::Slices found;
     int count = 0;
     for (auto& [shard, slices] :
          session_.shards() == nullptr ? std::map<int, Numbers>{{0, {}}} : by_shard(scan.slices)) {
       auto done = ask(sql, PgParameters::of(slices, millis(scan.from), millis(scan.until)),
                       [&](const ResultRow& row) {
-                        found.set(static_cast<std::size_t>(row.number(0)) % keys::slice_count);
+                        found.set(static_cast<std::size_t>(row.number(0)) % ring::slice_count);
                         ++count;
                       });
       if (!done) return std::move(done).error();
@@ -222,7 +222,7 @@ class Postgres final : public SqlStore {
       for (const auto& each : wanted)
         to.send_prepared(
             "SELECT id, answer, expires FROM ringside_answers WHERE key = $1 AND slice = $2 AND id = $3",
-            PgParameters::of(key_text(each.key), keys::slice_of(each.key), to_string(each.id)));
+            PgParameters::of(key_text(each.key), ring::slice_of(each.key), to_string(each.id)));
     });
     if (!results) return failure();
     for (const PgRows& rows : *results)
@@ -238,7 +238,7 @@ class Postgres final : public SqlStore {
     return found;
   }
 
-  Answer<void> select_in(const keys::Slices& slices, const ShardSql& sql, std::optional<WallTime> time,
+  Answer<void> select_in(const ring::Slices& slices, const ShardSql& sql, std::optional<WallTime> time,
                          const OnRow& on_row) override {
     for (const auto& [number, shard] : by_shard(slices))
       if (auto done = ask_in(shard, sql, PgParameters::of(shard, millis(time.value_or(WallTime()))), on_row);

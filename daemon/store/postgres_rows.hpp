@@ -14,7 +14,7 @@ struct KeyArrays {
     slices.reserve(keys.size());
     for (const auto key : keys) {
       texts.push_back(key_text(key));
-      slices.push_back(keys::slice_of(key));
+      slices.push_back(ring::slice_of(key));
     }
   }
   std::vector<std::string> texts;
@@ -32,7 +32,7 @@ inline PgParameters by_ids(std::span<const keys::RepeatId> ids) {
   Numbers slices;
   std::vector<std::string> texts;
   for (const keys::RepeatId id : ids) {
-    slices.push_back(keys::slice_of(id));
+    slices.push_back(keys::sender_slice(id));
     texts.push_back(to_string(id));
   }
   return PgParameters::of(slices, texts);

@@ -252,7 +252,7 @@ class BatchWrite {
 
   void send_removals(std::span<const keys::RepeatId> messages) {
     Numbers slices;
-    for (const keys::RepeatId id : messages) slices.push_back(keys::slice_of(id));
+    for (const keys::RepeatId id : messages) slices.push_back(keys::sender_slice(id));
 
     for (const auto& rows : statements_for(slices)) {
       std::vector<keys::RepeatId> ids;

@@ -9,7 +9,7 @@
 //     expires        bigint  like all times, in milliseconds since 1970 by the store's clock; 0: never
 //     changed        bigint  time of the last write
 //     alarm          bigint  when the key's alarm is due; 0: no alarm
-//     slice          bigint  keys::Slice of the key, as in all tables that have a key
+//     slice          bigint  ring::Slice of the key, as in all tables that have a key
 //     alarm_trace    bytes   the span that set the alarm, and the alarm's attempts; null: neither
 //     next_message   bigint  keys::next_due() of the key's outbox
 //     streams_until  bigint  keys::Streams::expires; 0: the key has no streams
@@ -25,7 +25,7 @@
 //                      generation. `retention` is a keys::Retention as text
 //   ringside_chunks    one or more keys::Chunk per row. `name` is the stream's id in hex
 //   ringside_sockets   one keys::Socket per row. `code` is 0 unless the socket has a pending close
-//   ringside_members   one keys::Presence for each running member. Copies omit this table. members.cpp
+//   ringside_members   one ownership::Presence for each running member. Copies omit this table. members.cpp
 //                      describes the `ring` column
 //   ringside_store     a single row with the store's random id, its format, the app that owns it, its
 //                      generation, and the paused paths

@@ -165,24 +165,24 @@ class File final : public SqlStore, SqliteWriter {
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     if (scan.of_messages) return scan_messages(scan, most);
     keys::AlarmPage page;
-    keys::Slices with_alarms;
+    ring::Slices with_alarms;
     int found = 0;
     const auto note_slice = [&](const ResultRow& row) {
-      with_alarms.set(static_cast<std::size_t>(keys::slice_of(key_of(row.text(0)))));
+      with_alarms.set(static_cast<std::size_t>(ring::slice_of(key_of(row.text(0)))));
       if (++found == most) with_alarms.set();  // there may be more
     };
     if (!execute(cached("BEGIN"))) return failure();
     bool is_good = execute(cached(R"(SELECT key FROM ringside_state INDEXED BY ringside_state_alarm
                                      WHERE alarm >= ?1 AND alarm < ?2 AND alarm > 0 LIMIT ?3)"),
                            {millis(scan.from), millis(scan.until), most}, note_slice);
-    const keys::Slices searched = scan.slices & with_alarms;
+    const ring::Slices searched = scan.slices & with_alarms;
     const Statement& query =
         cached(R"(SELECT slice, key, alarm FROM ringside_state INDEXED BY ringside_state_due
                                        WHERE slice = ?1 AND (alarm, key) > (?2, ?3) AND alarm < ?4 AND alarm > 0
                                        ORDER BY alarm, key LIMIT ?5)");
     const keys::Alarm start{{}, scan.from};
     for (int slice = scan.after ? scan.after->slice : 0;
-         is_good && found > 0 && !page.last && std::cmp_less(slice, keys::slice_count); ++slice) {
+         is_good && found > 0 && !page.last && std::cmp_less(slice, ring::slice_count); ++slice) {
       if (!searched[static_cast<std::size_t>(slice)]) continue;
       const keys::Alarm& after = scan.after && scan.after->slice == slice ? scan.after->alarm : start;
       is_good = execute(
@@ -196,7 +196,7 @@ class File final : public SqlStore, SqliteWriter {
 
   Answer<void> before_write() override { return connect_throttled(); }
 
-  Answer<Millis> maintain(WallTime now, const keys::Slices&) override {
+  Answer<Millis> maintain(WallTime now, const ring::Slices&) override {
     // connect() reads from the database, which opens the log that is synced below.
     if (auto there = connect(); !there) return std::move(there).error();
     const bool often = options_.fsync > Millis::zero();
@@ -293,7 +293,7 @@ class File final : public SqlStore, SqliteWriter {
                        [&](const ResultRow& row) { add_alarm(page, row, most); });
     if (!done) return std::move(done).error();
     std::erase_if(page.alarms, [&scan](const keys::Alarm& each) {
-      return !scan.slices[static_cast<std::size_t>(keys::slice_of(each.key))];
+      return !scan.slices[static_cast<std::size_t>(ring::slice_of(each.key))];
     });
     return page;
   }
@@ -407,7 +407,7 @@ class File final : public SqlStore, SqliteWriter {
                    keys::Obstacle::rejected};
   }
 
-  Answer<void> select_in(const keys::Slices&, const ShardSql& sql, std::optional<WallTime> time,
+  Answer<void> select_in(const ring::Slices&, const ShardSql& sql, std::optional<WallTime> time,
                          const OnRow& on_row) override {
     const std::string text = sql.head + " WHERE " + sql.rest;
     return time ? select(text, {millis(*time)}, on_row) : select(text, {}, on_row);

@@ -60,7 +60,7 @@ void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, 
 void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {
   page.alarms.push_back({key_of(row.text(1)), row.time(2)});
   if (std::ssize(page.alarms) == most)
-    page.last = {static_cast<keys::Slice>(row.number(0)), page.alarms.back()};
+    page.last = {static_cast<ring::Slice>(row.number(0)), page.alarms.back()};
 }
 
 Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,

@@ -18,9 +18,9 @@
 #include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/keys/outbox.hpp"
-#include "daemon/keys/presence.hpp"
 #include "daemon/keys/socket_registry.hpp"
 #include "daemon/keys/stream.hpp"
+#include "daemon/ownership/presence.hpp"
 
 namespace ringside::store {
 
@@ -180,7 +180,7 @@ class Store {
   // Returns the key's matching dead letters, at most limits::chosen_messages + 1 of them.
   virtual Answer<DeadMessages> find_dead(std::string_view key, const MessageChoice&) = 0;
   // With several servers, only the shards of these slices are counted.
-  virtual Answer<MessageCounts> count_messages(const keys::Slices&, WallTime now) = 0;
+  virtual Answer<MessageCounts> count_messages(const ring::Slices&, WallTime now) = 0;
   // Read and change the paths to which deliveries are paused. Call both only on server 0.
   virtual Answer<keys::PausedPaths> paused_paths() = 0;
   virtual Answer<void> set_paused(std::string_view pattern, bool is_paused) = 0;
@@ -204,13 +204,13 @@ class Store {
   //
   // Locked rows are left for the next sweep. If the database refuses to delete a row, the result is a Failure
   // with an obstacle. With several servers, only the shards of these slices are cleaned.
-  virtual Answer<Millis> maintain(WallTime now, const keys::Slices&) = 0;
+  virtual Answer<Millis> maintain(WallTime now, const ring::Slices&) = 0;
   // The next three functions manage the members' leases, on server 0. renew_member() creates a missing row
   // only if `inserts` is set.
-  virtual Answer<keys::Renewal> renew_member(const keys::Presence&, bool inserts) = 0;
+  virtual Answer<ownership::Renewal> renew_member(const ownership::Presence&, bool inserts) = 0;
   // Leaves the row alone if it is locked, or if the member has renewed its lease since the row was read.
-  virtual Answer<void> remove_member(const keys::Presence&) = 0;
-  virtual Answer<std::vector<keys::Presence>> members() = 0;
+  virtual Answer<void> remove_member(const ownership::Presence&) = 0;
+  virtual Answer<std::vector<ownership::Presence>> members() = 0;
   // Returns the random name that the store was given at its creation.
   [[nodiscard]] virtual const std::string& id() const = 0;
 };

@@ -44,7 +44,7 @@ Answer<std::vector<keys::Chunk>> SqlStore::read_chunks(std::string_view key, con
     if (found.empty() ? chunk.start <= from && from < chunk.end() : chunk.start == found.back().end())
       found.push_back(std::move(chunk));
   };
-  auto done = select(sql, {key_text(key), keys::slice_of(key), chunks_name(stream.id), from, until}, add);
+  auto done = select(sql, {key_text(key), ring::slice_of(key), chunks_name(stream.id), from, until}, add);
   if (!done) return std::move(done).error();
   return found;
 }

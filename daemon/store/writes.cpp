@@ -56,7 +56,7 @@ StateCells state_cells(const keys::Write& write, std::string_view encoded_key, W
                            : lasts   ? WallTime{}
                                      : std::max(row.expires, streams_until);
   return {encoded_key,
-          keys::slice_of(write.key),
+          ring::slice_of(write.key),
           row.version.number,
           write.was.number,
           bytes_or_null(row.value),
@@ -92,7 +92,7 @@ PartRows::PartRows()
 void PartRows::add(const keys::Write& write) {
   if (!has_parts(write)) return;
   key_ = keep(key_text(write.key));
-  slice_ = keys::slice_of(write.key);
+  slice_ = ring::slice_of(write.key);
   for (const auto& each : write.answers)
     add_row(answers, {keep(to_string(each->id)), Bytes{each->response}, millis(each->expires)});
   for (const auto& each : keys::only_in(write.had, write.row.outbox)) removed_messages.push_back(each->id);

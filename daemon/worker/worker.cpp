@@ -207,10 +207,10 @@ struct Worker::State {
   }
 
   [[nodiscard]] bool holds(std::string_view key) const {
-    const keys::Place place = place_of(context, key);
+    const ownership::Place place = place_of(context, key);
     if (place.member.address != context.self_address) return false;
-    return place.rule == keys::Place::Rule::host ||
-           context.key_service->holder(key, keys::PinUse::visit, Clock::now()).here;
+    return place.rule == ownership::Place::Rule::host ||
+           context.key_service->holder(key, ownership::PinUse::visit, Clock::now()).here;
   }
 
   void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }

@@ -96,10 +96,10 @@ function(ringside_joined)
     set(dapr_requests "dapr/(service/|(actor_name|actors|bodies|document|request|rpc|schedule)[.])")
     ringside_part(worker "daemon/(worker/|${dapr_requests})" ${RINGSIDE_FOR_WORKER})
     set(seldom_in_store "store/(citus|copy|lists|members|schema|postgres_(check|endpoint|session|tables)|sqlite_tables)[.]")
-    set(seldom_in_keys "keys/(handover|releases|takeover|lease_arbiter)[.]|key_service/store_(health|threads)[.]")
+    set(seldom_in_keys "ownership/(handover|releases|takeover|lease_arbiter)[.]|key_service/store_(health|threads)[.]")
     set(seldom_in_net "net/(file_watch|host_watch|local_server|resolve|tchannel_peers|whole_file)[.]")
     ringside_part(control "daemon/(api/|control/|app/|swim/|sim/|${seldom_in_keys}|${seldom_in_net}|${seldom_in_store})" ${RINGSIDE_FOR_SIZE})
-    ringside_part(keys_and_io "daemon/(base|json|ring|forward|routes|keys|store|net|key_service)/" ${RINGSIDE_FOR_SPEED})
+    ringside_part(keys_and_io "daemon/(base|json|ring|forward|routes|ownership|keys|store|net|key_service)/" ${RINGSIDE_FOR_SPEED})
     list(POP_BACK files keys_and_io control)
     list(APPEND files ${keys_and_io} ${control}) # the order of linking
     ringside_part(commands "proto/|daemon/" ${RINGSIDE_FOR_SIZE}) # with the configuration, the log and all else

@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "daemon/key_service/key_service.hpp"
-#include "daemon/keys/placement.hpp"
 #include "daemon/net/clock.hpp"
+#include "daemon/ownership/placement.hpp"
 #if RINGSIDE_DAPR
 #include "daemon/dapr/actors.hpp"
 #endif
@@ -58,7 +58,7 @@ std::vector<std::string> key_names(std::size_t count) {
 struct Node {
   obs::StateMetrics metrics;
   keys::KeyService service{{.settings = {.memory = 1 << 30}, .gives_turns = true}, metrics, 1, 1};
-  std::vector<keys::HeldBy> claims{{"b", {}}};  // what the other members answer after each change
+  std::vector<ownership::HeldBy> claims{{"b", {}}};  // what the other members answer after each change
 #if RINGSIDE_DAPR
   dapr::Actors::Totals totals;
   std::deque<dapr::Actors> actors;  // of each shard
@@ -84,8 +84,8 @@ void add_cached_rows(Node& node) {
 
 void add_pins(Node& node) {
   for (const std::string& key : key_names(key_count))
-    node.service.use_pin(key, [now = Clock::now()](keys::Pin& pin) {
-      pin.enter(keys::PinUse::request, now);
+    node.service.use_pin(key, [now = Clock::now()](ownership::Pin& pin) {
+      pin.enter(ownership::PinUse::request, now);
       pin.leave(limits::pin_idle, now);
     });
 }
@@ -118,9 +118,11 @@ void release_actors(Node& node, const ring::Snapshot& ring) {
   const Instant now = Clock::now();
   node.service.scan(keys::Table::List::resident, [&](keys::Table&, keys::Key& key) {
     if (!key.attachment) return;
-    const keys::Place place = keys::place(
+    const ownership::Place place = ownership::place(
         key.name, ring::fingerprint32(key.name),
-        {.ring = ring, .self = self, .can_host = [](std::string_view, const keys::Layout*) { return true; }});
+        {.ring = ring, .self = self, .can_host = [](std::string_view, const ownership::Layout*) {
+           return true;
+         }});
     if (place.member.address != self) node.actors[node.service.shard_of(key.hash)].release(key, now);
   });
 }

@@ -111,7 +111,7 @@ class RemoteStore final : public store::Store {
     return sometimes_late(ask(&Store::find_dead, key, choice));
   }
   // SQLite has no shards, so the server of the first slice counts all.
-  Answer<store::MessageCounts> count_messages(const keys::Slices& slices, WallTime time) override {
+  Answer<store::MessageCounts> count_messages(const ring::Slices& slices, WallTime time) override {
     return slices[0] ? ask(&Store::count_messages, slices, time) : store::MessageCounts();
   }
   Answer<keys::PausedPaths> paused_paths() override { return ask(&Store::paused_paths); }
@@ -136,14 +136,16 @@ class RemoteStore final : public store::Store {
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     return ask(&Store::scan_alarms, scan, most);
   }
-  Answer<Millis> maintain(WallTime time, const keys::Slices& slices) override {
+  Answer<Millis> maintain(WallTime time, const ring::Slices& slices) override {
     return ask(&Store::maintain, time, slices);
   }
-  Answer<keys::Renewal> renew_member(const keys::Presence& own, bool inserts) override {
+  Answer<ownership::Renewal> renew_member(const ownership::Presence& own, bool inserts) override {
     return ask(&Store::renew_member, own, inserts);
   }
-  Answer<void> remove_member(const keys::Presence& row) override { return ask(&Store::remove_member, row); }
-  Answer<std::vector<keys::Presence>> members() override { return ask(&Store::members); }
+  Answer<void> remove_member(const ownership::Presence& row) override {
+    return ask(&Store::remove_member, row);
+  }
+  Answer<std::vector<ownership::Presence>> members() override { return ask(&Store::members); }
   [[nodiscard]] const std::string& id() const override { return engine_->id(); }
 
  private:

@@ -42,7 +42,7 @@ class SwimTransport {
     std::function<void(CallId, Result<ringpop::Response>)> response;
     NameOf name_of;
     std::function<void(const std::string& peer, const std::string& what)> misbehaved;  // counts the error
-    // Pings carry the sender's load (keys/loads.hpp) as text. own_load() returns the text to send, or "" for
+    // Pings carry the sender's load (ownership/loads.hpp) as text. own_load() returns the text to send, or "" for
     // none, and load() receives a peer's text.
     std::function<std::string()> own_load;
     std::function<void(const std::string& peer, std::string_view)> load;

@@ -407,7 +407,7 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
                std::string(stop.what()) +
                    "; only some of the actors may have been copied, so run the import again with --replace");
   }
-  must(target.maintain(now, keys::all_slices));
+  must(target.maintain(now, ring::all_slices));
 }
 
 }  // namespace

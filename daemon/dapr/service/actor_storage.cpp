@@ -84,7 +84,7 @@ void ActorStorage::run() {
 // Runs `edit` on the actor's row. As in Dapr, any member can read any actor's state, but only the actor's
 // host may trust its cached copy.
 void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
-  const keys::Place place = place_of_actor(*context_.view, key_);
+  const ownership::Place place = place_of_actor(*context_.view, key_);
   const bool is_host = place.member.address == context_.self_address && !place.awaits_handover;
   row_.start(
       key_, kind,

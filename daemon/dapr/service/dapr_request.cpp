@@ -172,7 +172,7 @@ bool DaprRequest::find_route(const http::RequestHead& head) {
     route_.kind = Route::Kind::local;
     return true;
   }
-  return place_of_actor(*context_.view, route_.key).rule != keys::Place::Rule::no_host;
+  return place_of_actor(*context_.view, route_.key).rule != ownership::Place::Rule::no_host;
 }
 
 // Sets route_ for a service invocation. Returns false after sending an error response to the client.

@@ -51,20 +51,20 @@ void Service::on_view(const api::View& view) {
   });
 }
 
-keys::Place place_of_actor(const api::View& view, std::string_view key) {
+ownership::Place place_of_actor(const api::View& view, std::string_view key) {
   const auto has_its_type = [&view, type = hash_of_type(key)](std::string_view address,
-                                                              const keys::Layout* former) {
+                                                              const ownership::Layout* former) {
     if (former != nullptr)
       return has_type(former->actor_types[former->ring->find_address(address)->value], type);
     const api::MemberView* const member = api::member_at(view, address);
     return member != nullptr && has_type(member->actor_types, type);
   };
-  return keys::place(key, ring::fingerprint32(key),
-                     {.ring = *view.ring,
-                      .self = view.address,
-                      .awaited = &view.awaited,
-                      .can_host = has_its_type,
-                      .has_joined = view.has_joined});
+  return ownership::place(key, ring::fingerprint32(key),
+                          {.ring = *view.ring,
+                           .self = view.address,
+                           .awaited = &view.awaited,
+                           .can_host = has_its_type,
+                           .has_joined = view.has_joined});
 }
 
 bool has_type_of(const api::View& view, std::string_view key) {

@@ -98,7 +98,7 @@ class Service {
 // Finds the member that hosts an actor. That is the key's owner or, if the owner's app lacks the actor's
 // type, the next member on the ring whose app has the type. Members announce their app's types in a gossip
 // label.
-[[nodiscard]] keys::Place place_of_actor(const api::View&, std::string_view key);
+[[nodiscard]] ownership::Place place_of_actor(const api::View&, std::string_view key);
 // Whether this node's app has the actor's type.
 [[nodiscard]] bool has_type_of(const api::View&, std::string_view key);
 

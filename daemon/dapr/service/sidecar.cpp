@@ -22,10 +22,10 @@ bool was_cancelled(const OwnResult& result) {
 }  // namespace
 
 // Returns where an actor's key is served. nullopt tells the caller to place the key like any ordinary key.
-std::optional<keys::Place> Sidecar::place(std::string_view key) const {
+std::optional<ownership::Place> Sidecar::place(std::string_view key) const {
   if (!is_actor(key)) return std::nullopt;
-  const keys::Place place = place_of_actor(*context.view, key);
-  return service.is_on() || place.rule == keys::Place::Rule::host ? std::optional(place) : std::nullopt;
+  const ownership::Place place = place_of_actor(*context.view, key);
+  return service.is_on() || place.rule == ownership::Place::Rule::host ? std::optional(place) : std::nullopt;
 }
 
 std::unique_ptr<AdapterRequest> Sidecar::make_request(Downstream& client) {

@@ -18,7 +18,7 @@ class Sidecar final : public Adapter {
   }
 
   [[nodiscard]] bool owns(std::string_view key) const override { return service.is_on() && is_actor(key); }
-  [[nodiscard]] std::optional<keys::Place> place(std::string_view key) const override;
+  [[nodiscard]] std::optional<ownership::Place> place(std::string_view key) const override;
   [[nodiscard]] std::unique_ptr<AdapterRequest> make_request(Downstream& client) override;
   [[nodiscard]] AdapterStages make_stages(HttpExchange&, TurnStage&) override;
   void deliver(Delivery&) override;

@@ -43,7 +43,7 @@ class DestinationStage final : public Stage {
     const api::View& view = *context_.view;
     const bool stands_in = is_for_app && view.ring->servers().empty();
     if (stands_in ? has_type_of(view, request_.key)
-                  : place_of_actor(view, request_.key).rule != keys::Place::Rule::no_host)
+                  : place_of_actor(view, request_.key).rule != ownership::Place::Rule::no_host)
       return Next::go;
     return answer({.code = api::Code::no_owner,
                    .detail = "no app in the cluster has this actor type any more",

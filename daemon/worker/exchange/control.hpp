@@ -11,7 +11,7 @@
 #include "daemon/net/proxy.hpp"
 #include "daemon/net/stream.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 enum class Announced : char;
 }
 
@@ -26,7 +26,7 @@ class Control {
   // Transfers ownership of a peer's gossip connection to the control thread, after the TLS handshake.
   virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
   // Tells the key's owner that the key is pinned to this node. `done` runs on the control thread.
-  virtual void announce(std::string key, std::function<void(keys::Announced)> done) = 0;
+  virtual void announce(std::string key, std::function<void(ownership::Announced)> done) = 0;
   virtual void check_app() = 0;  // probes an app that refuses connections or isn't responding
   virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused
   // Sums the load of all workers (Worker::add_stats). `answer` may run on any worker's thread.

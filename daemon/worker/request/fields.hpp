@@ -35,7 +35,7 @@ class OwnedHead {
 };
 
 // Asks a member to serve a request that the ring doesn't assign to it. The member may refuse if its load is
-// too high (keys/loads.hpp).
+// too high (ownership/loads.hpp).
 struct Offer {
   bool spills = false;      // true: `bound` limits in-flight requests; false: sessions and pinned keys
   std::uint32_t bound = 0;  // the member's load must be below this
@@ -83,7 +83,7 @@ struct Metadata {
   std::string node;           // name of the only member that may serve the request; empty: the key's owner
   bool is_long_poll = false;  // a long poll or an event stream (Ringside-Long-Poll)
   bool uses_pin = false;      // the key is pinned to the member using it, even if the ring changes
-  bool to_holder = false;     // the sender believes that the key is pinned here (keys/pin.hpp)
+  bool to_holder = false;     // the sender believes that the key is pinned here (ownership/pin.hpp)
   bool learns = false;        // the route has `learn`, so only a response can create a pin
   // The sender can't reach the target member, so it is using this node as a relay. It may try other relays.
   bool came_as_detour = false;

@@ -57,7 +57,7 @@ void OrphanSweep::judge(const ProcessList& listed) {
   if (!is_in_charge()) return end();
   if (listed.processes.empty()) return end(has_changed_ ? limits::socket_sweep : limits::socket_idle_sweep);
   const auto sign_of = [&](keys::ProcessId process) -> keys::ProcessWatch::LifeSigns {
-    const auto lease = std::ranges::find(listed.leases, std::to_string(process), &keys::Presence::id);
+    const auto lease = std::ranges::find(listed.leases, std::to_string(process), &ownership::Presence::id);
     if (lease == listed.leases.end()) return {process};
     if (lease->cluster != view.cluster) return {process, lease->beat, true};  // never heard in our gossip
     const api::MemberView* const member = api::member_at(view, lease->address);

@@ -17,7 +17,7 @@ class OrphanSweep {
  private:
   struct ProcessList {
     std::vector<keys::ProcessId> processes;  // the processes that appear in socket registries
-    std::vector<keys::Presence> leases;
+    std::vector<ownership::Presence> leases;
   };
 
   [[nodiscard]] static store::Answer<ProcessList> count(store::Store&);

@@ -1,4 +1,4 @@
-// Decides which member serves the request's key (keys/placement.hpp). On routes with `pin`, the key remains
+// Decides which member serves the request's key (ownership/placement.hpp). On routes with `pin`, the key remains
 // pinned to this node while the request is at the app. From the responses of other members, this stage learns
 // which member a key is pinned to (its pin holder) and which members refuse it.
 //
@@ -66,14 +66,15 @@ class AffinityStage final : public Stage {
     pin_.begin();
     if (pin_.matters() && !request_.from_member) request_.metadata.direct = direct_way();
     if (!request_.metadata.to_holder) return Next::go;
-    if (request_.metadata.offer && pin_.use() == keys::PinUse::request) pin_.accept(*request_.metadata.offer);
+    if (request_.metadata.offer && pin_.use() == ownership::PinUse::request)
+      pin_.accept(*request_.metadata.offer);
     const forward::Cluster cluster = exchange_.facts().cluster;
     if (is_handoff() || placed_ == Placed::at_former_owner || cluster.awaits_handover) return Next::go;
     if (forwarding_.routing().is_ours(cluster))
       return request_.metadata.direct == Direct::wanted && request_.metadata.hops > 1 ? send_back()
                                                                                       : Next::go;
     if (pin_.is_held_here())  // this node stops regarding itself as the pin holder
-      context_.key_service->use_pin(request_.key, [](keys::Pin& pin) {
+      context_.key_service->use_pin(request_.key, [](ownership::Pin& pin) {
         if (!pin.is_open()) pin.give_up();
       });
     return deny_key();
@@ -96,7 +97,7 @@ class AffinityStage final : public Stage {
         .started = exchange_.started(),
         .offered = metadata.uses_pin ? std::string_view() : offers_.to,
         .holder = metadata.holder == context_.view->name ? std::string_view() : metadata.holder};
-    const keys::Place place =
+    const ownership::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
     facts.cluster = cluster_of(context_, place, metadata.hops);
     placed_ = facts.cluster.is_holder ? Placed::by_pin : Placed::by_ring;
@@ -274,8 +275,8 @@ class AffinityStage final : public Stage {
 
   Next send_back() {
     if (request_.uses_pin())
-      context_.key_service->use_pin(request_.key,
-                                    [](keys::Pin& pin) { pin.await(Clock::now() + limits::redirect_time); });
+      context_.key_service->use_pin(
+          request_.key, [](ownership::Pin& pin) { pin.await(Clock::now() + limits::redirect_time); });
     return name_holder(context_.view->name);
   }
 
@@ -287,7 +288,7 @@ class AffinityStage final : public Stage {
   // Handles a response that names the member to send the request to directly. If that member then refuses the
   // request or is unreachable, an indirect path is acceptable.
   Next on_sent_back(const ResponseMetadata& notes) {
-    pin_.end_attempt(keys::Pin::GrantEnd::provisional);
+    pin_.end_attempt(ownership::Pin::GrantEnd::provisional);
     context_.dispatcher->answered(exchange_);
     if (can_return()) return name_holder(notes.holder);
     request_.metadata.direct = Direct::no;
@@ -303,7 +304,7 @@ class AffinityStage final : public Stage {
     const forward::Routing& routing = forwarding_.routing();
     const bool sender_may_try = can_return();  // the sender's connections may still work
     if (pin_.is_assigning_pin()) {
-      pin_.end_attempt(keys::Pin::GrantEnd::not_sent);  // the key can be pinned elsewhere
+      pin_.end_attempt(ownership::Pin::GrantEnd::not_sent);  // the key can be pinned elsewhere
     } else if (!request_.metadata.holder.empty()) {
       request_.metadata.holder.clear();
       if (placed_ == Placed::at_former_owner) return Next::go;  // the owner would only name it again
@@ -328,7 +329,7 @@ class AffinityStage final : public Stage {
     if (waits && !forwarding_.routing().executed_maybe() && avoid_wait() == Next::stop) return Next::stop;
     const auto* const to_peer = std::get_if<forward::SendToPeer>(&action);
     if (to_peer != nullptr || forwarding_.at_app() || !forwarding_.active() || waits)
-      pin_.end_attempt(keys::Pin::GrantEnd::unknown);
+      pin_.end_attempt(ownership::Pin::GrantEnd::unknown);
     if (!forwarding_.at_app()) {
       pin_.leave();
       if (to_peer == nullptr) return was_here_ && is_for_stand_in(action) ? deny_key() : Next::go;
@@ -361,7 +362,7 @@ class AffinityStage final : public Stage {
     const forward::Routing& routing = forwarding_.routing();
     const bool of_session = request_.is_sticky, is_detour = exchange_.attempt().is_detour;
     const auto retry = [&](forward::Outcome outcome) {
-      pin_.end_attempt(keys::Pin::GrantEnd::unknown);
+      pin_.end_attempt(ownership::Pin::GrantEnd::unknown);
       // The key may have left that member after an attempt there.
       exchange_.failed(notes.executed == "maybe" ? forward::Outcome::maybe_executed : outcome, refusal.name);
       return Next::stop;

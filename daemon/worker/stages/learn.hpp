@@ -113,18 +113,19 @@ class LearnStage final : public Stage {
 
   Next hold(std::string key) {
     keys::KeyService& service = *context_.key_service;
-    const keys::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
+    const ownership::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
     bool is_new = false, is_taken = false;
-    const auto may_enter = [&](keys::Pin& pin) {
-      const keys::Holder known = pin.holder(Clock::now());
+    const auto may_enter = [&](ownership::Pin& pin) {
+      const ownership::Holder known = pin.holder(Clock::now());
       is_new = !known.here;
       is_taken = !known.is_hint && api::is_serving_holder(*context_.view, known.member);
       if (is_new && (is_taken || service.is_full())) return false;
       if (is_new) pin.set_unannounced(owner.address != context_.self_address);
       return true;
     };
-    if (!access_guards_.emplace_back(service).acquire(key, keys::PinUse::request, may_enter))
-      return on_result(is_taken ? keys::Announced::taken : keys::Announced::full, context_.view->name);
+    if (!access_guards_.emplace_back(service).acquire(key, ownership::PinUse::request, may_enter))
+      return on_result(is_taken ? ownership::Announced::taken : ownership::Announced::full,
+                       context_.view->name);
     access_guards_.back().accept(request_.metadata.pin_time);
     // The request's own key needs no announcement if it is already pinned here. Any other key may still be
     // unconfirmed, even if it is pinned here.
@@ -134,31 +135,31 @@ class LearnStage final : public Stage {
 
     ++search_->unconfirmed;
     const auto resume = [this, search = std::weak_ptr(search_),
-                         name = std::string(owner.name)](keys::Announced result) {
+                         name = std::string(owner.name)](ownership::Announced result) {
       if (search.expired()) return;  // the request has ended, and this stage may be gone
       --search_->unconfirmed;
       if (on_result(result, name) == Next::go && !is_waiting()) pass_on();
     };
-    context_.control->announce(key,
-                               [key, is_new, resume, &service, &io = context_.io](keys::Announced result) {
-                                 // Keep an existing pin even if the owner is full, because clients already
-                                 // use the key.
-                                 if (result == keys::Announced::full && !is_new &&
-                                     service.holder(key, keys::PinUse::visit, Clock::now()).here)
-                                   result = keys::Announced::unknown;
-                                 if (result == keys::Announced::taken || result == keys::Announced::full)
-                                   service.use_pin(key, &keys::Pin::give_up);
-                                 service.use_pin(key, [](keys::Pin& pin) { pin.set_unannounced(false); });
-                                 boost::asio::post(io, [resume, result] { resume(result); });
-                               });
+    context_.control->announce(
+        key, [key, is_new, resume, &service, &io = context_.io](ownership::Announced result) {
+          // Keep an existing pin even if the owner is full, because clients already
+          // use the key.
+          if (result == ownership::Announced::full && !is_new &&
+              service.holder(key, ownership::PinUse::visit, Clock::now()).here)
+            result = ownership::Announced::unknown;
+          if (result == ownership::Announced::taken || result == ownership::Announced::full)
+            service.use_pin(key, &ownership::Pin::give_up);
+          service.use_pin(key, [](ownership::Pin& pin) { pin.set_unannounced(false); });
+          boost::asio::post(io, [resume, result] { resume(result); });
+        });
     return Next::go;
   }
 
-  Next on_result(keys::Announced result, std::string_view member) {
-    if (result == keys::Announced::known) return Next::go;
-    if (result == keys::Announced::taken) {
+  Next on_result(ownership::Announced result, std::string_view member) {
+    if (result == ownership::Announced::known) return Next::go;
+    if (result == ownership::Announced::taken) {
       warn("the response names a key that is pinned to another member or has a turn running there");
-    } else if (result == keys::Announced::full) {
+    } else if (result == ownership::Announced::full) {
       api::Problem problem = too_many_keys(member);
       warn(problem.detail);
       problem.code = api::Code::app_error;

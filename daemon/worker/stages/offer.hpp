@@ -1,4 +1,4 @@
-// Load-based placement (keys/loads.hpp, decisions/0092). This stage offers a request to a member with spare
+// Load-based placement (ownership/loads.hpp, decisions/0092). This stage offers a request to a member with spare
 // capacity, and handles the offers of other members. An offer is an attempt that the receiver may refuse if
 // it is too loaded. The entry member offers requests that spill or that may start a session. Offers for
 // pinned keys are made by affinity.hpp.
@@ -36,7 +36,7 @@ class OfferStage final : public Stage {
   Next on_start() override {
     const auto& offer = request_.metadata.offer;
     if (offer && !request_.metadata.uses_pin && !take(*offer)) {
-      offers_.load = keys::to_text(loads_.own());
+      offers_.load = ownership::to_text(loads_.own());
       return answer({api::Code::not_owner, context_.view->name + " has no spare capacity for the request"});
     }
     if (request_.seeks_capacity && api::ringpop_member(*context_.view) == nullptr) choose();
@@ -63,8 +63,9 @@ class OfferStage final : public Stage {
   Next on_response(Response& response) override {
     if (forwarding_.at_app()) return answer_offer(response);
     const std::string& address = exchange_.attempt().address;
-    if (const auto load = response.notes.load.empty() ? std::nullopt : keys::read_load(response.notes.load))
-      loads_.with([&](keys::Loads& all, keys::Load) { all.report(address, *load); });
+    if (const auto load =
+            response.notes.load.empty() ? std::nullopt : ownership::read_load(response.notes.load))
+      loads_.with([&](ownership::Loads& all, ownership::Load) { all.report(address, *load); });
     const api::CodeRow* const refusal = api::find_row(response.notes.error);
     if (request_.metadata.uses_pin || refusal == nullptr || address != offers_.to ||
         !has_stopped_serving(refusal->code))
@@ -95,13 +96,13 @@ class OfferStage final : public Stage {
     }
   }
 
-  std::optional<keys::Choice> choose_by_key() {
-    return loads_.with([this](const keys::Loads& all, keys::Load own) {
+  std::optional<ownership::Choice> choose_by_key() {
+    return loads_.with([this](const ownership::Loads& all, ownership::Load own) {
       return all.spill({*context_.view->ring, context_.view->address, own, refused_}, request_.key);
     });
   }
 
-  std::optional<keys::Choice> choose_for_session() {
+  std::optional<ownership::Choice> choose_for_session() {
     const api::View& view = *context_.view;
     // A browser sends several requests before it has the session cookie, and they must reach the same member.
     // With HTTP/2 they share a connection, and therefore a key.
@@ -109,19 +110,19 @@ class OfferStage final : public Stage {
     const std::uint32_t hash = forwarding_.routing().key_hash();
     Context::SessionHost& shared = context_.session_hosts[hash % context_.session_hosts.size()];
     if (shares_host && shared.hash == hash && exchange_.started() < shared.until)
-      if (const auto id = view.ring->find_address(shared.address)) return keys::Choice{*id};
+      if (const auto id = view.ring->find_address(shared.address)) return ownership::Choice{*id};
 
     const bool may_keep = has_space(false) && std::ranges::count(refused_, view.address) == 0;
     const bool is_bound = request_.is_event_stream() || !request_.http().upgrade.empty();
-    auto choice = loads_.with([&](keys::Loads& all, keys::Load own) {
+    auto choice = loads_.with([&](ownership::Loads& all, ownership::Load own) {
       return all.begin({*view.ring, view.address, own, refused_}, may_keep,
                        is_bound ? limits::room_margin_of_streams : limits::room_margin, context_.rng);
     });
-    if (!choice && may_keep) choice = keys::Choice{*view.ring->find_address(view.address)};
+    if (!choice && may_keep) choice = ownership::Choice{*view.ring->find_address(view.address)};
     if (!choice || !shares_host) return choice;
     shared = {hash, view.ring->server(choice->member).address,
               exchange_.started() + limits::connection_host_time};
-    return keys::Choice{choice->member};  // no load bound, which could split up the requests
+    return ownership::Choice{choice->member};  // no load bound, which could split up the requests
   }
 
   void note_refusal() {
@@ -138,9 +139,9 @@ class OfferStage final : public Stage {
   // node takes no offers.
   [[nodiscard]] bool take(Offer offer) {
     const auto slots = static_cast<std::uint32_t>(context_.config.app.max_concurrency);
-    if (offer.spills && offer.bound != keys::no_bound && slots > 0)
+    if (offer.spills && offer.bound != ownership::no_bound && slots > 0)
       offer.bound = std::min(offer.bound, slots);
-    const auto part = offer.spills ? &keys::Load::requests : &keys::Load::keys;
+    const auto part = offer.spills ? &ownership::Load::requests : &ownership::Load::keys;
     if (!has_space(offer.spills) || !loads_.take(part, offer.bound)) return false;
     taken_ = part;
     return true;
@@ -153,13 +154,13 @@ class OfferStage final : public Stage {
   // A spilled request counts towards the load until it ends. Any other request has created its session or key
   // by now, which is counted instead.
   Next answer_offer(Response& response) {
-    if (const auto& session = request_.metadata.session; taken_ == &keys::Load::keys)
+    if (const auto& session = request_.metadata.session; taken_ == &ownership::Load::keys)
       give_back(session && (session->source >= routes::Session::Source::query ||
                             !routes::new_session_id(response.head, *session).empty()));
     if (!request_.metadata.offer) return Next::go;
-    keys::Load load = loads_.own();
+    ownership::Load load = loads_.own();
     load.requests -= taken_ != nullptr;  // most responses end at once
-    offers_.load = keys::to_text(load);
+    offers_.load = ownership::to_text(load);
     response.head.fields.push_back({"Ringside-Load", offers_.load, http::Name::ringside});
     return Next::go;
   }

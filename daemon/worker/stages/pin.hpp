@@ -1,4 +1,4 @@
-// Keeps a key pinned to this node while its request is at the app (keys/pin.hpp). If the key is not pinned
+// Keeps a key pinned to this node while its request is at the app (ownership/pin.hpp). If the key is not pinned
 // yet, its owner may instead assign the pin to a less loaded member (decisions/0092).
 #pragma once
 
@@ -22,12 +22,13 @@ class RequestPin {
 
   // Returns how the request uses its key's pin, or nullopt if it does not. The adapter's keys are never
   // pinned.
-  [[nodiscard]] std::optional<keys::PinUse> use() const {
-    if (request_.uses_pin()) return request_.metadata.learns ? keys::PinUse::learned : keys::PinUse::request;
+  [[nodiscard]] std::optional<ownership::PinUse> use() const {
+    if (request_.uses_pin())
+      return request_.metadata.learns ? ownership::PinUse::learned : ownership::PinUse::request;
     const bool visits = (may_name_pinned_key() || (service_.has_pins() && request_.has_turns(context_))) &&
                         request_.follows_ring() &&
                         !(context_.adapter != nullptr && context_.adapter->owns(request_.key));
-    return visits ? std::optional(keys::PinUse::visit) : std::nullopt;
+    return visits ? std::optional(ownership::PinUse::visit) : std::nullopt;
   }
   // Call at the start of each request. If matters() is false afterwards, no other function needs to be
   // called.
@@ -44,7 +45,7 @@ class RequestPin {
   // The key was pinned here when the request entered.
   [[nodiscard]] bool has_held() const { return has_held_; }
   [[nodiscard]] bool is_held_here() const {
-    return service_.holder(request_.key, keys::PinUse::visit, Clock::now()).here;
+    return service_.holder(request_.key, ownership::PinUse::visit, Clock::now()).here;
   }
 
   // Accepts the pin that the key's owner assigns to this node, if there is spare capacity and both have the
@@ -52,34 +53,35 @@ class RequestPin {
   // here.
   void accept(const Offer& offer) {
     const api::View& view = *context_.view;
-    const keys::Load load = service_.loads.own();
-    offers_.load = keys::to_text(load);
+    const ownership::Load load = service_.loads.own();
+    offers_.load = ownership::to_text(load);
     const bool has_room = takes_offers(view) && load.keys < offer.bound && !service_.is_full();
     if (has_room && offer.ring == view.ring->digest())
-      has_held_ = guard_.acquire(request_.key, keys::PinUse::request, [](keys::Pin&) { return true; });
+      has_held_ =
+          guard_.acquire(request_.key, ownership::PinUse::request, [](ownership::Pin&) { return true; });
   }
 
   // Call enter() before an attempt at this node's app, because the key may have been pinned or unpinned since
   // the request was routed.
   enum class Entered : std::uint8_t { yes, is_elsewhere, is_full };
-  [[nodiscard]] Entered enter(keys::PinUse use) {
-    if (use == keys::PinUse::visit && !holds_pin_without_renewal()) return Entered::yes;
+  [[nodiscard]] Entered enter(ownership::PinUse use) {
+    if (use == ownership::PinUse::visit && !holds_pin_without_renewal()) return Entered::yes;
     // A busy key is not assigned to another member, because that member would wait neither for the former
     // owner's release nor for a turn that began before the route had `pin`.
     const bool is_awaited = service_.awaits_releases() && !service_.former_owner_of(request_.key).empty();
-    const bool is_busy = is_awaited || (use == keys::PinUse::request && context_.view->has_turns &&
+    const bool is_busy = is_awaited || (use == ownership::PinUse::request && context_.view->has_turns &&
                                         service_.is_in_use(request_.key));
     Entered entered = Entered::is_elsewhere;
-    guard_.acquire(request_.key, use, [&](keys::Pin& pin) {
-      const keys::Holder holder = pin.holder(Clock::now());
-      const bool is_new = use == keys::PinUse::request && !holder.here;
+    guard_.acquire(request_.key, use, [&](ownership::Pin& pin) {
+      const ownership::Holder holder = pin.holder(Clock::now());
+      const bool is_new = use == ownership::PinUse::request && !holder.here;
       if (!holder.here && (routing_.to_holder() || api::is_serving_holder(*context_.view, holder.member)))
         return false;
       if (is_new && service_.is_full())
         entered = Entered::is_full;
       else if (!is_new || pin.is_open() || is_busy || !grant(pin))
         entered = Entered::yes;
-      has_held_ = entered == Entered::yes && use != keys::PinUse::visit && (holder.here || is_new);
+      has_held_ = entered == Entered::yes && use != ownership::PinUse::visit && (holder.here || is_new);
       return entered == Entered::yes;
     });
     return entered;
@@ -93,25 +95,25 @@ class RequestPin {
   // carries the assignment.
   void send_to_holder(const forward::Peer& to) {
     asked_ = Clock::now();
-    if (use() != keys::PinUse::request || !decides()) return;
+    if (use() != ownership::PinUse::request || !decides()) return;
     Offer offer{.ring = context_.view->ring->digest()};
-    service_.use_pin(request_.key, [&](keys::Pin& pin) {
+    service_.use_pin(request_.key, [&](ownership::Pin& pin) {
       if (pin.begin_grant(to.name)) granted_ = to.name;
       offer.bound = pin.grant_bound();
     });
     if (granted_.empty()) return;
     offers_.to = to.address;
     offers_.text = to_text(offer);
-    offers_.is_final = offer.bound == keys::no_bound;
+    offers_.is_final = offer.bound == ownership::no_bound;
   }
   [[nodiscard]] bool is_assigning_pin() const { return !granted_.empty(); }
-  void end_attempt(keys::Pin::GrantEnd end) {
+  void end_attempt(ownership::Pin::GrantEnd end) {
     if (is_assigning_pin()) end_grant(end);
   }
   // Call when the member of the last attempt denies that the key is pinned to it.
   void holder_refuses() {
-    end_attempt(keys::Pin::GrantEnd::refused);
-    service_.use_pin(request_.key, [&](keys::Pin& pin) { pin.forget(routing_.owner(), asked_); });
+    end_attempt(ownership::Pin::GrantEnd::refused);
+    service_.use_pin(request_.key, [&](ownership::Pin& pin) { pin.forget(routing_.owner(), asked_); });
   }
 
   // Only a request that the app accepts keeps the pin, confirms an assignment, or records a hint about the
@@ -121,7 +123,7 @@ class RequestPin {
   void note_acceptance() {
     guard_.accept(request_.metadata.pin_time);
     if (hint_.empty()) return;
-    service_.use_pin(request_.key, [this](keys::Pin& pin) { pin.hint(hint_, Clock::now()); });
+    service_.use_pin(request_.key, [this](ownership::Pin& pin) { pin.hint(hint_, Clock::now()); });
     hint_.clear();
   }
   void offer_hint(std::string_view member) { hint_ = member; }  // call before judge()
@@ -130,7 +132,7 @@ class RequestPin {
     const bool is_ok = !is_refusal(response.head.status), is_call = is_grpc_type(response.notes.content_type);
     const bool is_accepted = is_ok && (!is_call || grpc_status_of(response.head, {}) == "0");
     awaits_verdict_ = is_ok && !is_accepted && !response.end;
-    using enum keys::Pin::GrantEnd;
+    using enum ownership::Pin::GrantEnd;
     end_attempt(!response.notes.error.empty() ? unknown : is_accepted ? accepted : provisional);
     if (!awaits_verdict_) is_accepted ? note_acceptance() : note_refusal();
   }
@@ -143,16 +145,17 @@ class RequestPin {
 
   void end() {
     leave();
-    end_attempt(keys::Pin::GrantEnd::unknown);
+    end_attempt(ownership::Pin::GrantEnd::unknown);
     refused_.clear();
     hint_.clear();
     awaits_verdict_ = false;
   }
 
  private:
-  [[gnu::noinline]] void end_grant(keys::Pin::GrantEnd end) {  // rare, so kept out of the hot end_attempt()
-    service_.use_pin(request_.key, [&](keys::Pin& pin) { pin.end_grant(granted_, end, Clock::now()); });
-    if (end == keys::Pin::GrantEnd::refused || end == keys::Pin::GrantEnd::not_sent) {
+  [[gnu::noinline]] void end_grant(
+      ownership::Pin::GrantEnd end) {  // rare, so kept out of the hot end_attempt()
+    service_.use_pin(request_.key, [&](ownership::Pin& pin) { pin.end_grant(granted_, end, Clock::now()); });
+    if (end == ownership::Pin::GrantEnd::refused || end == ownership::Pin::GrantEnd::not_sent) {
       context_.metrics.offers_refused.add();
       refused_.push_back(offers_.to);
     }
@@ -175,16 +178,16 @@ class RequestPin {
 
   // Whether this node owns the key and knows the pin holders of all its keys.
   [[nodiscard]] bool decides() const {
-    const keys::Place place =
+    const ownership::Place place =
         place_of(context_, request_.key, routing_.key_hash(), {.is_exclusive = true, .uses_pin = true}, {});
     return place.member.address == context_.self_address && !place.awaits_handover;
   }
 
   // Tries to assign the new pin to a less loaded member. Returns false if the key is to be pinned here.
-  [[nodiscard]] bool grant(keys::Pin& pin) {
+  [[nodiscard]] bool grant(ownership::Pin& pin) {
     const api::View& view = *context_.view;
     if (!service_.may_grant() || !decides() || api::ringpop_member(view) != nullptr) return false;
-    const auto choice = service_.loads.with([&](keys::Loads& all, keys::Load own) {
+    const auto choice = service_.loads.with([&](ownership::Loads& all, ownership::Load own) {
       return all.begin({*view.ring, view.address, own, refused_}, true, limits::room_margin, context_.rng);
     });
     if (!choice) return false;

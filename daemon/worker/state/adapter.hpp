@@ -3,7 +3,7 @@
 // instance.
 #pragma once
 
-#include "daemon/keys/placement.hpp"
+#include "daemon/ownership/placement.hpp"
 #include "daemon/worker/exchange/http_exchange.hpp"
 
 namespace ringside::worker {
@@ -45,7 +45,7 @@ class Adapter {
   // Whether the key belongs to the adapter. `pin` and the Ringside-State headers do not apply to such a key.
   [[nodiscard]] virtual bool owns(std::string_view key) const = 0;
   // Returns where the adapter's rules place the key, or nullopt if no rule applies.
-  [[nodiscard]] virtual std::optional<keys::Place> place(std::string_view key) const = 0;
+  [[nodiscard]] virtual std::optional<ownership::Place> place(std::string_view key) const = 0;
 
   [[nodiscard]] virtual std::unique_ptr<AdapterRequest> make_request(Downstream& client) = 0;
   [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, TurnStage&) = 0;

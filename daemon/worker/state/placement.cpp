@@ -23,7 +23,7 @@ bool expects_owner(const api::View& view) {
 }
 
 // Returns the key's pin holder if that member is still serving, and otherwise an empty Member.
-keys::Member serving(const api::View& view, const keys::Holder& holder) {
+ownership::Member serving(const api::View& view, const ownership::Holder& holder) {
   if (holder.here ? !api::can_pin_keys(view) : holder.member.empty()) return {};
   const api::MemberView* const member = api::find_member(view, holder.here ? view.name : holder.member);
   if (member == nullptr || !(api::still_serves(view, *member) || api::is_serving_holder(view, holder.member)))
@@ -56,18 +56,18 @@ bool stands_in(const api::View& view, const PlacementOptions& wish) {
 
 }  // namespace
 
-keys::Place place_of(const Context& context, std::string_view key, std::uint32_t hash,
-                     const PlacementOptions& wish, Instant now) {
+ownership::Place place_of(const Context& context, std::string_view key, std::uint32_t hash,
+                          const PlacementOptions& wish, Instant now) {
   if (wish.is_exclusive && context.adapter != nullptr)
     if (const auto host = context.adapter->place(key); host && !host->member.address.empty()) return *host;
   const api::View& view = *context.view;
-  keys::PlacementInputs known{.ring = *view.ring,
-                              .self = view.address,
-                              .may_stand_in = stands_in(view, wish),
-                              .has_joined = view.has_joined,
-                              .offered = wish.offered};
+  ownership::PlacementInputs known{.ring = *view.ring,
+                                   .self = view.address,
+                                   .may_stand_in = stands_in(view, wish),
+                                   .has_joined = view.has_joined,
+                                   .offered = wish.offered};
   if (wish.by_holder) {
-    keys::Holder holder = context.key_service->holder(key, *wish.by_holder, now);
+    ownership::Holder holder = context.key_service->holder(key, *wish.by_holder, now);
     if (!wish.holder.empty() && !holder.here && (holder.is_hint || holder.member.empty()))
       holder.member = wish.holder;
     known.holder = serving(view, holder);
@@ -76,14 +76,14 @@ keys::Place place_of(const Context& context, std::string_view key, std::uint32_t
     known.awaited = &view.awaited;
     known.may_be_pinned = wish.uses_pin || context.routes.back().may_be_pinned(key);
   }
-  return keys::place(key, hash, known);
+  return ownership::place(key, hash, known);
 }
 
-keys::Place place_of(const Context& context, std::string_view key) {
+ownership::Place place_of(const Context& context, std::string_view key) {
   if (const auto place = context.adapter != nullptr ? context.adapter->place(key) : std::nullopt)
     return *place;
   return place_of(context, key, ring::fingerprint32(key),
-                  {.is_exclusive = true, .by_holder = keys::PinUse::visit}, Clock::now());
+                  {.is_exclusive = true, .by_holder = ownership::PinUse::visit}, Clock::now());
 }
 
 bool takes_offers(const api::View& view) {
@@ -98,7 +98,7 @@ api::Problem too_many_keys(std::string_view member) {
           .remedy = "Shorten the routes' `pin` time, or add hosts."};
 }
 
-forward::Cluster cluster_of(const Context& context, const keys::Place& place, int hops) {
+forward::Cluster cluster_of(const Context& context, const ownership::Place& place, int hops) {
   const api::View& view = *context.view;
   const AppState app = view.app.state;
   const bool down = app == AppState::starting || app == AppState::restarting || app == AppState::down;
@@ -106,9 +106,9 @@ forward::Cluster cluster_of(const Context& context, const keys::Place& place, in
                            .joined = view.phase != api::Phase::joining,
                            .app_unavailable = context.restart_queue->holding() || (down && view.app.required),
                            .owner = {place.member.name, place.member.address},
-                           .is_holder = place.rule == keys::Place::Rule::holder,
+                           .is_holder = place.rule == ownership::Place::Rule::holder,
                            .awaits_handover = place.awaits_handover,
-                           .stands_in = place.rule == keys::Place::Rule::stand_in};
+                           .stands_in = place.rule == ownership::Place::Rule::stand_in};
   // While this node joins, it cannot tell whether an owner exists, so its own clients always wait for one.
   const bool entry_joins = !cluster.joined && hops == 0;
   if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))

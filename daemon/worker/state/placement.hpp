@@ -1,10 +1,10 @@
-// Calls keys::place() with this worker's view, and converts the result for forward::Routing. All results
+// Calls ownership::place() with this worker's view, and converts the result for forward::Routing. All results
 // contain string views into context.view.
 #pragma once
 
 #include "daemon/forward/routing.hpp"
-#include "daemon/keys/pin.hpp"
-#include "daemon/keys/placement.hpp"
+#include "daemon/ownership/pin.hpp"
+#include "daemon/ownership/placement.hpp"
 #include "daemon/worker/exchange/context.hpp"
 
 namespace ringside::worker {
@@ -13,22 +13,22 @@ namespace ringside::worker {
 struct PlacementOptions {
   bool is_exclusive = false;  // the key has state or `pin`, so a new owner must wait for the handover
   bool uses_pin = false;      // set from the request, because routes do not cover session keys
-  std::optional<keys::PinUse> by_holder{};  // how the request uses a pin; nullopt: ignore pins
-  bool may_stand_in = false;                // a draining node may serve the key if the ring is empty
+  std::optional<ownership::PinUse> by_holder{};  // how the request uses a pin; nullopt: ignore pins
+  bool may_stand_in = false;                     // a draining node may serve the key if the ring is empty
   // The request may come from a handler that the drain is waiting for, or from a member for which this node
   // stands in.
   bool is_awaited_by_drain = false;
   bool needs_no_app = false;   // any member may stand in while no app is up
   Instant started{};           // when the request came to this node
-  std::string_view offered{};  // see keys::PlacementInputs
+  std::string_view offered{};  // see ownership::PlacementInputs
   std::string_view holder{};   // the name of the pin holder, if only the request knows it
 };
 
 // Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).
-[[nodiscard]] keys::Place place_of(const Context&, std::string_view key, std::uint32_t hash,
-                                   const PlacementOptions&, Instant now);
+[[nodiscard]] ownership::Place place_of(const Context&, std::string_view key, std::uint32_t hash,
+                                        const PlacementOptions&, Instant now);
 // Returns where the key is served now, including the adapter's rules. Used for timers, erasures and lookups.
-[[nodiscard]] keys::Place place_of(const Context&, std::string_view key);
+[[nodiscard]] ownership::Place place_of(const Context&, std::string_view key);
 
 // Whether this node may be chosen for a new key or session, or for a request that spills.
 [[nodiscard]] bool takes_offers(const api::View&);
@@ -36,6 +36,6 @@ struct PlacementOptions {
 [[nodiscard]] api::Problem too_many_keys(std::string_view member);
 
 // Builds the input of forward::Routing. `hops` is the number of members that have forwarded the request.
-[[nodiscard]] forward::Cluster cluster_of(const Context&, const keys::Place&, int hops);
+[[nodiscard]] forward::Cluster cluster_of(const Context&, const ownership::Place&, int hops);
 
 }  // namespace ringside::worker

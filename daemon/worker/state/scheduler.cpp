@@ -204,7 +204,7 @@ void Scheduler::cut(Cut what) {
 
 // Returns the slices that may contain keys served by this node: those in its ring ranges and those with keys
 // pinned here. This node also serves actors in place of members whose apps lack those actor types.
-keys::Slices Scheduler::own_slices() const {
+ring::Slices Scheduler::own_slices() const {
   const api::View& view = *context_.view;
   const api::MemberView* const self = api::member_at(view, view.address);
   const auto may_be_skipped = [&](std::string_view address) {
@@ -212,17 +212,17 @@ keys::Slices Scheduler::own_slices() const {
     const api::MemberView* const other = api::member_at(view, address);
     return other == nullptr || other->actor_types != self->actor_types;
   };
-  return keys::slices_at(*view.ring, view.address, may_be_skipped) | service_.slices_with_pins();
+  return ring::slices_at(*view.ring, view.address, may_be_skipped) | service_.slices_with_pins();
 }
 
 void Scheduler::poll() {
   next_poll_.after(limits::alarm_poll);
   stalled_ = destinations_.count_stalled();
   if (context_.view->app.state == api::AppState::up) {
-    keys::Slices rest = own_slices();
-    std::map<keys::ServerId, keys::Slices> slices;
+    ring::Slices rest = own_slices();
+    std::map<keys::ServerId, ring::Slices> slices;
     for (keys::ServerId server = 0; server < keys::most_servers && rest.any(); ++server) {
-      const keys::Slices its = rest & service_.store.slices_of(server);
+      const ring::Slices its = rest & service_.store.slices_of(server);
       if (its.any()) slices[server] = its;
       rest ^= its;
     }
@@ -260,11 +260,12 @@ void Scheduler::read_pages() {
 void Scheduler::add(std::span<const keys::Alarm> alarms) {
   const std::string_view self = context_.self_address;
   for (const keys::Alarm& alarm : alarms) {
-    const keys::Place place = place_of(context_, alarm.key);
+    const ownership::Place place = place_of(context_, alarm.key);
     const auto owner = [&] {
       return place_of(context_, alarm.key, ring::fingerprint32(alarm.key), {}, {}).member;
     };
-    if (place.member.address == self || (place.rule == keys::Place::Rule::holder && owner().address == self))
+    if (place.member.address == self ||
+        (place.rule == ownership::Place::Rule::holder && owner().address == self))
       service_.with_key(alarm.key, [&](keys::Table& table) { table.add_alarm(alarm, service_.now()); });
   }
 }
@@ -537,9 +538,9 @@ void Scheduler::ask_holder(Delivery& delivery) {
 }
 
 bool Scheduler::serves(std::string_view key) const {
-  const keys::Place place = place_of(context_, key);
-  if (place.rule == keys::Place::Rule::holder &&
-      service_.holder(key, keys::PinUse::visit, Clock::now()).is_unannounced)
+  const ownership::Place place = place_of(context_, key);
+  if (place.rule == ownership::Place::Rule::holder &&
+      service_.holder(key, ownership::PinUse::visit, Clock::now()).is_unannounced)
     return false;
   return place.member.address == context_.self_address && !place.awaits_handover &&
          !context_.view->awaits_lease &&
@@ -547,8 +548,8 @@ bool Scheduler::serves(std::string_view key) const {
 }
 
 bool Scheduler::is_pinned_elsewhere(std::string_view key) const {
-  const keys::Place place = place_of(context_, key);
-  return place.rule == keys::Place::Rule::holder && place.member.address != context_.self_address;
+  const ownership::Place place = place_of(context_, key);
+  return place.rule == ownership::Place::Rule::holder && place.member.address != context_.self_address;
 }
 
 }  // namespace ringside::worker

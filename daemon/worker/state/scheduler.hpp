@@ -5,7 +5,7 @@
 // POST to its receiver, which is routed, waits for its turn and changes state like any other request. The
 // adapter sends the requests for its own keys.
 //
-// The messages of a pinned key are sent by the member that it is pinned to (keys/pin.hpp). The ring owner is
+// The messages of a pinned key are sent by the member that it is pinned to (ownership/pin.hpp). The ring owner is
 // not notified when a pin expires. So when a message is due, the owner asks the pin holder, and sends the
 // message itself if the key is no longer pinned there.
 #pragma once
@@ -84,7 +84,7 @@ class Scheduler {
  private:
   friend class Delivery;
 
-  [[nodiscard]] keys::Slices own_slices() const;
+  [[nodiscard]] ring::Slices own_slices() const;
   void poll();
   void read_pages();
   void add(std::span<const keys::Alarm>);

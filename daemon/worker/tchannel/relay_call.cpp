@@ -144,7 +144,7 @@ void RelayCall::abandon() {
 // --- actions of forward::Request
 
 forward::Facts RelayCall::facts(Instant now) const {
-  const keys::Place place =
+  const ownership::Place place =
       place_of(context_, key_, request_.routing().key_hash(), {.may_stand_in = true}, now);
   return {now, cluster_of(context_, place, hops_), keeping_};
 }

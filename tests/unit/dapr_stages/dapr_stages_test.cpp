@@ -40,7 +40,7 @@ struct ActorRig final : Rig {
   }
   // Changes `key` to one whose owner lacks the type.
   void choose_hosted_actor() {
-    while (dapr::place_of_actor(*context.view, key).rule != keys::Place::Rule::host) key += 'x';
+    while (dapr::place_of_actor(*context.view, key).rule != ownership::Place::Rule::host) key += 'x';
   }
 
   std::string key = "dapr/T/x";
@@ -153,7 +153,7 @@ TEST_CASE("a new host awaits the handover although it does not own the key") {
   ActorRig rig("a");
   rig.set_ring("ab");
   rig.choose_hosted_actor();
-  rig.change_view([](api::View& view) { view.awaited.former = {keys::Layout()}; });
+  rig.change_view([](api::View& view) { view.awaited.former = {ownership::Layout()}; });
   rig.call();
   CHECK(rig.sent() == "");
   rig.change_view([](api::View& view) { view.awaited = {}; });

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "daemon/forward/routing.hpp"
-#include "daemon/keys/placement.hpp"
+#include "daemon/ownership/placement.hpp"
 
 namespace ringside::test {
 
@@ -30,33 +30,33 @@ inline std::string key_of(const ring::Snapshot& ring, std::string_view name) {
   }
 }
 
-// What this node knows besides the ring. The fields are those of Cluster and keys::PlacementInputs.
+// What this node knows besides the ring. The fields are those of Cluster and ownership::PlacementInputs.
 struct Known {
   bool joined = true;
   bool app_unavailable = false;
   bool may_stand_in = false;
   Instant owner_until{};
-  keys::Member holder{};
+  ownership::Member holder{};
   bool lacks_reports = false;  // the other members have never reported their keys
   std::string_view host_address{};
 };
 
 // Places the key as the shell does (daemon/worker/state/placement.cpp). The result has views into the ring.
 inline Cluster cluster_of(const ring::Snapshot& ring, std::string_view key, const Known& known = {}) {
-  const keys::AwaitedReports never_reported{{keys::Layout()}};
-  const keys::Place place = keys::place(key, ring::fingerprint32(key),
-                                        {.ring = ring,
-                                         .self = "a:1",
-                                         .holder = known.holder,
-                                         .awaited = known.lacks_reports ? &never_reported : nullptr,
-                                         .may_stand_in = known.may_stand_in});
+  const ownership::AwaitedReports never_reported{{ownership::Layout()}};
+  const ownership::Place place = ownership::place(key, ring::fingerprint32(key),
+                                                  {.ring = ring,
+                                                   .self = "a:1",
+                                                   .holder = known.holder,
+                                                   .awaited = known.lacks_reports ? &never_reported : nullptr,
+                                                   .may_stand_in = known.may_stand_in});
   return {.ring_version = ring.version(),
           .joined = known.joined,
           .app_unavailable = known.app_unavailable,
           .owner = {place.member.name, place.member.address},
-          .is_holder = place.rule == keys::Place::Rule::holder,
+          .is_holder = place.rule == ownership::Place::Rule::holder,
           .awaits_handover = place.awaits_handover,
-          .stands_in = place.rule == keys::Place::Rule::stand_in,
+          .stands_in = place.rule == ownership::Place::Rule::stand_in,
           .owner_until = known.owner_until,
           .host_address = known.host_address};
 }

@@ -20,7 +20,7 @@ class FakeDatabase {
     int checks = 0;                   // successful calls of status()
     int renewals = 0;                 // of the lease
     int hanging_rows = 0;             // rows of reads and writes that wait for the server
-    keys::Slices maintained;
+    ring::Slices maintained;
   };
   struct State {
     std::array<Server, 3> servers;
@@ -102,7 +102,7 @@ class FakeDatabase {
         return results;
       });
     }
-    Answer<Millis> maintain(WallTime, const keys::Slices& slices) override {
+    Answer<Millis> maintain(WallTime, const ring::Slices& slices) override {
       return ask<Millis>(0, [&] {
         server_.maintained = slices;
         return Millis(100);
@@ -132,7 +132,7 @@ class FakeDatabase {
     Answer<store::DeadMessages> find_dead(std::string_view, const store::MessageChoice&) override {
       return unsupported_;
     }
-    Answer<store::MessageCounts> count_messages(const keys::Slices&, WallTime) override {
+    Answer<store::MessageCounts> count_messages(const ring::Slices&, WallTime) override {
       return store::MessageCounts();
     }
     Answer<keys::PausedPaths> paused_paths() override { return keys::PausedPaths(); }
@@ -152,14 +152,14 @@ class FakeDatabase {
                                                  std::int64_t) override {
       return unsupported_;
     }
-    Answer<keys::Renewal> renew_member(const keys::Presence&, bool) override {
-      return ask<keys::Renewal>(0, [this] {
+    Answer<ownership::Renewal> renew_member(const ownership::Presence&, bool) override {
+      return ask<ownership::Renewal>(0, [this] {
         ++server_.renewals;
-        return keys::Renewal::calm;
+        return ownership::Renewal::calm;
       });
     }
-    Answer<void> remove_member(const keys::Presence&) override { return unsupported_; }
-    Answer<std::vector<keys::Presence>> members() override { return std::vector<keys::Presence>(); }
+    Answer<void> remove_member(const ownership::Presence&) override { return unsupported_; }
+    Answer<std::vector<ownership::Presence>> members() override { return std::vector<ownership::Presence>(); }
 
    private:
     // Waits while `mode` is `hangs`, and returns whether it is `works` then.

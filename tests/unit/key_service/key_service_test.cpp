@@ -58,16 +58,16 @@ struct Node {
   }
   // The request stays open, so the stay lasts however slowly the test runs.
   void hold(std::string_view key) {
-    service.use_pin(key, [](Pin& pin) { pin.enter(PinUse::request, Clock::now()); });
+    service.use_pin(key, [](ownership::Pin& pin) { pin.enter(ownership::PinUse::request, Clock::now()); });
   }
   // "here", the name of a member, or empty.
   [[nodiscard]] std::string holder(std::string_view key) {
-    const Holder found = service.holder(key, PinUse::visit, Clock::now());
+    const ownership::Holder found = service.holder(key, ownership::PinUse::visit, Clock::now());
     return found.here ? "here" : found.member;
   }
-  [[nodiscard]] std::map<std::string, Names> losers(const std::vector<HeldBy>& claims) {
+  [[nodiscard]] std::map<std::string, Names> losers(const std::vector<ownership::HeldBy>& claims) {
     std::map<std::string, Names> by_member;
-    for (const HeldBy& loser : service.take_claims(claims, Clock::now()))
+    for (const ownership::HeldBy& loser : service.take_claims(claims, Clock::now()))
       REQUIRE(by_member.emplace(loser.member, loser.keys).second);
     return by_member;
   }
@@ -191,14 +191,14 @@ TEST_CASE("the store's reader learns of all keys of an iteration at its end") {
 TEST_CASE("a stay ends after its idle time only when its lease is destroyed") {
   Node node;
   const auto is_held_later = [&] {
-    return node.service.holder("k", PinUse::visit, Clock::now() + limits::pin_idle).here;
+    return node.service.holder("k", ownership::PinUse::visit, Clock::now() + limits::pin_idle).here;
   };
   {
     PinGuard guard(node.service);
-    CHECK_FALSE(guard.acquire("k", PinUse::request, [](Pin&) { return false; }));
+    CHECK_FALSE(guard.acquire("k", ownership::PinUse::request, [](ownership::Pin&) { return false; }));
     CHECK_FALSE(guard.use());
     CHECK(node.holder("k") == "");
-    CHECK(guard.acquire("k", PinUse::request, [](Pin&) { return true; }));
+    CHECK(guard.acquire("k", ownership::PinUse::request, [](ownership::Pin&) { return true; }));
     guard.accept(limits::pin_idle);
     CHECK(is_held_later());
   }
@@ -341,13 +341,13 @@ TEST_CASE("a report and a scan of 250,000 keys visit each once, and few under on
   }
 
   Visits reported(node);
-  const HeldAnswer answer = node.service.report([&](std::string_view key) {
+  const ownership::HeldAnswer answer = node.service.report([&](std::string_view key) {
     reported.count(ring::fingerprint32(key));
     return true;
   });
-  REQUIRE_FALSE(next_page(answer).empty());
-  const HeldAnswer rest = node.service.report(any_key, next_page(answer));
-  CHECK(next_page(rest).empty());
+  REQUIRE_FALSE(ownership::next_page(answer).empty());
+  const ownership::HeldAnswer rest = node.service.report(any_key, ownership::next_page(answer));
+  CHECK(ownership::next_page(rest).empty());
   CHECK(answer.keys.size() + rest.keys.size() == many);
   CHECK(std::ranges::is_sorted(answer.keys));
   CHECK(answer.keys.back() < rest.keys.at(0));
@@ -357,7 +357,7 @@ TEST_CASE("a report and a scan of 250,000 keys visit each once, and few under on
 
   Visits scanned(node);
   std::vector<bool> was_visited(many);
-  node.service.scan_pins([&](const std::string& key, Pin&) {
+  node.service.scan_pins([&](const std::string& key, ownership::Pin&) {
     scanned.count(ring::fingerprint32(key));
     was_visited.at(std::stoul(key.substr(key.find('-') + 1))) = true;
   });
@@ -385,7 +385,7 @@ TEST_CASE("a report and a scan visit none of 250,000 cached rows") {
 
   std::size_t asked = 0;
   CHECK(node.service.report([&](std::string_view) { return ++asked > 0; }) ==
-        HeldAnswer{.keys = {"held"}, .in_use = {"used"}});
+        ownership::HeldAnswer{.keys = {"held"}, .in_use = {"used"}});
   CHECK(asked == 2);
   for (const auto& [list, key] : {std::pair{List::resident, "awaited"}, {List::in_use, "used"}}) {
     Names visited;
@@ -400,9 +400,9 @@ TEST_CASE("a report names the wanted keys that this node holds or uses, and no c
   for (const char* key : {"1", "2"}) node.hold(key);
   const Request third(node.workers[0], "3"), fourth(node.workers[1], "4");
   REQUIRE(node.losers({{"b", {"5"}}}).empty());
-  CHECK(node.service.report(any_key) == HeldAnswer{.keys = {"1", "2"}, .in_use = {"3", "4"}});
+  CHECK(node.service.report(any_key) == ownership::HeldAnswer{.keys = {"1", "2"}, .in_use = {"3", "4"}});
   const auto is_wanted = [](std::string_view key) { return key == "2" || key == "3"; };
-  CHECK(node.service.report(is_wanted) == HeldAnswer{.keys = {"2"}, .in_use = {"3"}});
+  CHECK(node.service.report(is_wanted) == ownership::HeldAnswer{.keys = {"2"}, .in_use = {"3"}});
 }
 
 // --- timers
@@ -450,7 +450,8 @@ TEST_CASE_METHOD(Timers,
   CHECK(calls == 1);
   add_alarm(4, 8s);
   CHECK(calls == 2);
-  service.use_pin("k", [&](Pin& pin) { pin.hint("b", start.steady); });  // each lane has its own time
+  service.use_pin("k",
+                  [&](ownership::Pin& pin) { pin.hint("b", start.steady); });  // each lane has its own time
   CHECK(calls == 3);
 
   service.on_sooner(nullptr);
@@ -461,7 +462,7 @@ TEST_CASE_METHOD(Timers,
 
 TEST_CASE_METHOD(Timers, "timers that need no request are fired in all shards by one call") {
   for (std::size_t shard = 0; shard < service.shards(); ++shard)
-    service.use_pin(key_in(shard), [&](Pin& pin) { pin.hint("b", start.steady); });
+    service.use_pin(key_in(shard), [&](ownership::Pin& pin) { pin.hint("b", start.steady); });
   CHECK(service.next_due(Lane::memory) == start.steady + limits::pin_idle);
   CHECK_FALSE(service.take_due(Lane::memory, after(limits::pin_idle)));
   CHECK(service.next_due(Lane::memory) == never);

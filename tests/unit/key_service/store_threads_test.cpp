@@ -23,7 +23,7 @@ using Mode = test::FakeDatabase::Server::Mode;
 
 std::string key_in_half(bool is_upper, const std::string& prefix = "") {
   for (int i = 0;; ++i)
-    if (std::cmp_greater_equal(slice_of(prefix + std::to_string(i)), slice_count / 2) == is_upper)
+    if (std::cmp_greater_equal(ring::slice_of(prefix + std::to_string(i)), ring::slice_count / 2) == is_upper)
       return prefix + std::to_string(i);
 }
 
@@ -47,8 +47,8 @@ struct Member {
   // Gives each half of the slices to a worker.
   void place(ServerId of_lower, ServerId of_upper) {
     store::Layout layout;
-    for (std::size_t slice = 0; slice < slice_count; ++slice)
-      layout.map[slice] = slice < slice_count / 2 ? of_lower : of_upper;
+    for (std::size_t slice = 0; slice < ring::slice_count; ++slice)
+      layout.map[slice] = slice < ring::slice_count / 2 ? of_lower : of_upper;
     for (const ServerId id : {of_lower, of_upper}) layout.addresses[id] = "w" + std::to_string(id);
     database.change([&](State& state) { state.layout = std::make_shared<const store::Layout>(layout); });
   }
@@ -120,7 +120,7 @@ TEST_CASE_METHOD(Member, "each worker gets the writes, scans and maintenance of 
     CHECK(changes(key));
     CHECK(database.state().written_at.at(key) == id);
     CHECK(wait_until([&] { return server(id).maintained == service.store.slices_of(id); }));
-    CHECK(server(id).maintained.count() == slice_count / 2);
+    CHECK(server(id).maintained.count() == ring::slice_count / 2);
     CHECK(server(id).connections == store::connections_per_server);
 
     const auto page = std::make_shared<std::promise<store::Answer<AlarmPage>>>();
@@ -133,7 +133,8 @@ TEST_CASE_METHOD(Member, "each worker gets the writes, scans and maintenance of 
   CHECK(metrics.store_failures.value() == 0);
 }
 
-TEST_CASE_METHOD(Member, "the writer renews the lease while a query keeps the maintenance thread") {
+TEST_CASE_METHOD(Member,
+                 "the writer renews the lease while a query keeps the maintenance thread") {
   std::promise<void> gate;  // its destruction ends the query
   const auto has_begun = std::make_shared<std::atomic<bool>>(false);
   const auto slow_query = [has_begun, opened = gate.get_future().share()](store::Store&) {
@@ -145,7 +146,7 @@ TEST_CASE_METHOD(Member, "the writer renews the lease while a query keeps the ma
   REQUIRE(wait_until([&] { return has_begun->load(); }));
   service.member_lease.open("id", [] {});
   service.member_lease.use(
-      [](LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), {.has_joined = true}); });
+      [](ownership::LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), {.has_joined = true}); });
   REQUIRE(wait_until([&] { return server(0).renewals >= 2; }));
   CHECK(changes(lower));
 }
@@ -184,7 +185,8 @@ TEST_CASE_METHOD(Member, "a distant and busy server gets several transactions at
   database.change([](State& state) { state.round_trip = 2ms; });
   std::vector<std::string> names;
   for (int i = 0; names.size() < limits::store_writers + 1; ++i)
-    if (std::cmp_less(slice_of(std::to_string(i)), slice_count / 2)) names.push_back(std::to_string(i));
+    if (std::cmp_less(ring::slice_of(std::to_string(i)), ring::slice_count / 2))
+      names.push_back(std::to_string(i));
   // Commits the first `count` keys while the server hangs; each but the last gets a transaction at once.
   const auto commit_all = [&](std::size_t count, Mode then) {
     std::vector<AccessId> ids;
@@ -251,12 +253,13 @@ TEST_CASE_METHOD(Member,
 
   set(2, Mode::works);
   place(2, 1);
-  REQUIRE(wait_until([&] { return service.store.slices_of(2).count() == slice_count / 2; }));
+  REQUIRE(wait_until([&] { return service.store.slices_of(2).count() == ring::slice_count / 2; }));
   CHECK(changes(lower));
   CHECK(database.state().written_at.at(lower) == 2);
 }
 
-TEST_CASE_METHOD(Member, "after a failover of a worker its cached keys are compared without a request") {
+TEST_CASE_METHOD(Member,
+                 "after a failover of a worker its cached keys are compared without a request") {
   REQUIRE((changes(lower) && changes(upper)));
   REQUIRE(wait_until([&] { return server(1).maintained.any(); }));  // its first incarnation is known
   database.change([](State& state) {
@@ -272,7 +275,8 @@ TEST_CASE_METHOD(Member, "after a failover of a worker its cached keys are compa
   CHECK(metrics.lost.value() == 1);
 }
 
-TEST_CASE_METHOD(Member, "after a restart, only a read that fails at the new server refuses a cached key") {
+TEST_CASE_METHOD(Member,
+                 "after a restart, only a read that fails at the new server refuses a cached key") {
   const auto set_loads = [&](Mode mode) {
     database.change([mode](State& state) { state.servers[1].loads = mode; });
   };

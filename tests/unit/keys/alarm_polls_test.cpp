@@ -16,7 +16,9 @@ constexpr WallTime start{1'000'000'000ms};
 
 // A member that has slice 1, and sends no alarm. A key is one letter.
 struct Member {
-  void add(const std::string& key, Millis due, Slice slice = 1) { store.add(slice, {key, start + due}); }
+  void add(const std::string& key, Millis due, ring::Slice slice = 1) {
+    store.add(slice, {key, start + due});
+  }
   // Returns the keys of all pages of one poll. `waits_since`: the time of the earliest alarm that has not been sent.
   std::string poll(Millis now, std::optional<Millis> waits_since = {}) {
     polls.tick({Instant(now), start + now}, slices, waits_since ? Instant(*waits_since) : never);
@@ -30,7 +32,7 @@ struct Member {
   }
 
   test::StoredAlarms store;
-  Slices slices = Slices().set(1);
+  ring::Slices slices = ring::Slices().set(1);
   AlarmPolls polls;
 };
 
@@ -43,7 +45,7 @@ TEST_CASE("each alarm of the member's slices is read once, before it is due") {
     Member member;
     std::string expected, found;
     for (char key = 'A'; key <= 'z'; ++key) {
-      const auto slice = static_cast<Slice>(rng.below(3));
+      const auto slice = static_cast<ring::Slice>(rng.below(3));
       member.add({key}, Millis(500 * rng.below(60)), slice);  // many are due exactly at the end of a scan
       if (slice == 1) expected += key;
     }
@@ -56,7 +58,8 @@ TEST_CASE("each alarm of the member's slices is read once, before it is due") {
   }
 }
 
-TEST_CASE_METHOD(Member, "one page is read at a time: first of the current scan, then of the sweep") {
+TEST_CASE_METHOD(Member,
+                 "one page is read at a time: first of the current scan, then of the sweep") {
   CHECK_FALSE(polls.next(0));
   polls.tick({{}, start}, slices, never);
   for (const auto& [from, until] : {std::pair{start, start + limits::alarm_ahead}, {WallTime{}, start}}) {

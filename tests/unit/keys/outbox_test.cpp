@@ -68,7 +68,7 @@ TEST_CASE("the id of a message has its time and the slice of its outbox, and is 
   for (const char* key : {"", "k", "user:42"}) {
     const RepeatId id = message_id(now, key, rng);
     CHECK(time_of(id) == now);
-    CHECK(slice_of(id) == slice_of(key));
+    CHECK(sender_slice(id) == ring::slice_of(key));
     CHECK(id != message_id(now, key, rng));
     CHECK_FALSE(Message{id}.is_alarm());
   }
@@ -105,7 +105,7 @@ TEST_CASE("a repeated message does not drift, makes up for missed times once, an
     CAPTURE(delivered.count());
     const Message next = first.next_repetition(now + delivered).value();
     CHECK((next.due == now + due && time_of(next.id) == next.due && next.failures == 0));
-    CHECK(slice_of(next.id) == slice_of(first.id));
+    CHECK(sender_slice(next.id) == sender_slice(first.id));
     CHECK(Outbox::with(outbox_of({next}), std::array{MessageChange{first.id}}, now) == nullptr);  // a cancel
   }
 }

@@ -10,7 +10,7 @@ namespace ringside::test {
 
 class StoredAlarms {
  public:
-  void add(keys::Slice slice, const keys::Alarm& alarm) { rows_.emplace(slice, alarm.due, alarm.key); }
+  void add(ring::Slice slice, const keys::Alarm& alarm) { rows_.emplace(slice, alarm.due, alarm.key); }
   void remove_due(WallTime now) {
     std::erase_if(rows_, [now](const auto& row) { return std::get<WallTime>(row) < now; });
   }
@@ -30,7 +30,7 @@ class StoredAlarms {
   }
 
  private:
-  std::set<std::tuple<keys::Slice, WallTime, std::string>> rows_;
+  std::set<std::tuple<ring::Slice, WallTime, std::string>> rows_;
 };
 
 }  // namespace ringside::test

@@ -310,7 +310,7 @@ TEST_CASE("a watch ends when another member has changed the stream, or holds the
   REQUIRE(owner.begin(2) == Begun::waits);
   owner.read();
   CHECK(owner.events() == "2 runs, 7 stored");
-  owner.table.use_pin("k", owner.now.steady, [&](Pin& stay) { stay.hint("b", owner.now.steady); });
+  owner.table.use_pin("k", owner.now.steady, [&](ownership::Pin& stay) { stay.hint("b", owner.now.steady); });
   CHECK(owner.events() == "8 stored");
 }
 

@@ -92,7 +92,9 @@ struct Node {
   [[nodiscard]] ServerId server_of(std::string_view key) const {
     return status.server_of(ring::fingerprint32(key));
   }
-  void move(std::string_view key, ServerId to) { status.map[static_cast<std::size_t>(slice_of(key))] = to; }
+  void move(std::string_view key, ServerId to) {
+    status.map[static_cast<std::size_t>(ring::slice_of(key))] = to;
+  }
   void retry() {
     REQUIRE(status.servers[0].retry_at.load() != never);
     now.steady = status.servers[0].retry_at.load();

@@ -129,7 +129,7 @@ struct Backlog : Timers {
       others_set(alarm);
     }
   }
-  void tick(Millis now) { polls.tick(after(now), all_slices, next_due()); }
+  void tick(Millis now) { polls.tick(after(now), ring::all_slices, next_due()); }
   // Reads pages for as long as `polls` asks for them, and returns their alarms.
   std::vector<Alarm> read(Millis now) {
     std::vector<Alarm> all;
@@ -566,7 +566,7 @@ TEST_CASE("slow sweeps read ten pages a poll on average, and the current scans g
   AlarmPolls polls;
   Millis time{};
   // A sweep has 30 pages.
-  const auto sweeps = [&](const Slices& slices) {
+  const auto sweeps = [&](const ring::Slices& slices) {
     polls.tick(after(time += limits::alarm_poll), slices, never);
     int swept = 0, current = 0;
     while (const auto scan = polls.next(0)) {
@@ -581,12 +581,12 @@ TEST_CASE("slow sweeps read ten pages a poll on average, and the current scans g
     return swept > 0;
   };
   polls.set_slow(true);
-  for (const bool expected : {true, false, false, true}) CHECK(sweeps(Slices().set(0)) == expected);
-  CHECK(sweeps(all_slices));  // new slices do not wait
-  polls.set_slow(true);       // nor does a path that is resumed beside a paused one
-  CHECK(sweeps(all_slices));
+  for (const bool expected : {true, false, false, true}) CHECK(sweeps(ring::Slices().set(0)) == expected);
+  CHECK(sweeps(ring::all_slices));  // new slices do not wait
+  polls.set_slow(true);             // nor does a path that is resumed beside a paused one
+  CHECK(sweeps(ring::all_slices));
   polls.set_slow(false);
-  CHECK((sweeps(all_slices) && sweeps(all_slices)));
+  CHECK((sweeps(ring::all_slices) && sweeps(ring::all_slices)));
 }
 
 }  // namespace ringside::timers_test

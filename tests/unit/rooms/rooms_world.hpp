@@ -1,5 +1,5 @@
-// A cluster in virtual time in which many keys with `pin` begin at once (daemon/decisions/0092). keys::Loads,
-// keys::Pins and the ring are the real ones, and worker/stages/pin.hpp is modelled. All members have the same ring,
+// A cluster in virtual time in which many keys with `pin` begin at once (daemon/decisions/0092). ownership::Loads,
+// ownership::Pins and the ring are the real ones, and worker/stages/pin.hpp is modelled. All members have the same ring,
 // and no message is lost: tests/simulator has the faults. A load travels only with pings and with the answers
 // to offers.
 #pragma once
@@ -11,8 +11,8 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/forward/routing.hpp"
-#include "daemon/keys/loads.hpp"
-#include "daemon/keys/pin.hpp"
+#include "daemon/ownership/loads.hpp"
+#include "daemon/ownership/pin.hpp"
 #include "daemon/sim/event_queue.hpp"
 
 namespace ringside::rooms_world {
@@ -32,7 +32,7 @@ class Cluster {
     build_ring();
     for (const Room& room : rooms_)
       if (Member& owner = owner_of(room); &owner != room.host)
-        use(owner, room, [&](keys::Pin& pin) { pin.record(room.host->name, now_); });
+        use(owner, room, [&](ownership::Pin& pin) { pin.record(room.host->name, now_); });
   }
 
   // The rooms begin at random times within `period`. Each has four players, who arrive within `spread` through
@@ -72,11 +72,11 @@ class Cluster {
     std::size_t index = 0;
     std::string name;  // also its address
     int weight = 1;
-    keys::Loads loads;
-    keys::Pins pins;
+    ownership::Loads loads;
+    ownership::Pins pins;
     std::vector<std::size_t> to_ping;  // the rest of its round
 
-    [[nodiscard]] keys::Load load() const { return {static_cast<std::uint32_t>(pins.counts().held), 0}; }
+    [[nodiscard]] ownership::Load load() const { return {static_cast<std::uint32_t>(pins.counts().held), 0}; }
   };
   struct Room {
     std::string key;
@@ -127,16 +127,16 @@ class Cluster {
     after(200ms, [this, &from] { ping(from); });
   }
 
-  void use(Member& member, const Room& room, const std::function<void(keys::Pin&)>& change) {
+  void use(Member& member, const Room& room, const std::function<void(ownership::Pin&)>& change) {
     member.pins.use(room.key, now_, change);
   }
-  keys::Holder holder(Member& member, const Room& room) {
-    return member.pins.holder(room.key, keys::PinUse::request, now_);
+  ownership::Holder holder(Member& member, const Room& room) {
+    return member.pins.holder(room.key, ownership::PinUse::request, now_);
   }
 
   // The player remains in the room.
   void serve(Member& member, Room& room) {
-    use(member, room, [this](keys::Pin& pin) { pin.enter(keys::PinUse::request, now_); });
+    use(member, room, [this](ownership::Pin& pin) { pin.enter(ownership::PinUse::request, now_); });
     if (room.host == nullptr) room.host = &member;
     split += room.host != &member;
     --unserved_;
@@ -152,14 +152,14 @@ class Cluster {
   // RequestPin::enter() and grant()
   void place(const RequestPtr& request) {
     Member& owner = request->owner;
-    const keys::Holder known = holder(owner, request->room);
+    const ownership::Holder known = holder(owner, request->room);
     if (!known.member.empty()) return send_to_holder(request, named(known.member));
     const auto choice = known.here ? std::nullopt
                                    : owner.loads.begin({*ring_, owner.name, owner.load(), request->refused},
                                                        true, limits::room_margin, rng_);
     if (!choice) return serve(owner, request->room);
     Member& chosen = named(ring_->server(choice->member).name);
-    use(owner, request->room, [&](keys::Pin& pin) { pin.grant(chosen.name, choice->bound, now_); });
+    use(owner, request->room, [&](ownership::Pin& pin) { pin.grant(chosen.name, choice->bound, now_); });
     send_to_holder(request, chosen);
   }
 
@@ -167,7 +167,7 @@ class Cluster {
   void send_to_holder(const RequestPtr& request, Member& to) {
     bool is_grant = false;
     std::uint32_t bound = 0;
-    use(request->owner, request->room, [&](keys::Pin& pin) {
+    use(request->owner, request->room, [&](ownership::Pin& pin) {
       is_grant = pin.begin_grant(to.name);
       if (is_grant) bound = pin.grant_bound();
     });
@@ -184,8 +184,8 @@ class Cluster {
   // RequestPin::end_attempt() and holder_refuses()
   void on_answer(const RequestPtr& request, const Member& from, bool was_grant, bool has_accepted,
                  Instant asked) {
-    using enum keys::Pin::GrantEnd;
-    use(request->owner, request->room, [&](keys::Pin& pin) {
+    using enum ownership::Pin::GrantEnd;
+    use(request->owner, request->room, [&](ownership::Pin& pin) {
       if (was_grant) pin.end_grant(from.name, has_accepted ? accepted : refused, now_);
       if (!has_accepted) pin.forget(from.name, asked);
     });

@@ -36,7 +36,7 @@ TEST_CASE("a key stays at a holder whose app is down or starting only if its hea
 TEST_CASE("a stay can expire only after its request has ended or has left the app") {
   Rig rig(with_pins);
   const auto outlasts_idle_time = [&] {
-    return rig.service.holder("k", keys::PinUse::visit, Clock::now() + 2 * limits::pin_idle).here;
+    return rig.service.holder("k", ownership::PinUse::visit, Clock::now() + 2 * limits::pin_idle).here;
   };
   Caller& caller = rig.send({.path = "/stay"});
   CHECK(outlasts_idle_time());
@@ -65,9 +65,9 @@ TEST_CASE("a stay does not end while an event stream of another route is open at
   rig.send({.method = "GET", .path = "/free"});
   rig.at(1).begin(200, {{"Content-Type", "text/event-stream"}});
   const Instant later = Clock::now() + 2 * limits::pin_idle;
-  CHECK(rig.service.holder("k", keys::PinUse::visit, later).here);
+  CHECK(rig.service.holder("k", ownership::PinUse::visit, later).here);
   rig.at(1).end();
-  CHECK_FALSE(rig.service.holder("k", keys::PinUse::visit, later).here);
+  CHECK_FALSE(rig.service.holder("k", ownership::PinUse::visit, later).here);
 }
 
 TEST_CASE("the entry learns a key's holder from a response, and forgets it when the holder refuses") {
@@ -121,7 +121,7 @@ TEST_CASE("only an accepted request keeps a new stay, or leaves a hint") {
     if (end != "gone after the head") rig.at(0).end({{"grpc-status", end == "ok: status" ? "0" : "16"}});
   }
   if (end.starts_with("gone")) caller.exchange.leave();
-  const keys::Holder holder = rig.service.holder("k", keys::PinUse::visit, Clock::now());
+  const ownership::Holder holder = rig.service.holder("k", ownership::PinUse::visit, Clock::now());
   CHECK((holder.here || holder.is_hint) == end.starts_with("ok"));
 }
 
@@ -134,7 +134,7 @@ TEST_CASE("a refusal that changes the state keeps the stay") {
   rig.send({.path = "/stay"});
   rig.at(0).respond(403, changes ? Fields{{"Ringside-State", "1"}} : Fields());
   rig.serve_writes();
-  CHECK(rig.service.holder("k", keys::PinUse::visit, Clock::now()).here == changes);
+  CHECK(rig.service.holder("k", ownership::PinUse::visit, Clock::now()).here == changes);
 }
 
 TEST_CASE("a refused request does not prolong a stay, and one without a response does") {
@@ -145,8 +145,8 @@ TEST_CASE("a refused request does not prolong a stay, and one without a response
   const bool is_refused = GENERATE(false, true);
   Caller& caller = rig.send({.path = "/stay"});
   is_refused ? rig.at(1).respond(401) : caller.exchange.leave();
-  CHECK(rig.service.holder("k", keys::PinUse::visit, Clock::now()).here);
-  CHECK(rig.service.holder("k", keys::PinUse::visit, end).here == !is_refused);
+  CHECK(rig.service.holder("k", ownership::PinUse::visit, Clock::now()).here);
+  CHECK(rig.service.holder("k", ownership::PinUse::visit, end).here == !is_refused);
 }
 
 TEST_CASE("a request that has waited is sent again after `overloaded` only if it has not run") {

@@ -3,7 +3,7 @@
 namespace learn_test {
 
 using namespace stages_rig;
-using keys::Announced;
+using ownership::Announced;
 
 void with_learning(Config& config) {
   const auto begin = routes::Missing::least_loaded;
@@ -28,7 +28,7 @@ struct Learning : Rig {
     poll();
   }
   bool holds(std::string_view name, Duration later = {}) {
-    return service.holder(name, keys::PinUse::visit, Clock::now() + later).here;
+    return service.holder(name, ownership::PinUse::visit, Clock::now() + later).here;
   }
   [[nodiscard]] std::string json() const { return R"({"id":")" + key + R"("})"; }
 

@@ -19,7 +19,7 @@ struct Loaded : Rig {
       : Rig(configure) {
     set_ring("abc");
     all_metrics.state.held.add(own);
-    service.loads.with([&](keys::Loads& loads, keys::Load) {
+    service.loads.with([&](ownership::Loads& loads, ownership::Load) {
       loads.report("b:1", {of_b, 0});
       loads.report("c:1", {of_c, 0});
     });
@@ -41,7 +41,7 @@ struct Loaded : Rig {
   }
   // "here", the name of a member, or empty.
   std::string holder(std::string_view key) {
-    const keys::Holder found = service.holder(key, keys::PinUse::visit, Clock::now());
+    const ownership::Holder found = service.holder(key, ownership::PinUse::visit, Clock::now());
     return found.here ? "here" : found.member;
   }
   const std::string& own_key() {
@@ -121,7 +121,7 @@ TEST_CASE("the next request is a grant too if the client of a grant has left") {
     rig.at(0).detach().failed(forward::Outcome::maybe_executed, "reset");
   rig.join();
   CHECK(rig.receivers() == "b b");
-  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
+  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(ownership::no_bound));
   CHECK(!rig.at(1).exchange()->attempt().has_alternative);
 }
 
@@ -206,13 +206,13 @@ TEST_CASE("the next request is a grant too if the app has refused the first") {
   rig.at(0).respond(401);
   rig.join();
   CHECK(rig.receivers() == "b b");
-  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
+  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(ownership::no_bound));
 }
 
 TEST_CASE("a key begins at its owner while too many grants are unconfirmed") {
   Loaded rig(30, 10, 20);
   const std::string longest(limits::granted_keys * limits::placed_key_bytes, 'k');
-  rig.service.use_pin(longest, [](keys::Pin& pin) { pin.grant("b", 1, Clock::now()); });
+  rig.service.use_pin(longest, [](ownership::Pin& pin) { pin.grant("b", 1, Clock::now()); });
   rig.own_key();
   rig.join();
   CHECK(rig.receivers() == "app");
@@ -245,7 +245,7 @@ TEST_CASE("the entry sends a stream again to the holder that has named itself, a
   Loaded rig(0, 0, 0);
   const std::string path = GENERATE("/room/", "/plain/") + rig.key_of("b");
   if (GENERATE(false, true))  // an outdated hint
-    rig.service.use_pin(rig.key_of("b"), [](keys::Pin& pin) { pin.hint("b", Clock::now()); });
+    rig.service.use_pin(rig.key_of("b"), [](ownership::Pin& pin) { pin.hint("b", Clock::now()); });
   const Caller& caller = rig.send({.key = "", .method = "GET", .path = path, .fields = wants_events});
   CHECK(rig.at(0)["Ringside-Direct"] == "wanted");
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Pinned-To", "c"}});
@@ -269,14 +269,14 @@ TEST_CASE("the owner passes the name of the holder back, and its grant remains u
   rig.at(0).respond(421, {{"Ringside-Error", "not_owner"}, {"Ringside-Pinned-To", "b"}});
   CHECK(caller["Ringside-Pinned-To"] == "b");
   rig.join();
-  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(keys::no_bound));
+  CHECK(rig.at(1)["Ringside-Offer"] == rig.offer(ownership::no_bound));
   CHECK(rig.receivers() == "b b");
 }
 
 TEST_CASE("a holder keeps its key for a request that it sends back, unless that is a visit") {
   Loaded rig(0, 0, 0);
   const std::string key = rig.key_of("b");
-  rig.service.use_pin(key, [](keys::Pin& pin) { pin.enter(keys::PinUse::request, Clock::now()); });
+  rig.service.use_pin(key, [](ownership::Pin& pin) { pin.enter(ownership::PinUse::request, Clock::now()); });
   const bool visits = GENERATE(false, true);
   const Fields fields{{"Ringside-Pin", visits ? "visit" : "held"}, {"Ringside-Direct", "wanted"}};
   const Instant before = Clock::now();
@@ -284,7 +284,7 @@ TEST_CASE("a holder keeps its key for a request that it sends back, unless that 
                   .fields = fields,
                   .from_peer = true,
                   .passport = "2 1.1 c - id"})["Ringside-Pinned-To"] == "a");
-  rig.service.use_pin(key, [&](keys::Pin& pin) {
+  rig.service.use_pin(key, [&](ownership::Pin& pin) {
     pin.leave(std::nullopt, before);
     CHECK(pin.holder(before + limits::redirect_time - 1ms).here == !visits);
   });

@@ -132,7 +132,7 @@ struct Try final : Received, worker::Upstream {
 // A learned key that the control thread is to tell its owner.
 struct Announcement {
   std::string key;
-  std::function<void(keys::Announced)> answer;
+  std::function<void(ownership::Announced)> answer;
 };
 
 inline void with_turns(Config& config) {
@@ -413,7 +413,7 @@ class Rig : worker::Dispatcher, worker::Control {
   void proxy(net::ProxyCall) override {}
   void receive(net::IncomingCall) override {}
   void adopt_gossip(net::Stream::Released, std::string) override {}
-  void announce(std::string key, std::function<void(keys::Announced)> done) override {
+  void announce(std::string key, std::function<void(ownership::Announced)> done) override {
     announcements.push_back({std::move(key), std::move(done)});
   }
   void check_app() override {}

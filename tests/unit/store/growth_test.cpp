@@ -92,7 +92,7 @@ TEST_CASE("a large value leaves the file in each way that a small one does") {
     owner.set(nullptr);
   }
   SECTION("expired") {
-    REQUIRE(owner.store->maintain(now + 26h, keys::all_slices).has_value());
+    REQUIRE(owner.store->maintain(now + 26h, ring::all_slices).has_value());
   }
   SECTION("restored from a backup without it") {
     owner.store.reset();
@@ -120,7 +120,7 @@ TEST_CASE("an id that is used again after its response has expired has the new o
   owner.write({.key = {}, .row = {}, .was = {}, .answers = {std::make_shared<keys::StoredResponse>(later)}});
   const auto found = owner.store->answers(std::array{keys::WantedResponse{later.id, "k"}}, now + 2h)->front();
   CHECK((found && *found == later));
-  REQUIRE(owner.store->maintain(now + 2h, keys::all_slices).has_value());
+  REQUIRE(owner.store->maintain(now + 2h, ring::all_slices).has_value());
   CHECK(owner.place.of_answers("answer") == "new ");
 }
 
@@ -185,7 +185,7 @@ TEST_CASE("the sweep of a file leaves no entry of a removed response") {
                   "SELECT hex(randomblob(16)), 'k' || (i * 7919 % 10000), 'content', i, 0 FROM s");
   owner.write({.key = {}, .row = {}, .was = {}, .answers = {test::store_answer(1, "kept")}});
   for (WallTime time = now; time < now + 1h; time += 1min)
-    REQUIRE(owner.store->maintain(time, keys::all_slices).has_value());
+    REQUIRE(owner.store->maintain(time, ring::all_slices).has_value());
   CHECK(owner.place.select("SELECT key FROM ringside_answer_keys") == "k ");
 }
 
@@ -206,7 +206,7 @@ TEST_CASE("a sweep with outdated statistics ends before the store's timeout") {
                                 "DELETE FROM ringside_answers WHERE expires < 150000",
                                 "VACUUM ANALYZE ringside_answers", fill.c_str()})
     owner.place.run(sql);
-  for (int step = 0; step < 30; ++step) REQUIRE(owner.store->maintain(now, keys::all_slices).has_value());
+  for (int step = 0; step < 30; ++step) REQUIRE(owner.store->maintain(now, ring::all_slices).has_value());
   CHECK(owner.place.of_answers("key").empty());
 }
 
@@ -219,7 +219,7 @@ TEST_CASE("PostgreSQL searches no slice while nothing is due") {
       "INSERT INTO ringside_state (key, slice, version, was, type, changed, expires, alarm, next_message)" +
       numbers(5000) + "SELECT i, i % 4096, 1, 0, '', 0, 0, " + later + ", " + later + " FROM s");
   for (const bool of_messages : {false, true})
-    CHECK(store->scan_alarms({keys::all_slices, {}, now, {}, of_messages}, 100)->alarms.empty());
+    CHECK(store->scan_alarms({ring::all_slices, {}, now, {}, of_messages}, 100)->alarms.empty());
   store.reset();  // a session reports its counts when it ends
 
   std::int64_t scans = 0;

@@ -78,7 +78,7 @@ struct Outboxes {
   keys::StoredResponsePtr response(keys::RepeatId id, WallTime time, bool is_receipt = true) {
     return store->answers(std::array{keys::WantedResponse{id, "r", is_receipt}}, time)->front();
   }
-  void sweep(WallTime time) { REQUIRE(store->maintain(time, keys::all_slices).has_value()); }
+  void sweep(WallTime time) { REQUIRE(store->maintain(time, ring::all_slices).has_value()); }
 
   const test::StorePlace place;
   const std::unique_ptr<store::Store> store;
@@ -160,14 +160,14 @@ TEST_CASE("a refused write changes no message, and returns the outbox that the s
 
 TEST_CASE("the pages of a scan have the next message of each key in its slices and times once") {
   Outboxes at(GENERATE(from_range(test::engines())));
-  keys::AlarmScan scan{.slices = keys::all_slices, .from = now, .until = now + 3ms, .of_messages = true};
+  keys::AlarmScan scan{.slices = ring::all_slices, .from = now, .until = now + 3ms, .of_messages = true};
   std::vector<keys::Alarm> expected, found;
   for (int i = 10; i < 30; ++i) {
     const std::string key = "a b" + std::to_string(i);
     const WallTime due = now + Millis(i % 5 - 1);
     at.change(key, {{.message = at.message(key, "/", due + 1ms)}, {.message = at.message(key, "/", due)}});
     if (i % 4 == 0)
-      scan.slices.reset(static_cast<std::size_t>(keys::slice_of(key)));
+      scan.slices.reset(static_cast<std::size_t>(ring::slice_of(key)));
     else if (due >= scan.from && due < scan.until)
       expected.push_back({key, due});
   }
@@ -329,7 +329,7 @@ TEST_CASE("the store counts the messages that are due, failing and dead") {
   Outboxes at(GENERATE(from_range(test::engines())));
   using Figures = std::vector<std::int64_t>;
   const auto count = [&at](WallTime time) {
-    const auto counts = at.store->count_messages(keys::all_slices, time);
+    const auto counts = at.store->count_messages(ring::all_slices, time);
     if (!counts) FAIL(counts.error().text);
     return Figures{counts->due, counts->failing, counts->dead, counts->oldest_due / 1s};
   };

@@ -252,7 +252,7 @@ TEST_CASE("locked rows are named, and the others of their batch are stored") {
   CHECK(written->front().now.version == first.version);
   CHECK_THAT(written->front().cause, Catch::Contains("locked the row"));
   CHECK(test::outcomes(store->write(std::vector<Write>{writes[0], writes[2]}, now)) == "ll");
-  CHECK(store->maintain(now + std::chrono::hours(2), keys::all_slices)
+  CHECK(store->maintain(now + std::chrono::hours(2), ring::all_slices)
             .has_value());  // the locked answer has expired
   schema.ask("ROLLBACK");
   CHECK(test::outcomes(store->write(writes, now)) == "svsssv");

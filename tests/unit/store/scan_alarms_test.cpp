@@ -26,12 +26,12 @@ TEST_CASE("the pages of a scan have each alarm of its slices and times once") {
   Alarms alarms;
   test::StoredAlarms model;
   // Few slices and times, so that pages end among alarms that have both in common.
-  const std::vector<keys::Slice> used{0, 1, 2000, 4095};
+  const std::vector<ring::Slice> used{0, 1, 2000, 4095};
   for (int i = 100'000; alarms.size() < 60; ++i) {
     const std::string key = "a b" + std::to_string(i);
-    if (std::ranges::count(used, keys::slice_of(key)) == 0) continue;
+    if (std::ranges::count(used, ring::slice_of(key)) == 0) continue;
     alarms.push_back({key, rng.chance(1, 10) ? WallTime{} : now + Millis(rng.below(4))});
-    if (alarms.back().due != WallTime{}) model.add(keys::slice_of(key), alarms.back());
+    if (alarms.back().due != WallTime{}) model.add(ring::slice_of(key), alarms.back());
   }
   write(*store, alarms);
 
@@ -39,7 +39,7 @@ TEST_CASE("the pages of a scan have each alarm of its slices and times once") {
   for (int round = 0; round < 80; ++round) {
     keys::AlarmScan scan{.from = rng.chance(1, 2) ? WallTime{} : now + Millis(rng.below(3)),
                          .until = now + Millis(1 + rng.below(4))};
-    for (const keys::Slice slice : used) scan.slices[static_cast<std::size_t>(slice)] = rng.chance(2, 3);
+    for (const ring::Slice slice : used) scan.slices[static_cast<std::size_t>(slice)] = rng.chance(2, 3);
     const int most = 1 + static_cast<int>(rng.below(round < 40 ? 12 : 60));
     CAPTURE(round, most);
     do {

@@ -66,9 +66,9 @@ TEST_CASE("rows are written if they replace the version that they name, and read
       one->write(std::vector<Write>{{"user:42", {row(2, "").version, nullptr, now}, first.version}}, now);
   REQUIRE((written && written->front().stored));
   CHECK(one->list("user:", "", 10, now)->items.empty());
-  REQUIRE(one->maintain(now, keys::all_slices).has_value());
+  REQUIRE(one->maintain(now, ring::all_slices).has_value());
   CHECK(one->read(std::vector<std::string_view>{"user:42"})->front().version.count() == 2);
-  REQUIRE(one->maintain(now + 25h, keys::all_slices).has_value());
+  REQUIRE(one->maintain(now + 25h, ring::all_slices).has_value());
   CHECK(one->read(std::vector<std::string_view>{"user:42"})->front().version.count() == 0);
 }
 
@@ -142,11 +142,11 @@ TEST_CASE("alarms are listed by time, and their rows stay until they are over") 
   CHECK(store->alarms({}, now + 1h, 2)->size() == 2);
   CHECK(store->list("", "", 10, now)->items.size() == 3);
 
-  REQUIRE(store->maintain(now + 25h, keys::all_slices).has_value());
+  REQUIRE(store->maintain(now + 25h, ring::all_slices).has_value());
   const auto rows = *store->read(std::vector<std::string_view>{"a", "d"});
   CHECK((rows[0].alarm == now + 2s && rows[0].version == second.version && rows[1].version == Version{}));
   REQUIRE(store->write(std::vector<Write>{{"a", with(2, {}), second.version}}, now)->front().stored);
-  REQUIRE(store->maintain(now + 50h, keys::all_slices).has_value());
+  REQUIRE(store->maintain(now + 50h, ring::all_slices).has_value());
   CHECK(store->read(std::vector<std::string_view>{"a"})->front().version == Version{});
 }
 
@@ -203,7 +203,7 @@ TEST_CASE("a response is stored together with its row, or not at all") {
 
   CHECK(place.of_answers("key") == "a a b ");
 
-  REQUIRE(store->maintain(now + 2h, keys::all_slices).has_value());
+  REQUIRE(store->maintain(now + 2h, ring::all_slices).has_value());
   CHECK(place.of_answers("key").empty());
 }
 
@@ -264,7 +264,7 @@ TEST_CASE("a sweep removes an expired value whose key still has an alarm, and ke
   expiring.alarm = now + 100h;
   REQUIRE(test::outcomes(store->write(std::vector<Write>{{"a", expiring, {}}}, now)) == "s");
   const auto swept_at = [&](WallTime time) {
-    REQUIRE(store->maintain(time, keys::all_slices).has_value());
+    REQUIRE(store->maintain(time, ring::all_slices).has_value());
     return store->read(std::array{std::string_view("a")})->front();
   };
   CHECK(swept_at(now + 24h).value != nullptr);
@@ -284,7 +284,7 @@ TEST_CASE("a sweep passes any number of rows that have to stay, also if all have
     REQUIRE(store->write(writes, now).has_value());
   };
   const auto sweep = [&](WallTime time) {
-    for (int step = 0; step < 30; ++step) REQUIRE(store->maintain(time, keys::all_slices).has_value());
+    for (int step = 0; step < 30; ++step) REQUIRE(store->maintain(time, ring::all_slices).has_value());
   };
   add("kept", now + 99h);
   add("removed", {});
@@ -442,7 +442,7 @@ TEST_CASE("a row that cannot be deleted is not a store failure, and expired resp
                 ? "CREATE TABLE holder (key text REFERENCES ringside_state)"
                 : "CREATE TRIGGER a BEFORE DELETE ON ringside_state BEGIN SELECT RAISE(ABORT, 'no'); END");
   if (engine == "postgres") place.run("INSERT INTO holder VALUES ('a')");
-  const auto swept = store->maintain(now + 25h, keys::all_slices);
+  const auto swept = store->maintain(now + 25h, ring::all_slices);
   REQUIRE_FALSE(swept.has_value());
   CHECK(swept.error().obstacle == keys::Obstacle::rejected);
   CHECK(place.of_answers("key").empty());

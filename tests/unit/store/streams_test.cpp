@@ -69,7 +69,7 @@ struct Logs {
     for (const auto& each : page->items) text += each.key + "/" + each.stream->name + ";";
     return text;
   }
-  void sweep(WallTime time) { REQUIRE(store->maintain(time, keys::all_slices).has_value()); }
+  void sweep(WallTime time) { REQUIRE(store->maintain(time, ring::all_slices).has_value()); }
 
   const test::StorePlace place;
   const std::unique_ptr<store::Store> store;

@@ -215,7 +215,7 @@ struct IdleControl : worker::Control {
   void proxy(net::ProxyCall) override {}
   void receive(net::IncomingCall) override {}
   void adopt_gossip(net::Stream::Released connection, std::string) override { ::close(connection.fd); }
-  void announce(std::string, std::function<void(keys::Announced)>) override {}
+  void announce(std::string, std::function<void(ownership::Announced)>) override {}
   void check_app() override {}
   void peer_lost(const std::string&) override {}
   void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) override {}

@@ -1,4 +1,4 @@
-#include "daemon/keys/loads.hpp"
+#include "daemon/ownership/loads.hpp"
 
 #include <algorithm>
 #include <array>
@@ -6,7 +6,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 namespace {
 
 std::uint64_t weight_of(const ring::Server& server) {
@@ -122,4 +122,4 @@ std::optional<Choice> Loads::spill(const Question& question, std::string_view ke
                                 100 * weights)};
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -1,10 +1,10 @@
-#include "daemon/keys/layout.hpp"
+#include "daemon/ownership/layout.hpp"
 
 #include <algorithm>
 
 #include "daemon/ring/hash.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // Uses a sum so that the order of the servers doesn't matter. That order depends on their addresses, which
 // members may not agree on.
@@ -19,4 +19,4 @@ bool Layout::has_equal_apps() const {
   return std::ranges::adjacent_find(actor_types, std::not_equal_to()) == actor_types.end();
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -1,5 +1,5 @@
 // Several witnesses share a table. The test plays gossip and the clock.
-#include "daemon/keys/lease_arbiter.hpp"
+#include "daemon/ownership/lease_arbiter.hpp"
 
 #include <algorithm>
 #include <catch2/catch.hpp>
@@ -7,16 +7,17 @@
 namespace ringside::lease_arbiter_test {
 namespace {
 
+using namespace ownership;
+
 using namespace std::chrono_literals;
-using keys::Renewal;
-using Status = keys::GossipView::Status;
+using Status = GossipView::Status;
 using Addresses = std::vector<std::string>;
 
 // A member's letter is its name, its address and its id.
 struct World {
   struct Member {
-    keys::LeaseArbiter arbiter;
-    keys::GossipView gossip_view;
+    LeaseArbiter arbiter;
+    GossipView gossip_view;
     bool runs = true, has_store = true;
   };
 
@@ -29,15 +30,15 @@ struct World {
   void start(const std::string& names) {
     for (const char name : names) {
       const std::string text(1, name);
-      members.emplace(name, Member{keys::LeaseArbiter(text),
-                                   {{"shop", text, text, keys::MemberRecord::Role::owner, 0, true}, true}});
+      members.emplace(
+          name, Member{LeaseArbiter(text), {{"shop", text, text, MemberRecord::Role::owner, 0, true}, true}});
     }
     tell(names, names, Status::heard);
   }
 
   void tell(const std::string& hearers, const std::string& about, Status status) {
     for (const char name : hearers) {
-      keys::GossipView& gossip_view = at(name).gossip_view;
+      GossipView& gossip_view = at(name).gossip_view;
       for (const char other : about)
         if (other != name)
           gossip_view.peers[{other}] = {status, status <= Status::suspect && is_owner(other)};
@@ -49,7 +50,7 @@ struct World {
   }
 
   void make_gateway(char name) {
-    at(name).gossip_view.self.role = keys::MemberRecord::Role::idle;
+    at(name).gossip_view.self.role = MemberRecord::Role::idle;
     for (const auto& [other, member] : members) tell({other}, {name}, Status::heard);
   }
 
@@ -63,14 +64,13 @@ struct World {
     tell(right, left, status);
   }
 
-  void run_round(keys::LeaseArbiter& arbiter) {
+  void run_round(LeaseArbiter& arbiter) {
     const auto round = arbiter.begin_round(now);
     ++rounds;
     reads += round.reads;
     const bool has_row =
         std::erase_if(rows, [&](const auto& row) { return row.id == round.own.id; }) > 0 || round.inserts;
-    const auto others =
-        std::ranges::any_of(rows, &keys::Presence::doubts) ? Renewal::in_doubt : Renewal::calm;
+    const auto others = std::ranges::any_of(rows, &Presence::doubts) ? Renewal::in_doubt : Renewal::calm;
     if (has_row) rows.push_back(round.own);
     for (const auto& row : round.removes) std::erase(rows, row);
     arbiter.end_round(now, round, has_row ? others : Renewal::removed, round.reads ? rows : decltype(rows)());
@@ -100,12 +100,12 @@ struct World {
       for (const char name : names) REQUIRE(verdict(name).outvoted_by == "");
   }
 
-  bool is_owner(char name) { return at(name).gossip_view.self.role == keys::MemberRecord::Role::owner; }
+  bool is_owner(char name) { return at(name).gossip_view.self.role == MemberRecord::Role::owner; }
   Member& at(char name) { return members.at(name); }
   bool trusts(char name) { return now < at(name).arbiter.permit().trusts_until; }
   bool confirms(char name) { return now < at(name).arbiter.permit().confirms_until; }
   std::int64_t epoch(char name) { return at(name).arbiter.permit().epoch; }
-  keys::LeaseArbiter::Verdict verdict(char name) { return at(name).arbiter.verdict(now); }
+  LeaseArbiter::Verdict verdict(char name) { return at(name).arbiter.verdict(now); }
   std::string serving() {
     std::string names;
     for (const auto& [name, member] : members)
@@ -115,7 +115,7 @@ struct World {
 
   Instant now = Instant() + 1h;
   std::map<char, Member> members;
-  std::vector<keys::Presence> rows;
+  std::vector<Presence> rows;
   int rounds = 0, reads = 0;
 };
 
@@ -340,7 +340,7 @@ TEST_CASE("a member that restarts does not count twice while its earlier row las
   world.make_gateway('b');
   world.split("ab", "cd");
   world.pass(5s);
-  keys::Presence restarted = *world.at('a').arbiter.own_row();
+  Presence restarted = *world.at('a').arbiter.own_row();
   restarted.id = "restarted";
   world.members.erase('a');
   for (int i = 0; i < 20; ++i, ++restarted.beat) {
@@ -384,11 +384,11 @@ TEST_CASE("in a new doubt a member of a large cluster reads fewer than a hundred
   World world("ab");
   for (int i = 0; i < 300; ++i) {
     const std::string name = std::to_string(i);
-    world.rows.push_back({{"shop", name, name, keys::MemberRecord::Role::idle}, name});
+    world.rows.push_back({{"shop", name, name, MemberRecord::Role::idle}, name});
   }
   const auto pass_renewing = [&world](int seconds) {
     for (; seconds > 0; --seconds) {
-      for (keys::Presence& row : world.rows) row.beat += row.role == keys::MemberRecord::Role::idle;
+      for (Presence& row : world.rows) row.beat += row.role == MemberRecord::Role::idle;
       world.pass_as_rivals(1s, 'a', 'b');
     }
   };
@@ -402,7 +402,7 @@ TEST_CASE("in a new doubt a member of a large cluster reads fewer than a hundred
 
 TEST_CASE("members without keys have no vote, and their silence delays no change") {
   World world("abc");
-  for (const char name : {'a', 'b'}) world.at(name).gossip_view.self.role = keys::MemberRecord::Role::idle;
+  for (const char name : {'a', 'b'}) world.at(name).gossip_view.self.role = MemberRecord::Role::idle;
   world.pass(50ms);
   world.split("ab", "c");
   world.pass(50ms);
@@ -431,7 +431,7 @@ TEST_CASE("a member that has started without an older one doubts, even if it hea
 }
 
 TEST_CASE("a member that has not joined needs no lease for its writes") {
-  keys::LeaseArbiter arbiter("a");
+  LeaseArbiter arbiter("a");
   CHECK(arbiter.permit().confirms_until == never);
   arbiter.on_gossip(Instant(), {.has_joined = true});
   CHECK(arbiter.permit().confirms_until == Instant());

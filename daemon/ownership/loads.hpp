@@ -14,7 +14,7 @@
 #include "daemon/base/text_hash.hpp"
 #include "daemon/ring/snapshot.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 struct Load {
   std::uint32_t keys = 0;      // sessions and pinned keys
@@ -60,4 +60,4 @@ class Loads {
   boost::unordered_flat_map<std::string, Load, TextHash, std::equal_to<>> by_address_;
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

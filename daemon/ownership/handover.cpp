@@ -4,7 +4,7 @@
 //   omitted. Each item is `LENGTH:TEXT`.
 // - A ReleaseAnswer is encoded like a HeldAnswer, with `has_more` (0 or 1) in place of RING. The first list
 //   has the keys that need no fence, and the second list has those that do.
-#include "daemon/keys/handover.hpp"
+#include "daemon/ownership/handover.hpp"
 
 #include <algorithm>
 #include <array>
@@ -13,7 +13,7 @@
 
 #include "daemon/base/limits.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 namespace {
 
 // Parses the number before the separator `sign`, and removes both from the text.
@@ -89,4 +89,4 @@ std::optional<ReleaseAnswer> read_release_answer(std::string_view text) {
   return answer;
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

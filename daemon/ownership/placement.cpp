@@ -1,9 +1,9 @@
-#include "daemon/keys/placement.hpp"
+#include "daemon/ownership/placement.hpp"
 
 #include <algorithm>
 #include <vector>
 
-namespace ringside::keys {
+namespace ringside::ownership {
 namespace {
 
 Member member_of(const ring::Snapshot& ring, std::optional<MemberId> id) {
@@ -52,4 +52,4 @@ Place place(std::string_view key, std::uint32_t hash, const PlacementInputs& kno
   return found;
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -1,10 +1,10 @@
-#include "daemon/keys/takeover.hpp"
+#include "daemon/ownership/takeover.hpp"
 
 #include <algorithm>
 
 #include "daemon/base/limits.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 namespace {
 
 // The layout that the other members had before the member at `address` joined or came back.
@@ -344,4 +344,4 @@ std::vector<std::string> Takeover::others_for(const std::string& owner, std::uin
   return {others.begin(), others.end()};
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -1,4 +1,4 @@
-#include "daemon/keys/handover.hpp"
+#include "daemon/ownership/handover.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -6,7 +6,7 @@
 
 namespace handover_test {
 
-using namespace ringside::keys;
+using namespace ringside::ownership;
 
 TEST_CASE("requests and responses about held keys survive encoding, with any bytes in the keys") {
   const HeldQuestion question{4'294'967'295U, 7, "10.0.0.1:7700"};

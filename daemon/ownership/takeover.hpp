@@ -15,11 +15,11 @@
 #include <variant>
 
 #include "daemon/base/time.hpp"
-#include "daemon/keys/handover.hpp"
-#include "daemon/keys/layout.hpp"
+#include "daemon/ownership/handover.hpp"
+#include "daemon/ownership/layout.hpp"
 #include "daemon/ring/ranges.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // While the ring is empty, the draining members *stand in* as the owner of all keys, one after another.
 // Returns whether the member at address `one` does so before `other`. If so, `one` only reports to `other`
@@ -159,4 +159,4 @@ class Takeover {
   std::vector<Action> actions_;
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -2,7 +2,6 @@
 // and each slice lives on one store server (decisions/0089). Pure.
 #pragma once
 
-#include <array>
 #include <bitset>
 #include <cstdint>
 #include <functional>
@@ -10,7 +9,7 @@
 
 #include "daemon/ring/snapshot.hpp"
 
-namespace ringside::keys {
+namespace ringside::ring {
 
 // The top 12 bits of a key's hash. Stores contain these numbers, so the definition can never change.
 using Slice = std::int16_t;
@@ -26,13 +25,7 @@ inline const Slices all_slices = Slices().set();
 
 // Returns the slices that contain keys which place() could assign to the member at `self`, based on the ring.
 // `may_be_skipped` returns whether PlacementInputs::can_host could be false for the member at the given address.
-[[nodiscard]] Slices slices_at(const ring::Snapshot&, std::string_view self,
+[[nodiscard]] Slices slices_at(const Snapshot&, std::string_view self,
                                const std::function<bool(std::string_view address)>& may_be_skipped);
 
-// A store server. 0 is the server that state.store names, and the others are Citus workers.
-using ServerId = std::uint8_t;
-inline constexpr std::size_t most_servers = 32;  // any further workers are reached through server 0
-using ServerSet = std::uint32_t;                 // bit i stands for server i
-using ServerMap = std::array<ServerId, slice_count>;
-
-}  // namespace ringside::keys
+}  // namespace ringside::ring

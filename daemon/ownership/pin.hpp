@@ -20,10 +20,10 @@
 #include <string_view>
 
 #include "daemon/base/deadline_queue.hpp"
-#include "daemon/keys/handover.hpp"
-#include "daemon/keys/slice.hpp"
+#include "daemon/ownership/handover.hpp"
+#include "daemon/ring/slice.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 struct Holder {
   bool here = false;     // the key is pinned to this node
@@ -149,7 +149,7 @@ class Pins {
   using ByMember = std::map<std::string, std::vector<std::string>>;
   void take_unchecked(ByMember&);
 
-  [[nodiscard]] Slices slices() const;  // the slices that contain at least one pin
+  [[nodiscard]] ring::Slices slices() const;  // the slices that contain at least one pin
   struct Counts {
     std::size_t held = 0;     // keys pinned to this node
     std::size_t placed = 0;   // `held` plus registrations, counted as for limits::placed_keys
@@ -181,8 +181,9 @@ class Pins {
   boost::intrusive::set<Record, boost::intrusive::key_of_value<KeyOf>> records_;
   DeadlineQueue timers_;
   ByMember unchecked_;
-  boost::unordered_flat_map<Slice, std::size_t> slices_;  // the number of records in each nonempty slice
+  boost::unordered_flat_map<ring::Slice, std::size_t>
+      slices_;  // the number of records in each nonempty slice
   Counts counts_;
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

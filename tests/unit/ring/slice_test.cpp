@@ -1,32 +1,32 @@
 // The slice of a key, and the slices in which a member can get keys.
-#include "daemon/keys/slice.hpp"
+#include "daemon/ring/slice.hpp"
 
 #include <catch2/catch.hpp>
 #include <map>
 #include <set>
 
 #include "daemon/base/rng.hpp"
-#include "daemon/keys/placement.hpp"
+#include "daemon/ownership/placement.hpp"
 #include "daemon/ring/hash.hpp"
 
 namespace ringside::slice_test {
 namespace {
 
-using namespace keys;
+using namespace ring;
 using Addresses = std::set<std::string, std::less<>>;
 
 std::string address_of(std::uint64_t member) {
   return "10.0.0." + std::to_string(member) + ":7000";
 }
 
-ring::SnapshotPtr draw_ring(Rng& rng, std::uint64_t members, std::uint32_t points) {
-  std::vector<ring::Server> servers;
+SnapshotPtr draw_ring(Rng& rng, std::uint64_t members, std::uint32_t points) {
+  std::vector<Server> servers;
   for (std::uint64_t i = 0; i < members; ++i)
     servers.push_back({std::to_string(rng.next()), address_of(i), rng.chance(1, 4) ? 2 : 1});
-  return ring::build(std::move(servers), points, 1);
+  return build(std::move(servers), points, 1);
 }
 
-Slices slices_of(const ring::Snapshot& ring, std::string_view self, const Addresses& skipped = {}) {
+Slices slices_of(const Snapshot& ring, std::string_view self, const Addresses& skipped = {}) {
   return slices_at(ring, self, [&](std::string_view address) { return skipped.contains(address); });
 }
 
@@ -69,16 +69,16 @@ TEST_CASE("the slices of a member include each key that is placed at it, whichev
       if (rng.chance(2, 3)) skipped.insert(address_of(i));
     }
     std::map<std::string, Slices, std::less<>> slices;
-    for (const ring::Server& each : ring->servers())
+    for (const Server& each : ring->servers())
       slices[each.address] = slices_of(*ring, each.address, may_be_skipped);
 
-    const PlacementInputs known{
-        .ring = *ring, .self = {}, .can_host = [&](std::string_view at, const keys::Layout*) {
+    const ownership::PlacementInputs known{
+        .ring = *ring, .self = {}, .can_host = [&](std::string_view at, const ownership::Layout*) {
           return !skipped.contains(at);
         }};
     for (int i = 0; i < 2000; ++i) {
       const std::string key = std::to_string(rng.next());
-      const std::string_view at = place(key, ring::fingerprint32(key), known).member.address;
+      const std::string_view at = ownership::place(key, fingerprint32(key), known).member.address;
       if (!at.empty() && !slices.find(at)->second[static_cast<std::size_t>(slice_of(key))])
         FAIL("seed " << seed << ": " << at << " lacks the slice of " << key);
     }
@@ -93,20 +93,20 @@ TEST_CASE("a member has exactly the slices that it would own without the members
     const auto ring = draw_ring(rng, 1 + rng.below(9), points);
     const std::string self = address_of(0);
     Addresses skipped;
-    std::vector<ring::Server> rest;
-    for (const ring::Server& each : ring->servers()) {
+    std::vector<Server> rest;
+    for (const Server& each : ring->servers()) {
       if (rng.chance(1, 3)) skipped.insert(each.address);
       if (each.address == self || !skipped.contains(each.address)) rest.push_back(each);
     }
 
     // Each range of the ring ends at a point, so a slice's owners are those of its points and of its last hash.
-    const auto without = ring::build(std::move(rest), points, 2);
+    const auto without = build(std::move(rest), points, 2);
     Slices expected;
     const auto note = [&](std::uint32_t hash) {
       if (without->server(*without->owner_of(hash)).address == self)
         expected.set(static_cast<std::size_t>(slice_of(hash)));
     };
-    for (const ring::Point& point : without->points()) note(point.hash);
+    for (const Point& point : without->points()) note(point.hash);
     for (std::uint32_t slice = 0; slice < slice_count; ++slice) note(slice << 20 | 0xfffff);
     CHECK((slices_of(*ring, self, skipped) ^ expected).count() == 0);
   }

@@ -9,9 +9,9 @@
 #include <set>
 #include <span>
 
-#include "daemon/keys/handover.hpp"
+#include "daemon/ownership/handover.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // Each `owner` parameter is the address of the new owner that has asked for the report.
 class Releases {
@@ -35,4 +35,4 @@ class Releases {
   std::map<std::string, Owner> owners_;
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -8,7 +8,7 @@
 
 #include "daemon/ring/snapshot.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 struct Layout {
   ring::SnapshotPtr ring{};
@@ -35,4 +35,4 @@ struct AwaitedReports {
   friend bool operator==(const AwaitedReports&, const AwaitedReports&) = default;
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

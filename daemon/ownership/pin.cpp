@@ -1,4 +1,4 @@
-#include "daemon/keys/pin.hpp"
+#include "daemon/ownership/pin.hpp"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 #include "daemon/base/limits.hpp"
 #include "daemon/ring/hash.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 static_assert(sizeof(Pin) == 24 && Millis(limits::pin_max).count() <= UINT32_MAX);
 
@@ -146,7 +146,7 @@ void Pins::use(std::string_view key, Instant now, const std::function<void(Pin&)
   auto found = records_.lower_bound(key);
   if (found == records_.end() || found->key() != key) {
     found = records_.insert_before(found, create(key));
-    ++slices_[slice_of(ring::fingerprint32(key))];
+    ++slices_[ring::slice_of(ring::fingerprint32(key))];
   }
   apply(*found, now, change);
 }
@@ -184,7 +184,7 @@ void Pins::apply(Record& record, Instant now, const std::function<void(Pin&)>& c
 
   if (pin.basis_ == Pin::Basis::none && pin.open_ == 0 && pin.grants_ == 0) {
     timers_.cancel(record);
-    const Slice slice = slice_of(ring::fingerprint32(record.key()));
+    const ring::Slice slice = ring::slice_of(ring::fingerprint32(record.key()));
     if (--slices_[slice] == 0) slices_.erase(slice);
     records_.erase_and_dispose(records_.iterator_to(record), destroy);
     return;
@@ -211,10 +211,10 @@ void Pins::take_unchecked(ByMember& all) {
     std::ranges::move(keys, std::back_inserter(all[member]));
 }
 
-Slices Pins::slices() const {
-  Slices all;
+ring::Slices Pins::slices() const {
+  ring::Slices all;
   for (const auto& [slice, records] : slices_) all.set(static_cast<std::size_t>(slice));
   return all;
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -1,4 +1,4 @@
-#include "daemon/keys/loads.hpp"
+#include "daemon/ownership/loads.hpp"
 
 #include <catch2/catch.hpp>
 #include <set>
@@ -8,7 +8,7 @@
 namespace ringside::loads_test {
 namespace {
 
-using namespace keys;
+using namespace ownership;
 using Names = std::vector<std::string>;
 using Numbers = std::vector<std::uint32_t>;
 

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // Asks a member for its report (HeldQuestion, HeldAnswer). The call's arg2 is `{}` for the first page, and
 // otherwise `>` followed by the last key of the previous page.
@@ -98,4 +98,4 @@ struct HeldBy {
   bool has_answered = true;     // false: `keys` is empty, and the member's previous report is still valid
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // What a member tells the others about itself.
 struct MemberRecord {
@@ -40,4 +40,4 @@ enum class Renewal : std::uint8_t {
   removed,   // another member has declared this one dead; nothing was written
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

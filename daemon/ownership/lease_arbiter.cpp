@@ -1,4 +1,4 @@
-#include "daemon/keys/lease_arbiter.hpp"
+#include "daemon/ownership/lease_arbiter.hpp"
 
 #include <algorithm>
 #include <set>
@@ -7,7 +7,7 @@
 
 #include "daemon/base/limits.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 namespace {
 
 // The owners on one side of a network partition.
@@ -394,4 +394,4 @@ LeaseArbiter::Verdict LeaseArbiter::verdict(Instant now) const {
           .awaits_lease = awaits_lease_};
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

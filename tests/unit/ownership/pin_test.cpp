@@ -1,5 +1,5 @@
 // The holder of a key that stays, as a table records it.
-#include "daemon/keys/pin.hpp"
+#include "daemon/ownership/pin.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -12,52 +12,57 @@ namespace {
 using namespace std::chrono_literals;
 using namespace keys;
 using Names = std::vector<std::string>;
-using Verdicts = std::vector<Pin::Verdict>;
-using enum Pin::Verdict;
+using Verdicts = std::vector<ownership::Pin::Verdict>;
+using enum ownership::Pin::Verdict;
 
 constexpr Instant start{1h};
 
 struct Node {
   explicit Node(Settings settings = {}) : table(settings, status, 1) {}
 
-  void enter(std::string_view key, Instant now, PinUse use = PinUse::request) {
-    table.use_pin(key, now, [&](Pin& pin) { pin.enter(use, now); });
+  void enter(std::string_view key, Instant now, ownership::PinUse use = ownership::PinUse::request) {
+    table.use_pin(key, now, [&](ownership::Pin& pin) { pin.enter(use, now); });
   }
   void leave(std::string_view key, Instant now, std::optional<Millis> idle = limits::pin_idle) {
-    table.use_pin(key, now, [&](Pin& pin) { pin.leave(idle, now); });
+    table.use_pin(key, now, [&](ownership::Pin& pin) { pin.leave(idle, now); });
   }
   void serve(std::string_view key, Instant now) {
     enter(key, now);
     leave(key, now);
   }
   void hint(std::string_view key, std::string_view member, Instant now) {
-    table.use_pin(key, now, [&](Pin& pin) { pin.hint(member, now); });
+    table.use_pin(key, now, [&](ownership::Pin& pin) { pin.hint(member, now); });
   }
   void forget(std::string_view key, std::string_view member, Instant now) {
-    table.use_pin(key, now, [&](Pin& pin) { pin.forget(member, now); });
+    table.use_pin(key, now, [&](ownership::Pin& pin) { pin.forget(member, now); });
   }
-  Holder peek(std::string_view key, Instant now) { return table.pins().holder(key, PinUse::visit, now); }
+  ownership::Holder peek(std::string_view key, Instant now) {
+    return table.pins().holder(key, ownership::PinUse::visit, now);
+  }
   // A request of the stay passes this node.
-  Holder find(std::string_view key, Instant now) { return table.pins().holder(key, PinUse::request, now); }
-  void scan(Instant now, const Pins::Visit& visit) {
+  ownership::Holder find(std::string_view key, Instant now) {
+    return table.pins().holder(key, ownership::PinUse::request, now);
+  }
+  void scan(Instant now, const ownership::Pins::Visit& visit) {
     for (std::string cursor; table.pins().scan(cursor, 2, now, visit);) {
     }
   }
   Names held_here(Instant now) {
     Names names;
-    scan(start, [&](const std::string& key, const Pin& pin) {
+    scan(start, [&](const std::string& key, const ownership::Pin& pin) {
       if (pin.holder(now).here) names.push_back(key);
     });
     return names;
   }
   // One round of claims, which begins and ends at `now`. Returns a verdict for each claimed key.
-  Verdicts take_claims(const std::vector<HeldBy>& claims, Instant now, const Names& silent = {}) {
-    const ClaimRound round{now, silent};
+  Verdicts take_claims(const std::vector<ownership::HeldBy>& claims, Instant now, const Names& silent = {}) {
+    const ownership::ClaimRound round{now, silent};
     Verdicts verdicts;
-    for (const HeldBy& claim : claims)
+    for (const ownership::HeldBy& claim : claims)
       for (const std::string& key : claim.keys)
-        table.use_pin(key, now, [&](Pin& pin) { verdicts.push_back(pin.claim(claim, round, now)); });
-    scan(now, [&](const std::string&, Pin& pin) { pin.end_round(round); });
+        table.use_pin(key, now,
+                      [&](ownership::Pin& pin) { verdicts.push_back(pin.claim(claim, round, now)); });
+    scan(now, [&](const std::string&, ownership::Pin& pin) { pin.end_round(round); });
     return verdicts;
   }
   void fire_timers(Instant now) {
@@ -76,7 +81,7 @@ struct Node {
   }
   std::size_t size() {
     std::size_t records = 0;
-    scan(start, [&](const std::string&, Pin&) { ++records; });
+    scan(start, [&](const std::string&, ownership::Pin&) { ++records; });
     return records;
   }
 
@@ -102,14 +107,15 @@ TEST_CASE("a key is held while a request is open, and for a while after it") {
   }
   SECTION("a refused request neither ends the stay nor restarts the idle time") {
     CHECK(node.find("room", idle - 2s).here);
-    if (GENERATE(false, true)) node.table.use_pin("room", idle - 2s, [&](Pin& pin) { pin.await(idle - 1s); });
+    if (GENERATE(false, true))
+      node.table.use_pin("room", idle - 2s, [&](ownership::Pin& pin) { pin.await(idle - 1s); });
     node.enter("room", idle - 2s);
     node.leave("room", idle - 2s, std::nullopt);
     CHECK(node.find("room", idle - 1ms).here);
     CHECK_FALSE(node.find("room", idle).here);
   }
   SECTION("the key can be released earlier") {
-    node.table.use_pin("room", start + 3h, &Pin::give_up);
+    node.table.use_pin("room", start + 3h, &ownership::Pin::give_up);
     CHECK_FALSE(node.find("room", start + 3h).here);
     CHECK(node.table.next_due(Lane::memory) == never);
   }
@@ -118,12 +124,12 @@ TEST_CASE("a key is held while a request is open, and for a while after it") {
 TEST_CASE("a slice is listed for as long as one of its keys has a stay") {
   Node node;
   std::string neighbour;
-  for (int i = 0; slice_of(neighbour) != slice_of("room"); ++i) neighbour = std::to_string(i);
+  for (int i = 0; ring::slice_of(neighbour) != ring::slice_of("room"); ++i) neighbour = std::to_string(i);
   const auto only = [](std::string_view key) {
-    return Slices().set(static_cast<std::size_t>(slice_of(key)));
+    return ring::Slices().set(static_cast<std::size_t>(ring::slice_of(key)));
   };
-  const auto lists = [&](const Slices& slices) { return node.table.pins().slices() == slices; };
-  node.enter("room", start, PinUse::visit);
+  const auto lists = [&](const ring::Slices& slices) { return node.table.pins().slices() == slices; };
+  node.enter("room", start, ownership::PinUse::visit);
   node.leave("room", start, std::nullopt);
   CHECK(lists({}));
   node.serve("room", start);
@@ -139,19 +145,19 @@ TEST_CASE("a slice is listed for as long as one of its keys has a stay") {
 
 TEST_CASE("a visit neither begins a stay nor restarts its idle time") {
   Node node;
-  node.enter("room", start, PinUse::visit);
+  node.enter("room", start, ownership::PinUse::visit);
   CHECK_FALSE(node.peek("room", start).here);
   node.leave("room", start, std::nullopt);
   CHECK(node.size() == 0);
   node.serve("room", start);
   const Instant idle = start + limits::pin_idle;
   CHECK(node.peek("room", idle - 1ms).here);
-  node.enter("room", idle - 1ms, PinUse::visit);
+  node.enter("room", idle - 1ms, ownership::PinUse::visit);
   node.fire_timers(idle);
   CHECK(node.peek("room", idle).here);
   node.leave("room", idle, std::nullopt);
   CHECK_FALSE(node.peek("room", idle).here);
-  node.enter("room", idle, PinUse::visit);
+  node.enter("room", idle, ownership::PinUse::visit);
   CHECK_FALSE(node.peek("room", idle).here);
 }
 
@@ -208,7 +214,7 @@ TEST_CASE("a machine that has just booted does not take other members' keys for 
 TEST_CASE("a key that is given up is not held, although a request is still open") {
   Node node;
   node.enter("room", start);
-  node.table.use_pin("room", start, &Pin::give_up);
+  node.table.use_pin("room", start, &ownership::Pin::give_up);
   CHECK_FALSE(node.find("room", start).here);
   node.leave("room", start);
   CHECK(node.held_here(start).empty());
@@ -286,7 +292,7 @@ TEST_CASE("a request for a learned key prolongs its stay, and begins none") {
   Node node;
   node.serve("known", start);
   for (const char* key : {"known", "unknown"}) {
-    node.enter(key, start + 1s, PinUse::learned);
+    node.enter(key, start + 1s, ownership::PinUse::learned);
     node.leave(key, start + 1s);
   }
   CHECK(node.held_here(start + limits::pin_idle) == Names{"known"});
@@ -316,8 +322,8 @@ TEST_CASE("a registration ends only by an answer to a question that is newer tha
   Node node;
   Instant now = start, asked{};
   for (const char event : events)
-    node.table.use_pin("room", now += 300ms, [&](Pin& pin) {
-      using enum Pin::GrantEnd;
+    node.table.use_pin("room", now += 300ms, [&](ownership::Pin& pin) {
+      using enum ownership::Pin::GrantEnd;
       switch (event) {
         case 'g': return pin.grant("b", 1, now);
         case 's': REQUIRE(pin.begin_grant("b")); return;
@@ -337,7 +343,7 @@ TEST_CASE("a registration ends only by an answer to a question that is newer tha
     });
   CHECK(node.peek("room", now).member == holder);
   CHECK(node.size() == (holder.empty() ? 0 : 1));
-  node.table.use_pin("room", now, [&, expected = is_grant](Pin& pin) {
+  node.table.use_pin("room", now, [&, expected = is_grant](ownership::Pin& pin) {
     CHECK_FALSE(pin.begin_grant("c"));
     CHECK(pin.begin_grant("b") == expected);
   });
@@ -350,22 +356,22 @@ TEST_CASE("each entry of the directory is due for a check once a period, and no 
   node.enter("held", start);
   const auto unchecked = [&](Instant now) {
     node.fire_timers(now);
-    Pins::ByMember all;
+    ownership::Pins::ByMember all;
     node.table.pins().take_unchecked(all);
     return all;
   };
   const Instant due = start + limits::holder_check_period;
   CHECK(unchecked(due - 1ms).empty());
-  CHECK(unchecked(due) == Pins::ByMember{{"b", {"blue"}}, {"c", {"red"}}});
+  CHECK(unchecked(due) == ownership::Pins::ByMember{{"b", {"blue"}}, {"c", {"red"}}});
   CHECK(unchecked(due).empty());
   node.forget("red", "c", due);
-  CHECK(unchecked(due + limits::holder_check_period) == Pins::ByMember{{"b", {"blue"}}});
+  CHECK(unchecked(due + limits::holder_check_period) == ownership::Pins::ByMember{{"b", {"blue"}}});
 }
 
 TEST_CASE(
     "held keys and entries count towards the limit by their length, and hints have a limit of their own") {
   Node node;
-  const Pins::Counts& counts = node.table.pins().counts();
+  const ownership::Pins::Counts& counts = node.table.pins().counts();
   const std::string longer(limits::placed_key_bytes + 1, 'k');
   node.serve(std::string(limits::placed_key_bytes, 'k'), start);
   node.take_claims({{"b", {longer}}}, start);
@@ -384,7 +390,7 @@ TEST_CASE("a stay is provisional until a request is accepted, and otherwise ends
   node.leave("room", start, std::nullopt);
   CHECK(node.peek("room", start + 1h).is_provisional);
   const bool accepts = GENERATE(false, true);
-  if (accepts) node.table.use_pin("room", start, &Pin::accept);
+  if (accepts) node.table.use_pin("room", start, &ownership::Pin::accept);
   CHECK(node.peek("room", start).is_provisional == !accepts);
   node.leave("room", start, accepts ? std::optional<Millis>(1s) : std::nullopt);
   CHECK(node.size() == (accepts ? 1 : 0));
@@ -392,10 +398,10 @@ TEST_CASE("a stay is provisional until a request is accepted, and otherwise ends
 
 TEST_CASE("a grant is checked soon and counts apart, until it is confirmed") {
   Node node;
-  node.table.use_pin("room", start, [](Pin& pin) { pin.grant("b", 1, start); });
+  node.table.use_pin("room", start, [](ownership::Pin& pin) { pin.grant("b", 1, start); });
   CHECK(node.table.counts() == Table::Counts{.placed = 1, .granted = 1});
   CHECK(node.table.next_due(Lane::memory) == start + limits::grant_check_period);
-  node.table.use_pin("room", start, [](Pin& pin) { pin.confirm("b", start); });
+  node.table.use_pin("room", start, [](ownership::Pin& pin) { pin.confirm("b", start); });
   CHECK(node.table.counts() == Table::Counts{.placed = 1});
   CHECK(node.table.next_due(Lane::memory) == start + limits::holder_check_period);
 }

@@ -1,10 +1,10 @@
 // Both sides of a handover. A member's name and its address are the same letter.
-#include "daemon/keys/takeover.hpp"
+#include "daemon/ownership/takeover.hpp"
 
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
-#include "daemon/keys/releases.hpp"
+#include "daemon/ownership/releases.hpp"
 #include "tests/unit/keys/table_node.hpp"
 
 namespace ringside::takeover_test {
@@ -35,10 +35,10 @@ struct Owner {
     return actions();
   }
   std::string report(const std::string& from, Names in_use = {}, Names others = {}) {
-    core.on_report(now, calls.at(from), HeldAnswer{cluster.layout.digest(), {}, in_use, others});
+    core.on_report(now, calls.at(from), ownership::HeldAnswer{cluster.layout.digest(), {}, in_use, others});
     return actions();
   }
-  std::string release(const std::string& from, std::optional<ReleaseAnswer> answer) {
+  std::string release(const std::string& from, std::optional<ownership::ReleaseAnswer> answer) {
     core.on_releases(now, calls.at(from), answer);
     return actions();
   }
@@ -57,19 +57,25 @@ struct Owner {
               std::visit([this](const auto& each) { return this->take(each); }, action);
     return text;
   }
-  std::string take(const Takeover::AskForReport& ask) { return "ask " + (calls[ask.call.to] = ask.call).to; }
-  std::string take(const Takeover::AskForReleases& ask) {
+  std::string take(const ownership::Takeover::AskForReport& ask) {
+    return "ask " + (calls[ask.call.to] = ask.call).to;
+  }
+  std::string take(const ownership::Takeover::AskForReleases& ask) {
     return "watch " + (calls[ask.call.to] = ask.call).to;
   }
-  static std::string take(const Takeover::Await& await) { return await.key + " at " + await.former_owner; }
-  static std::string take(const Release& each) { return (each.needs_fence ? "fence " : "take ") + each.key; }
-  static std::string take(const Takeover::Claims&) { return "end"; }
-  static std::string take(const Takeover::Overdue& member) { return "overdue " + member.name; }
+  static std::string take(const ownership::Takeover::Await& await) {
+    return await.key + " at " + await.former_owner;
+  }
+  static std::string take(const ownership::Release& each) {
+    return (each.needs_fence ? "fence " : "take ") + each.key;
+  }
+  static std::string take(const ownership::Takeover::Claims&) { return "end"; }
+  static std::string take(const ownership::Takeover::Overdue& member) { return "overdue " + member.name; }
 
-  Takeover::Cluster cluster{.self = "a", .max_wait = 30s};
+  ownership::Takeover::Cluster cluster{.self = "a", .max_wait = 30s};
   Instant now{1h};
-  Takeover core;
-  std::map<std::string, Takeover::Call> calls;
+  ownership::Takeover core;
+  std::map<std::string, ownership::Takeover::Call> calls;
 };
 
 }  // namespace
@@ -81,7 +87,7 @@ TEST_CASE("a new owner asks only the former one, and takes each key with its rel
   CHECK(a.release("b", {{{{"y"}}, true}}) == "take y, watch b");
   for (int i = 0; i < 10; ++i, a.now += 20s) CHECK(a.release("b", {{{}, true}}) == "watch b");
   CHECK(a.release("b", {{{{"x"}}, false}}) == "take x, watch b");
-  CHECK(a.release("b", ReleaseAnswer()).empty());
+  CHECK(a.release("b", ownership::ReleaseAnswer()).empty());
   CHECK(a.core.next_deadline() == never);
 }
 
@@ -98,7 +104,7 @@ TEST_CASE("the keys of a member that was alone wait for those that find it, howe
 
 TEST_CASE("a member of another ring is asked for its turns, and no other key waits") {
   Owner a("abc");
-  const Layout before = a.cluster.layout;
+  const ownership::Layout before = a.cluster.layout;
   a.cluster.peers["e"] = {"e"};
   CHECK(a.change("abce") == "ask e");
   CHECK(a.core.awaited().former == std::vector{before});
@@ -136,7 +142,7 @@ TEST_CASE("a holder awaits a learned key that its owner uses, and an older answe
   Owner a("abc");
   a.core.on_in_use(a.now += 1min, "b", "x");
   CHECK(a.actions() == "x at b, watch b");
-  const Takeover::Call older = a.calls.at("b");
+  const ownership::Takeover::Call older = a.calls.at("b");
   a.core.on_in_use(a.now, "b", "y");
   a.core.on_releases(a.now, older, {{{{"x"}}, false}});
   CHECK(a.actions() == "y at b, watch b");
@@ -146,10 +152,11 @@ TEST_CASE("a holder awaits a learned key that its owner uses, and an older answe
 TEST_CASE("a report that fails, is late or has another layout counts for nothing") {
   Owner a("abc");
   a.change("ac");
-  const Takeover::Call first = a.calls.at("b");
-  a.core.on_report(a.now, first, GENERATE(std::optional<HeldAnswer>(), HeldAnswer{1, {}}));
+  const ownership::Takeover::Call first = a.calls.at("b");
+  a.core.on_report(a.now, first,
+                   GENERATE(std::optional<ownership::HeldAnswer>(), ownership::HeldAnswer{1, {}}));
   CHECK(a.wait() == "ask b");
-  a.core.on_report(a.now, first, HeldAnswer{a.cluster.layout.digest(), {}});
+  a.core.on_report(a.now, first, ownership::HeldAnswer{a.cluster.layout.digest(), {}});
   CHECK(a.actions().empty());
   CHECK(a.report("b", {"x"}) == "x at b, watch b, end");
   CHECK(a.release("b", std::nullopt).empty());
@@ -191,7 +198,7 @@ TEST_CASE("a question is asked through another member although each refutation d
     a.update();
     return a.calls.at("b");
   };
-  const Takeover::Call first = a.calls.at("b"), second = refute();
+  const ownership::Takeover::Call first = a.calls.at("b"), second = refute();
   a.core.on_report(a.now, first, std::nullopt);
   CHECK(a.wait() == "ask b");
   CHECK(a.calls.at("b").via == "c");
@@ -275,7 +282,7 @@ TEST_CASE("a key of two members is fenced if either has not released it") {
   Owner a("bc");
   a.change("a");
   for (const char* member : {"b", "c"}) a.report(member, {"x"});
-  CHECK(a.release("b", ReleaseAnswer()) == "x at c");
+  CHECK(a.release("b", ownership::ReleaseAnswer()) == "x at c");
   CHECK(a.release("c", {{{{"x"}}, false}}) == "fence x, watch c");
 }
 
@@ -288,7 +295,7 @@ TEST_CASE("the keys of a member that dies, restarts or stays silent are fenced")
     CHECK(a.update() == "fence x");
   }
   SECTION("restarts") {
-    CHECK(a.release("b", ReleaseAnswer()) == "fence x");
+    CHECK(a.release("b", ownership::ReleaseAnswer()) == "fence x");
   }
   SECTION("stays silent") {
     CHECK(a.core.next_deadline() == a.now + 30s);
@@ -334,17 +341,17 @@ TEST_CASE("a change of actor types begins a round") {
 }
 
 TEST_CASE("a release is repeated until its owner has received it, or the key is reported again") {
-  Releases releases;
+  ownership::Releases releases;
   releases.on_reported("a", Names{"x", "y"});
   releases.on_reported("b", Names{"x"});
   releases.on_released({"x", true});
   releases.on_received("b", Names{"x"});
-  CHECK(releases.answer_to("b") == ReleaseAnswer());
-  const ReleaseAnswer answer{{{"x", true}}, true};
+  CHECK(releases.answer_to("b") == ownership::ReleaseAnswer());
+  const ownership::ReleaseAnswer answer{{{"x", true}}, true};
   CHECK(releases.answer_to("a") == answer);
-  CHECK(read_release_answer(to_text(answer)) == answer);
+  CHECK(ownership::read_release_answer(to_text(answer)) == answer);
   releases.on_reported("a", Names{"x"});
-  CHECK(releases.answer_to("a") == ReleaseAnswer{{}, true});
+  CHECK(releases.answer_to("a") == ownership::ReleaseAnswer{{}, true});
   for (const char* key : {"x", "y"}) {
     CHECK(releases.has_keys_in_use());
     releases.on_released({key});
@@ -370,7 +377,7 @@ TEST_CASE("guests run beside the last turn, and are refused when it is stored") 
   CHECK_FALSE(node.table.has_releases());
   node.write(node.take());
   CHECK(node.events() == "1 stored, 2 moved, 5 moved");
-  CHECK(node.table.take_releases() == std::vector<Release>{{"k"}});
+  CHECK(node.table.take_releases() == std::vector<ownership::Release>{{"k"}});
   CHECK(node.begin(6, "k", {.takes_turn = false, .is_handoff = true}) == Begun::moved);
 }
 
@@ -425,7 +432,7 @@ TEST_CASE("a write that keeps failing is fenced off by the new owner") {
   } else {
     for (int i = 0; i < reports; ++i) {
       next.table.await_release("k", "former");
-      next.table.take_over(i == 0 ? former.table.take_releases().at(0) : Release{"k"}, next.now);
+      next.table.take_over(i == 0 ? former.table.take_releases().at(0) : ownership::Release{"k"}, next.now);
     }
   }
   next.read();

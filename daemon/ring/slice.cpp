@@ -1,22 +1,22 @@
-#include "daemon/keys/slice.hpp"
+#include "daemon/ring/slice.hpp"
 
 #include <vector>
 
 #include "daemon/ring/hash.hpp"
 
-namespace ringside::keys {
+namespace ringside::ring {
 
 Slice slice_of(std::string_view key) {
-  return slice_of(ring::fingerprint32(key));
+  return slice_of(fingerprint32(key));
 }
 
 // Walks the ring backwards, because the keys of a skipped member go to the next point on the ring. It goes
 // round twice, since that next point may be past the wraparound.
-Slices slices_at(const ring::Snapshot& ring, std::string_view self,
+Slices slices_at(const Snapshot& ring, std::string_view self,
                  const std::function<bool(std::string_view)>& may_be_skipped) {
   enum class Role : std::uint8_t { own, skipped, other };
   std::vector<Role> roles;
-  for (const ring::Server& each : ring.servers())
+  for (const Server& each : ring.servers())
     roles.push_back(each.address == self           ? Role::own
                     : may_be_skipped(each.address) ? Role::skipped
                                                    : Role::other);
@@ -39,4 +39,4 @@ Slices slices_at(const ring::Snapshot& ring, std::string_view self,
   return slices;
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ring

@@ -6,9 +6,9 @@
 #include <functional>
 #include <string_view>
 
-#include "daemon/keys/layout.hpp"
+#include "daemon/ownership/layout.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // A member's name and address, as views into the ring or the member list. An empty address: no member.
 struct Member {
@@ -60,4 +60,4 @@ struct Place {
 // `hash` is ring::fingerprint32(key).
 [[nodiscard]] Place place(std::string_view key, std::uint32_t hash, const PlacementInputs&);
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

@@ -1,5 +1,5 @@
-// Where a key is served: one row for each rule of keys::place(), and for each precedence between two rules.
-#include "daemon/keys/placement.hpp"
+// Where a key is served: one row for each rule of place(), and for each precedence between two rules.
+#include "daemon/ownership/placement.hpp"
 
 #include <catch2/catch.hpp>
 #include <string>
@@ -10,7 +10,9 @@
 namespace ringside::placement_test {
 namespace {
 
-using enum keys::Place::Rule;
+using namespace ownership;
+
+using enum Place::Rule;
 
 // A member's name is one letter.
 std::string address_of(std::string_view name) {
@@ -47,7 +49,7 @@ struct Given {
 struct Case {
   std::string_view title;
   Given given;
-  keys::Place::Rule rule;
+  Place::Rule rule;
   std::string_view member{};
   bool awaits_handover = false;
 };
@@ -108,20 +110,20 @@ TEST_CASE("the first rule of placement that applies decides where a key is serve
     CAPTURE(each.title);
     const Given& given = each.given;
     const auto ring = ring_of(given.ring);
-    keys::AwaitedReports awaited{.reported = {address_of(given.reported)}};
+    AwaitedReports awaited{.reported = {address_of(given.reported)}};
     for (const char* names : given.earlier)
       awaited.former.push_back({names == nullptr ? nullptr : ring_of(names)});
     if (given.needs_handover) awaited.former.push_back({ring});
     const std::string self = address_of(given.self), holder_address = address_of(given.holder);
-    keys::PlacementInputs known{*ring, self, {given.holder, holder_address}, &awaited, given.may_stand_in};
+    PlacementInputs known{*ring, self, {given.holder, holder_address}, &awaited, given.may_stand_in};
     known.has_joined = given.has_joined;
     known.may_be_pinned = given.may_be_pinned;
     if (given.hosts != nullptr)
-      known.can_host = [&](std::string_view address, const keys::Layout*) {
+      known.can_host = [&](std::string_view address, const Layout*) {
         return address.find_first_of(given.hosts) == 0;
       };
 
-    const keys::Place place = keys::place(key, ring::fingerprint32(key), known);
+    const Place place = ownership::place(key, ring::fingerprint32(key), known);
     CHECK(place.rule == each.rule);
     CHECK(place.member.name == each.member);
     CHECK(place.member.address == address_of(each.member));

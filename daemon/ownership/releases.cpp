@@ -1,10 +1,10 @@
-#include "daemon/keys/releases.hpp"
+#include "daemon/ownership/releases.hpp"
 
 #include <algorithm>
 
 #include "daemon/base/limits.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // An earlier release of one of these keys no longer applies, because the key has since come back to this
 // node.
@@ -50,4 +50,4 @@ bool Releases::has_keys_in_use() const {
   return std::ranges::any_of(owners_, [](const auto& each) { return !each.second.in_use.empty(); });
 }
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

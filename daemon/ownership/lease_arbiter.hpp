@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "daemon/base/time.hpp"
-#include "daemon/keys/presence.hpp"
+#include "daemon/ownership/presence.hpp"
 
-namespace ringside::keys {
+namespace ringside::ownership {
 
 // The state of the cluster according to gossip.
 struct GossipView {
@@ -174,4 +174,4 @@ class LeaseArbiter {
   std::optional<Doubt> doubt_;
 };
 
-}  // namespace ringside::keys
+}  // namespace ringside::ownership

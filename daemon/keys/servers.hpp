@@ -1,0 +1,17 @@
+// Identifies the database servers of a store. Each slice of keys (ring/slice.hpp) lives on one of them.
+#pragma once
+
+#include <array>
+#include <cstdint>
+
+#include "daemon/ring/slice.hpp"
+
+namespace ringside::keys {
+
+// A store server. 0 is the server that state.store names, and the others are Citus workers.
+using ServerId = std::uint8_t;
+inline constexpr std::size_t most_servers = 32;  // any further workers are reached through server 0
+using ServerSet = std::uint32_t;                 // bit i stands for server i
+using ServerMap = std::array<ServerId, ring::slice_count>;
+
+}  // namespace ringside::keys

@@ -1,0 +1,1 @@
+ringside_library(ringside_ownership LINK ringside_base ringside_ring)
