@@ -1,4 +1,4 @@
-# ringside: one binary, built from one static library per folder (see daemon/README.md for the layers).
+# ringside: one binary, built from one static library per folder (see daemon/README.md for the folders).
 cmake_minimum_required(VERSION 3.25)
 project(ringside VERSION 1.0.0 LANGUAGES C CXX)
 

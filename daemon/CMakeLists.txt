@@ -1,5 +1,10 @@
+# Each folder with a feature.cpp is a feature. app/features.cpp lists them for the daemon.
+file(GLOB features CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */feature.cpp)
+list(TRANSFORM features REPLACE "/.*" "")
+set(RINGSIDE_FEATURES ${features} CACHE INTERNAL "The folders of features")
+
 # Layers from the bottom up; scripts/check_layers.py holds the table of who may include whom.
-foreach(dir base json calendar security ring swim forward routes ownership keys store obs trace config net key_service api sim control worker run cli tools app)
+foreach(dir base json calendar security ring swim forward routes ownership keys store obs trace config net key_service api sim control worker run cli ${RINGSIDE_FEATURES} tools app)
   add_subdirectory(${dir})
 endforeach()
 if(RINGSIDE_DAPR)

@@ -4,6 +4,9 @@
 The CMake libraries already keep a layer from linking what it should not; includes can still cheat (headers need no
 linking), so they are read here. The table is the architecture in short: a line that has to change is a decision.
 
+Features are not in the table. Each folder of daemon/ with a feature.cpp is one, and daemon/app/features.cpp gives their
+order. The core must not include them or mention their types, tables and paths, so that a feature can be deleted.
+
   scripts/check_layers.py               checks this checkout; prints one line per violation; exit 1 if there are any
   scripts/check_layers.py --self-test   proves on a made-up tree that each rule can fail
 """
@@ -12,6 +15,7 @@ import pathlib
 import re
 import sys
 import tempfile
+from typing import NamedTuple
 
 BELOW_WORKER = ["daemon/base", "daemon/json", "daemon/security", "daemon/ring", "daemon/forward", "daemon/routes", "daemon/obs", "daemon/config", "daemon/net",
                 "daemon/trace", "daemon/api", "proto/"]
@@ -38,12 +42,12 @@ LAYERS = {
     "daemon/ring": ["daemon/base"],
     "daemon/swim": ["daemon/base", "daemon/ring/hash.hpp", "daemon/ring/snapshot.hpp", "proto/wire",
                     "proto/ringpop/messages.hpp"],
-    "daemon/forward": ["daemon/base", "daemon/ring", "proto/wire", "proto/websocket/codes.hpp"],
+    "daemon/forward": ["daemon/base", "daemon/ring", "proto/wire"],
     "daemon/json": ["daemon/base", "proto/http/"],
     "daemon/routes": ["daemon/base", "daemon/json", "proto/http/"],
     "daemon/calendar": ["daemon/base"],
     "daemon/ownership": ["daemon/base", "daemon/ring"],
-    "daemon/keys": ["daemon/base", "daemon/calendar", "daemon/ring", "daemon/ownership", "proto/websocket/codes.hpp"],
+    "daemon/keys": ["daemon/base", "daemon/ring", "daemon/ownership"],
     "daemon/store": ["daemon/base", "daemon/keys", "daemon/ownership/presence.hpp", "proto/http/"],
     "daemon/obs": ["daemon/base"],
     "daemon/trace": ["daemon/base", "proto/http/"],
@@ -58,15 +62,14 @@ LAYERS = {
     "daemon/key_service": ["daemon/base", "daemon/ring", "daemon/ownership", "daemon/keys", "daemon/store/store.hpp", "daemon/obs", "daemon/net/clock.hpp",
                            "daemon/net/write_batch.hpp"],
     "daemon/worker/request": in_worker(),
-    "daemon/worker/exchange": in_worker("request"),  # it knows no feature, and so nothing of keys
-    "daemon/worker/state": in_worker("request", "exchange") + KEYS + ["daemon/calendar"],
-    "daemon/worker/sockets": in_worker("request", "exchange", "state") + KEYS,
+    "daemon/worker/exchange": in_worker("request"),  # it knows nothing of keys
+    "daemon/worker/state": in_worker("request", "exchange") + KEYS,
     "daemon/worker/ringpop": in_worker("request", "exchange"),
     "daemon/worker/upstream": in_worker("request", "exchange", "ringpop"),
     "daemon/worker/stages": in_worker("request", "exchange", "state", "upstream") + KEYS,
-    "daemon/worker/downstream": in_worker("request", "exchange", "state", "sockets", "upstream"),
+    "daemon/worker/downstream": in_worker("request", "exchange", "state", "upstream"),
     "daemon/worker/tchannel": in_worker("request", "exchange", "state", "upstream", "downstream"),
-    "daemon/worker": in_worker("request", "exchange", "state", "sockets", "ringpop", "upstream", "stages", "downstream", "tchannel") + KEYS + [
+    "daemon/worker": in_worker("request", "exchange", "state", "ringpop", "upstream", "stages", "downstream", "tchannel") + KEYS + [
         "daemon/run/descriptor.hpp"],
     "daemon/dapr": ["daemon/base", "daemon/json", "daemon/ring/hash.hpp", "daemon/keys", "proto/http/"],
     "daemon/dapr/service": in_worker("request", "exchange", "state", "upstream", "stages") + KEYS + ["daemon/dapr", "daemon/control"],
@@ -78,6 +81,18 @@ LAYERS = {
     "daemon/app": ["daemon/", "proto/"],
     "daemon": ["daemon/", "proto/"],  # main.cpp
 }
+# What a feature and its pure model/ may include, apart from the features that are listed before it in FEATURE_LIST.
+# A model may only include their models. Only a feature's commands.hpp and commands.cpp may include daemon/cli.
+BELOW_FEATURE = in_worker("request", "exchange", "state", "upstream", "stages", "downstream") + KEYS + [
+    "daemon/calendar", "daemon/store/part_tables.hpp"]
+BELOW_MODEL = ["daemon/base", "daemon/calendar", "daemon/ring", "daemon/ownership", "daemon/keys", "proto/http/", "proto/websocket/codes.hpp"]
+FEATURE_LIST = "daemon/app/features.cpp"
+# Apart from FEATURE_LIST and later features, only the adapter for Dapr may include a feature: its reminders are messages.
+USERS_OF_FEATURES = {"daemon/dapr": ["daemon/messages/model"], "daemon/dapr/service": ["daemon/messages"],
+                     "daemon/dapr/commands": ["daemon/messages/model"]}
+# These folders must not mention a feature's types, tables or paths, even in a comment.
+CORE = ["daemon/keys", "daemon/key_service", "daemon/store", "daemon/worker"]
+STANDARD_TERMS = {"EventSource", "WebSocket"}  # comments may use these words, even if a feature has named a type after one
 # A file that may include more than its folder: the table of commands, and the translators of what the core tells, to log lines and to Ringpop's
 # statistics. Names of metrics are for obs/ alone, and the core must not know them.
 EXTRA = {"daemon/cli/cli.cpp": ["daemon/dapr/commands/commands.hpp"],
@@ -90,13 +105,13 @@ EXTRA = {"daemon/cli/cli.cpp": ["daemon/dapr/commands/commands.hpp"],
          "daemon/obs/notice_log.hpp": ["daemon/swim/notice.hpp"]}
 
 SHELLS = ["daemon/net", "daemon/key_service", "daemon/control", "daemon/worker", "daemon/cli", "daemon/app", "daemon/dapr/service",
-          "daemon/dapr/commands"]
+          "daemon/dapr/commands", "a feature"]
 
 # Outside libraries: the .cpp files of which folders may include them. In .hpp files only what `header` says.
 OUTSIDE = [
     # name, pattern, folders whose .cpp may, folders whose .hpp may, or single headers
     ("nlohmann/json", r"nlohmann/", ["proto/ringpop", "daemon/routes", "daemon/dapr", "daemon/api", "daemon/config", "daemon/run", "daemon/cli", "daemon/tools",
-                                  "daemon/json", "daemon/obs"],
+                                  "daemon/json", "daemon/obs", "a feature"],
      ["daemon/api/json_body.hpp", "daemon/cli/output.hpp"]),
     ("Protozero", r"protozero/", ["daemon/dapr", "daemon/trace"], ["daemon/dapr/fields.hpp"]),
     ("Boost.Regex", r"boost/regex", ["daemon/routes"], []),
@@ -117,11 +132,11 @@ OUTSIDE = [
     ("Asio", r"boost/asio", SHELLS, SHELLS),
 ]
 
-# Folders whose assertions stay on in the release build.
+# Folders whose assertions stay on in the release build, as do those of the features' models.
 ALWAYS_ASSERT = ["daemon/ownership", "daemon/keys", "daemon/key_service", "daemon/forward"]
 
 # Pure code: same input, same output, on every compiler. No clock, chance, thread, file or socket, and nothing whose
-# order differs between libraries.
+# order differs between libraries. The features' models are pure too.
 PURE = ["proto/", "daemon/base", "daemon/ring", "daemon/swim", "daemon/forward", "daemon/routes", "daemon/dapr", "daemon/ownership", "daemon/keys", "daemon/sim"]
 IMPURE_INCLUDES = {"random", "iostream", "fstream", "thread", "mutex", "shared_mutex", "condition_variable", "future",
                    "unordered_map", "unordered_set", "ctime", "time.h", "unistd.h", "filesystem", "syncstream"}
@@ -138,12 +153,55 @@ NAME_DAPR = {"daemon/config/config.hpp", "daemon/config/options.cpp", "daemon/ap
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]')
 
 
-def folder_of(path):
-    """proto/http1/parser.cpp -> proto/http1; daemon/main.cpp -> daemon."""
-    parts = path.split("/")
-    if len(parts) > 3 and ("/".join(parts[:3]) in LAYERS or parts[1] == "worker"):
-        return "/".join(parts[:3])
-    return "/".join(parts[:2]) if len(parts) > 2 else parts[0]
+class Architecture(NamedTuple):
+    """The table of layers, completed with the features of one tree."""
+    layers: dict
+    features: list  # their folders, such as daemon/streams, in the order of FEATURE_LIST
+
+    def folder_of(self, path):
+        """proto/http1/parser.cpp -> proto/http1; daemon/main.cpp -> daemon."""
+        parts = path.split("/")
+        if len(parts) > 3 and ("/".join(parts[:3]) in self.layers or parts[1] == "worker"):
+            return "/".join(parts[:3])
+        return "/".join(parts[:2]) if len(parts) > 2 else parts[0]
+
+    def feature_of(self, path):
+        return next((feature for feature in self.features if matches(path, feature)), None)
+
+    def is_model(self, path):
+        return any(matches(path, f"{feature}/model") for feature in self.features)
+
+    def is_pure(self, path):
+        return self.is_model(path) or (any(matches(path, p) for p in PURE) and self.folder_of(path) not in SHELLS)
+
+    def allowed_for(self, path):
+        allowed = self.layers[self.folder_of(path)] + EXTRA.get(path, [])
+        if path.rpartition(".")[0] == f"{self.feature_of(path)}/commands":
+            allowed.append("daemon/cli")
+        return allowed
+
+    def kind_of(self, path):
+        """The path under which OUTSIDE lists a file: all features are alike, and so are all models."""
+        return "a model/" if self.is_model(path) else "a feature/" if self.feature_of(path) else path
+
+
+def read(file):
+    return file.read_text(encoding="utf-8")
+
+
+def find_architecture(root):
+    """Returns the architecture of a tree, and the problems with its list of features."""
+    found = sorted(file.parent.name for file in root.glob("daemon/*/feature.cpp"))
+    code = without_comments(read(root / FEATURE_LIST)) if (root / FEATURE_LIST).exists() else ""
+    listed = re.findall(r"&(\w+)::feature\(\)", code)
+    problems = [f"{FEATURE_LIST}: the feature {name} is not listed" for name in found if name not in listed]
+    problems += [f"{FEATURE_LIST}: there is no daemon/{name}/feature.cpp" for name in listed if name not in found]
+    features = [f"daemon/{name}" for name in dict.fromkeys(listed + found) if name in found]
+    layers = {folder: allowed + USERS_OF_FEATURES.get(folder, []) for folder, allowed in LAYERS.items()}
+    for index, feature in enumerate(features):
+        layers[feature] = BELOW_FEATURE + features[:index] + [f"{feature}/model"]
+        layers[f"{feature}/model"] = BELOW_MODEL + [f"{each}/{part}" for each in features[:index + 1] for part in ("model", "limits.hpp")]
+    return Architecture(layers, features), problems
 
 
 def matches(path, prefix):
@@ -152,22 +210,24 @@ def matches(path, prefix):
     return path.startswith(prefix + "/")
 
 
-def is_pure(path):
-    return any(matches(path, p) for p in PURE) and folder_of(path) not in SHELLS
-
-
 def strip_comment(line):
     return line.split("//", 1)[0]
 
 
-def check_include(path, quote, target):
+def without_comments(text):
+    return "\n".join(map(strip_comment, text.splitlines()))
+
+
+def check_include(architecture, path, quote, target):
     """Returns what is wrong with one include line, or None."""
-    folder = folder_of(path)
+    folder = architecture.folder_of(path)
     if target.startswith(("proto/", "daemon/")):
         if quote != '"':
             return f'our own header in angle brackets: write "{target}"'
-        allowed = LAYERS[folder] + EXTRA.get(path, [])
-        if folder_of(target) != folder and not any(matches(target, a) for a in allowed):
+        allowed = architecture.allowed_for(path)
+        if "daemon/" in allowed and architecture.feature_of(target) and path != FEATURE_LIST:
+            return f"{folder} must not include {target}; features are registered in {FEATURE_LIST}"
+        if architecture.folder_of(target) != folder and not any(matches(target, a) for a in allowed):
             return f"{folder} must not include {target} (allowed: {', '.join(allowed) or 'nothing of ours'})"
         return None
     if quote == '"':
@@ -175,28 +235,29 @@ def check_include(path, quote, target):
     for name, pattern, in_cpp, in_hpp in OUTSIDE:
         if re.match(pattern, target):
             may = in_hpp if path.endswith(".hpp") else in_cpp
-            if not any(matches(path, place) for place in may):
+            if not any(matches(architecture.kind_of(path), place) for place in may):
                 where = "a header" if path.endswith(".hpp") and folder in in_cpp else folder
                 return f"{name} is not for {where} (only for .cpp files of {', '.join(in_cpp)})"
     if target == "boost/asio.hpp":
         return "include the narrow Asio header; the whole of Asio costs 10 s a file"
-    if is_pure(path) and (target in IMPURE_INCLUDES or target.startswith(IMPURE_PREFIXES)):
+    if architecture.is_pure(path) and (target in IMPURE_INCLUDES or target.startswith(IMPURE_PREFIXES)):
         if not any(path == p and target.startswith(t) for p, t in IMPURE_INCLUDES_EXCEPT):
             return f"<{target}> in pure code"
     return None
 
 
-def check_file(root, path):
+def check_file(architecture, root, path):
     problems = []
-    for number, line in enumerate((root / path).read_text(encoding="utf-8").splitlines(), 1):
+    always_asserts = architecture.folder_of(path) in ALWAYS_ASSERT or architecture.is_model(path)
+    for number, line in enumerate(read(root / path).splitlines(), 1):
         include = INCLUDE.match(line)
         if include:
-            problem = check_include(path, *include.groups())
+            problem = check_include(architecture, path, *include.groups())
             if problem:
                 problems.append(f"{path}:{number}: {problem}")
-        elif folder_of(path) in ALWAYS_ASSERT and re.search(r"\bassert\(", strip_comment(line)):
+        elif always_asserts and re.search(r"\bassert\(", strip_comment(line)):
             problems.append(f"{path}:{number}: the release build drops assert; use RINGSIDE_ASSERT of daemon/base/assert.hpp")
-        elif is_pure(path):
+        elif architecture.is_pure(path):
             for pattern, problem in IMPURE_CODE:
                 if pattern.search(strip_comment(line)):
                     problems.append(f"{path}:{number}: pure code {problem}")
@@ -235,6 +296,7 @@ def check_private_names(root):
 def check_cycles(layers):
     """A folder must not be able to reach itself through what it may include."""
     top = {"daemon", "daemon/app"}  # they may include everything, and nothing may include them
+    folder_of = Architecture(layers, []).folder_of
     graph = {folder: {folder_of(prefix if prefix.endswith(".hpp") else prefix.rstrip("/") + "/a") for prefix in allowed} - {folder}
              for folder, allowed in layers.items() if folder not in top}
     try:
@@ -244,21 +306,62 @@ def check_cycles(layers):
     return []
 
 
+def sources(root, *folders):
+    return [file for folder in folders for file in sorted((root / folder).rglob("*.[ch]pp"))]
+
+
+def code_in(files):
+    return "\n".join(without_comments(read(file)) for file in files)
+
+
+def words_of(root, feature, other_types):
+    """Patterns for the namespace, folder, tables, endpoint paths and types of a feature.
+
+    `other_types` are defined outside the features, so the core may mention them even if the feature has a type of the same name."""
+    name = feature.removeprefix("daemon/")
+    code = code_in(sources(root, feature))
+    tables = set(TABLE_NAME.findall(code_in((root / feature).glob("tables.cpp"))))
+    paths = set(ENDPOINT_PATH.findall(code_in(file for file in sources(root, feature) if file.stem in ("feature", "wire"))))
+    types = set(TYPE_DEFINITION.findall(code)) - other_types
+    # A name of one word, such as Stream, can also begin a sentence or be part of a header's name, so it only counts in code.
+    single_words = {each for each in types if re.fullmatch("[A-Z][a-z0-9]*", each) or each in STANDARD_TERMS}
+    anywhere = [rf"\b{name}::", rf"\bnamespace (ringside::)?{name}\b", rf"\b{feature}\b", rf"(?<![\w/]){name}/\w+(/|\.[ch]pp\b)",
+                *(rf"{path}\b" for path in paths), *(rf"\b{word}\b" for word in tables | types - single_words)]
+    return re.compile("|".join(anywhere)), re.compile("|".join(rf"\b{word}\b" for word in single_words) or "(?!)")
+
+
+def check_mentions(architecture, root):
+    """The core must not know any feature. Includes are left to check_include."""
+    other_code = code_in(file for file in sources(root, "proto", "daemon") if not architecture.feature_of(file.relative_to(root).as_posix()))
+    other_types = set(TYPE_DEFINITION.findall(re.sub(r"(?m)^ +", "", other_code)))  # nested types too
+    words = {feature: words_of(root, feature, other_types) for feature in architecture.features}
+    for file in sources(root, *CORE):
+        for number, line in enumerate(read(file).splitlines(), 1):
+            if INCLUDE.match(line):
+                continue
+            code = strip_comment(STRING.sub('""', line))
+            for feature, (anywhere, in_code) in words.items():
+                if found := anywhere.search(line) or in_code.search(code):
+                    yield f"{file.relative_to(root).as_posix()}:{number}: the core mentions {found[0]}, which belongs to {feature}"
+
+
 def check_size_and_words(path, text):
     if "dapr" in text.lower() and not path.startswith("daemon/dapr/") and path not in NAME_DAPR:
         yield f"{path}: names Dapr, which is an adapter; use worker/state/adapter.hpp or config::adapter_name"
 
 
 def check_tree(root):
-    problems, count = check_private_names(root) + check_cycles(LAYERS), 0
+    architecture, problems = find_architecture(root)
+    problems += [*check_private_names(root), *check_cycles(LAYERS), *check_mentions(architecture, root)]
+    count = 0
     for top in ("proto", "daemon"):
         for file in sorted((root / top).rglob("*.[ch]pp")):
             path = file.relative_to(root).as_posix()
-            if folder_of(path) not in LAYERS:
+            if architecture.folder_of(path) not in architecture.layers:
                 problems.append(f"{path}: its folder is not in the table of scripts/check_layers.py")
                 continue
             count += 1
-            problems += check_file(root, path)
+            problems += check_file(architecture, root, path)
             problems += check_size_and_words(path, file.read_text(encoding="utf-8"))
             if path.endswith(".hpp") and "#pragma once" not in file.read_text(encoding="utf-8"):
                 problems.append(f"{path}: no #pragma once")
@@ -268,6 +371,10 @@ def check_tree(root):
 PRIVATE_FUNCTION = re.compile(r"^(?![ }/#]|using |return |static_assert)[\w:<>,&*\s\[\]\"()]*?[ &*>](\w+)\(")
 PUBLIC_FUNCTION = re.compile(r"^(?:\[\[nodiscard\]\] )?(?:inline |constexpr )*(?![ }/#]|using |return )[\w:<>,&*\s]*?[ &*>](\w+)\(")
 PRIVATE_TYPE = re.compile(r"^(?:class|struct|enum class) (\w+)")
+TYPE_DEFINITION = re.compile(r"^(?:class|struct|enum class|enum|using) (?:\[\[\w+\]\] )?(\w+)(?: final)? [:{=]", re.MULTILINE)
+TABLE_NAME = re.compile(r'(?:\.name = |\{)"(ringside_\w+)"')  # of a table or an index
+ENDPOINT_PATH = re.compile(r'"(/v1/[\w-]+)')
+STRING = re.compile(r'"(?:\\.|[^"\\])*"')
 
 
 # Each case: a file, a line in it, and a piece of the complaint it must cause (None: it must pass).
@@ -308,17 +415,76 @@ CASES = [
     ("daemon/worker/state/a.cpp", "// for Dapr", "names Dapr"),
     ("daemon/worker/extra/a.cpp", "#include <vector>", "not in the table"),
     ("daemon/extra/a.cpp", "#include <vector>", "not in the table"),
+    ("daemon/extra/feature.cpp", "#include <vector>", "is not listed"),
+    (FEATURE_LIST, "{&messages::feature(), &notes::feature(), &badges::feature(), &gone::feature()};", "there is no daemon/gone"),
+    ("daemon/notes/a.cpp", '#include "daemon/worker/state/key_call.hpp"', None),
+    ("daemon/notes/a.cpp", '#include "daemon/control/control_plane.hpp"', "must not include"),
+    ("daemon/notes/a.cpp", '#include "daemon/notes/model/note.hpp"', None),
+    ("daemon/notes/a.cpp", '#include "daemon/badges/worker.hpp"', "must not include"),
+    ("daemon/badges/a.cpp", '#include "daemon/notes/worker.hpp"', None),
+    ("daemon/notes/a.cpp", '#include "daemon/cli/render.hpp"', "must not include"),
+    ("daemon/notes/commands.cpp", '#include "daemon/cli/render.hpp"', None),
+    ("daemon/notes/a.cpp", "#include <boost/asio/post.hpp>", None),
+    ("daemon/notes/a.cpp", "#include <sqlite3.h>", "SQLite is not for"),
+    ("daemon/notes/model/a.cpp", '#include "daemon/keys/row.hpp"', None),
+    ("daemon/notes/model/a.cpp", '#include "daemon/notes/limits.hpp"', None),
+    ("daemon/notes/model/a.cpp", '#include "daemon/notes/worker.hpp"', "must not include"),
+    ("daemon/notes/model/a.cpp", '#include "daemon/store/store.hpp"', "must not include"),
+    ("daemon/notes/model/a.cpp", '#include "daemon/badges/model/badge.hpp"', "must not include"),
+    ("daemon/badges/model/a.cpp", '#include "daemon/notes/model/note.hpp"', None),
+    ("daemon/badges/model/a.cpp", '#include "daemon/notes/worker.hpp"', "must not include"),
+    ("daemon/notes/model/a.cpp", "#include <boost/asio/post.hpp>", "Asio is not for"),
+    ("daemon/notes/model/a.cpp", "#include <mutex>", "in pure code"),
+    ("daemon/notes/model/a.cpp", "  assert(a);", "use RINGSIDE_ASSERT"),
+    ("daemon/keys/a.cpp", '#include "daemon/notes/model/note.hpp"', "must not include"),
+    ("daemon/cli/a.cpp", '#include "daemon/notes/commands.hpp"', "must not include"),
+    ("daemon/app/a.cpp", '#include "daemon/notes/feature.hpp"', "features are registered in"),
+    ("daemon/main.cpp", '#include "daemon/notes/feature.hpp"', "features are registered in"),
+    ("daemon/dapr/service/a.cpp", '#include "daemon/messages/worker.hpp"', None),
+    ("daemon/dapr/a.cpp", '#include "daemon/messages/worker.hpp"', "must not include"),
+    ("daemon/dapr/service/a.cpp", '#include "daemon/notes/worker.hpp"', "must not include"),
+    ("daemon/keys/a.cpp", "notes::flush();", "the core mentions notes::"),
+    ("daemon/keys/a.hpp", "namespace ringside::notes {", "the core mentions namespace"),
+    ("daemon/keys/a.cpp", "// See daemon/notes.", "the core mentions daemon/notes"),
+    ("daemon/keys/a.cpp", "// See notes/wire.hpp.", "the core mentions notes/wire.hpp"),
+    ("daemon/store/a.cpp", 'run("DELETE FROM ringside_notes");', "the core mentions ringside_notes"),
+    ("daemon/store/a.cpp", 'run("DELETE FROM ringside_state");', None),
+    ("daemon/worker/stages/a.cpp", 'if (path == "/v1/notes/all") {', "the core mentions /v1/notes"),
+    ("daemon/worker/stages/a.cpp", "// such as POST /v1/notes", "the core mentions /v1/notes"),
+    ("daemon/key_service/a.cpp", "// NoteList calls this.", "the core mentions NoteList"),
+    ("daemon/key_service/a.cpp", "  const Note* note;", "the core mentions Note,"),
+    ("daemon/key_service/a.cpp", "// Note that it takes notes.", None),
+    ("daemon/key_service/a.hpp", "struct Note {};", None),
+    ("daemon/key_service/a.hpp", "struct Log {\n  enum class Note { a };\n};", None),
+    ("daemon/key_service/a.cpp", "// A WebSocket is different.", None),
+    ("daemon/key_service/a.cpp", "WebSocket socket;", "the core mentions WebSocket"),
+    ("daemon/key_service/a.hpp", "struct Note;", "the core mentions Note,"),
+    ("daemon/cli/a.cpp", "// such as POST /v1/notes", None),
 ]
+# Each case is added to this tree.
+MADE_UP_FEATURES = {
+    FEATURE_LIST: '#include "daemon/notes/feature.hpp"\n{&messages::feature(), &notes::feature(), &badges::feature()};',
+    "daemon/messages/feature.cpp": "",
+    "daemon/badges/feature.cpp": "",
+    "daemon/notes/feature.cpp": '{.path = "/v1/notes"}',
+    "daemon/notes/tables.cpp": '{.name = "ringside_notes"}\n"SELECT key FROM ringside_state"',
+    "daemon/notes/model/note.hpp": "struct Note {};\nclass NoteList final : public Call {};\nclass WebSocket {};",
+}
+
+
+def check_made_up_tree(files):
+    with tempfile.TemporaryDirectory() as folder:
+        for path, text in (MADE_UP_FEATURES | files).items():
+            file = pathlib.Path(folder) / path
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(f"#pragma once\n{text}\n", encoding="utf-8")
+        return check_tree(pathlib.Path(folder))[0]
 
 
 def self_test():
     failed = 0
     for path, line, expected in CASES:
-        with tempfile.TemporaryDirectory() as folder:
-            file = pathlib.Path(folder) / path
-            file.parent.mkdir(parents=True)
-            file.write_text(f"#pragma once\n{line}\n", encoding="utf-8")
-            problems, _ = check_tree(pathlib.Path(folder))
+        problems = check_made_up_tree({path: line})
         good = not problems if expected is None else len(problems) == 1 and expected in problems[0]
         if not good:
             failed += 1

@@ -27,8 +27,6 @@ struct Scatter;  // scatter.hpp
 class Admin;     // admin.hpp
 struct Response;
 
-inline constexpr std::string_view stream_prefix = "/v1/stream/";  // followed by a key; see stream_wire.hpp
-
 // Receives the response to an admin command. Called once, on the control thread.
 using Reply = std::function<void(Response)>;
 // An admin command: the part of a request that must run on the control thread. It may call the Reply

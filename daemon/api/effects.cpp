@@ -11,175 +11,125 @@
 namespace ringside::api {
 namespace {
 
-// Indexed by Effect::Kind.
-constexpr std::array<std::string_view, 7> effect_verbs{"send",   "cancel",    "append",    "close",
-                                                       "socket", "broadcast", "disconnect"};
+std::string unknown_field_error(const EffectSyntax& syntax, std::string_view unknown) {
+  std::vector<std::string> names;
+  for (const Option& option : syntax.fields) names.emplace_back(option.field);
+  const std::string meant = closest(unknown, names);
+  return "is not a field of this kind of effect; " +
+         (meant.empty() ? "its fields are " + joined(names, ", ") : "did you mean " + quote(meant) + "?");
+}
 
-// For each Effect::Kind, the JSON fields that are not in effect_options. This list is only used in error
-// messages.
-constexpr std::array<std::string_view, 7> plain_fields{
-    "send path json text base64",    "cancel receiver if_exists",
-    "append json text base64 close", "close",
-    "socket json text base64",       "broadcast json text base64 except",
-    "disconnect code reason except"};
-
-// Maps an effect's JSON field (`name`) to the header of the equivalent API call (`field`).
-struct EffectOption {
-  Effect::Kind kind;
-  std::string_view name, field;
-};
-constexpr EffectOption effect_options[] = {{Effect::Kind::send, "type", "Content-Type"},
-                                           {Effect::Kind::send, "name", "Ringside-Name"},
-                                           {Effect::Kind::send, "delay", "Ringside-Delay"},
-                                           {Effect::Kind::send, "every", "Ringside-Every"},
-                                           {Effect::Kind::send, "cron", "Ringside-Cron"},
-                                           {Effect::Kind::send, "timeout", "Ringside-Timeout"},
-                                           {Effect::Kind::send, "max_attempts", "Ringside-Max-Attempts"},
-                                           {Effect::Kind::send, "on_dead", "Ringside-On-Dead"},
-                                           {Effect::Kind::append, "type", "Content-Type"},
-                                           {Effect::Kind::append, "seq", "Stream-Seq"},
-                                           {Effect::Kind::append, "ttl", "Stream-TTL"},
-                                           {Effect::Kind::append, "expires_at", "Stream-Expires-At"},
-                                           {Effect::Kind::append, "retention", "Ringside-Retention"},
-                                           {Effect::Kind::socket, "type", "Content-Type"},
-                                           {Effect::Kind::broadcast, "type", "Content-Type"}};
-
-// Reads the JSON fields of one effect. Each read function returns an error message, or an empty string on
-// success.
-class EffectReader {
- public:
-  explicit EffectReader(Effect& effect) : effect_(effect) {}
-
-  std::string read(std::string_view name, std::string_view value) {
-    using enum Effect::Kind;
-    const Effect::Kind kind = effect_.kind;
-    if ((kind == broadcast && name == "broadcast") || (kind == disconnect && name == "disconnect")) {
-      effect_.is_for_all = value == "true";
-      if (effect_.is_for_all) return {};
-      if (kind == broadcast) return "must be true";
-      return read_text(value, effect_.subject).empty() ? "" : "must be a socket id, or true for all sockets";
-    }
-    if (name == effect_verbs[static_cast<std::size_t>(kind)]) return read_text(value, effect_.subject);
-    if ((kind == send || kind == append || kind == socket || kind == broadcast) &&
-        (name == "json" || name == "text" || name == "base64"))
-      return read_body(name, value);
-    if (kind == send && name == "path") return read_path(value);
-    if (kind == cancel && name == "receiver") return read_text(value, effect_.receiver);
-    if (kind == cancel && name == "if_exists") return read_flag(value, effect_.if_exists);
-    if (kind == append && name == "close") return read_flag(value, closes_);
-    if ((kind == broadcast || kind == disconnect) && name == "except")
-      return read_parameter(value, effect_.except);
-    if (kind == disconnect && name == "reason") return read_parameter(value, effect_.reason);
-    if (kind == disconnect && name == "code") return read_parameter(value, effect_.code);
-    for (const EffectOption& option : effect_options)
-      if (option.kind == kind && option.name == name) return read_field(option.field, value);
-    return "is not a field of this kind of effect; " + suggestion_for(name);
-  }
-
-  [[nodiscard]] bool has_body() const { return !type_.empty(); }
-
-  void finish() {
-    if (closes_) effect_.fields.emplace_back("Stream-Closed", "true");
-    if (!type_.empty() && std::ranges::count(effect_.fields, "Content-Type", &Fields::value_type::first) == 0)
-      effect_.fields.emplace_back("Content-Type", type_);
-  }
-
- private:
-  [[nodiscard]] std::string suggestion_for(std::string_view unknown) const {
-    std::vector<std::string> names = split(plain_fields[static_cast<std::size_t>(effect_.kind)], ' ');
-    for (const EffectOption& option : effect_options)
-      if (option.kind == effect_.kind) names.emplace_back(option.name);
-    const std::string meant = closest(unknown, names);
-    return meant.empty() ? "its fields are " + joined(names, ", ") : "did you mean " + quote(meant) + "?";
-  }
-
-  static std::string read_text(std::string_view value, std::string& into) {
-    auto text = json::string_of(value);
-    if (!text) return "must be a string";
-    into = std::move(*text);
-    return {};
-  }
-
-  // Accepts any JSON type, because the code that applies the effect rejects a value of the wrong type.
-  static std::string read_parameter(std::string_view value, std::optional<std::string>& into) {
-    if (value != "null") into = json::string_of(value).value_or(std::string(value));
-    return {};
-  }
-
-  static std::string read_flag(std::string_view value, bool& into) {
-    into = value == "true";
-    return into || value == "false" ? "" : "must be true or false";
-  }
-
-  std::string read_body(std::string_view form, std::string_view value) {
-    if (!type_.empty()) return "is a second body; use only one of json, text and base64";
-    if (form == "json") {
-      type_ = "application/json";
-      effect_.body = value;
-      return {};
-    }
-    type_ = form == "text" ? "text/plain; charset=utf-8" : "application/octet-stream";
-    if (auto fault = read_text(value, effect_.body); !fault.empty() || form == "text") return fault;
-    auto bytes = decode_base64(effect_.body);
-    if (!bytes) return "is not base64";
-    effect_.body = std::move(*bytes);
-    return {};
-  }
-
-  std::string read_path(std::string_view value) {
-    if (auto fault = read_text(value, effect_.path); !fault.empty()) return fault;
-    return http::is_plain_target(effect_.path) ? ""
-                                               : "must be a percent-encoded path, such as /deposit?from=ann";
-  }
-
-  std::string read_field(std::string_view field, std::string_view value) {
-    if (value == "null") return {};
-    std::string text(value);
-    if (value.front() < '0' || value.front() > '9')
-      if (auto fault = read_text(value, text); !fault.empty())
-        return field == "Ringside-Max-Attempts" ? "must be a positive number" : fault;
-    if (text.empty()) return "cannot be empty";
-    if (!http::all_of(text, http::value_byte) || http::trim(text) != text)
-      return "cannot contain control characters, or begin or end with a space";
-    effect_.fields.emplace_back(field, std::move(text));
-    return {};
-  }
-
-  Effect& effect_;
-  std::string_view type_;  // the body's default content type; empty: no body
-  bool closes_ = effect_.kind == Effect::Kind::close;
-};
-
-Result<Effect, std::string> read_effect(std::string_view text, std::size_t index) {
+Result<Effect, std::string> read_effect(std::string_view text, std::span<const EffectSyntax* const> kinds,
+                                        std::size_t index) {
   const json::Members members = json::members_of_part(text).value_or(json::Members());
   const auto count = [&members](std::string_view name) {
     return std::ranges::count(members, name, &json::Members::value_type::first);
   };
-  const auto verb = std::ranges::find_if(effect_verbs, count);
-  if (verb == effect_verbs.end())
-    return "effect " + std::to_string(index + 1) +
-           " must be an object with send, cancel, append, close, socket, broadcast or disconnect";
-  Effect effect{.kind = static_cast<Effect::Kind>(verb - effect_verbs.begin())};
-  EffectReader reader(effect);
-  for (const auto& [name, value] : members)
-    if (const std::string fault = count(name) > 1 ? "appears twice" : reader.read(name, value);
-        !fault.empty())
-      return name_of(effect, index) + ": " + quote(name) + " " + fault;
-  if ((effect.kind == Effect::Kind::socket || effect.kind == Effect::Kind::broadcast) && !reader.has_body())
+  const auto kind = std::ranges::find_if(kinds, count, &EffectSyntax::verb);
+  if (kind == kinds.end()) {
+    std::string verbs = joined(kinds, ", ", &EffectSyntax::verb);
+    if (const auto last = verbs.rfind(','); last != verbs.npos) verbs.replace(last, 1, " or");
+    return "effect " + std::to_string(index + 1) + " must be an object with " + verbs;
+  }
+
+  const EffectSyntax& syntax = **kind;
+  Effect effect{&syntax};
+  for (const auto& [name, value] : members) {
+    const auto option = std::ranges::find(syntax.fields, name, &Option::field);
+    const std::string fault = count(name) > 1                 ? "appears twice"
+                              : option == syntax.fields.end() ? unknown_field_error(syntax, name)
+                                                              : option->read(option->field, value, effect);
+    if (!fault.empty()) return name_of(effect, index) + ": " + quote(name) + " " + fault;
+  }
+  if (syntax.needs_body && effect.body_type.empty())
     return name_of(effect, index) + ": a body is required; add json, text or base64";
-  reader.finish();
   return effect;
 }
 
 }  // namespace
 
-std::string option_name(Spelling spelling, std::string_view header) {
-  const auto* option = std::ranges::find(effect_options, header, &EffectOption::field);
-  if (spelling == Spelling::headers || option == std::end(effect_options)) return std::string(header);
-  return quote(option->name);
+// --- fields
+
+std::string read_string(std::string_view name, std::string_view json, Effect& effect) {
+  auto text = json::string_of(json);
+  if (!text) return "must be a string";
+  effect.values.emplace_back(name, std::move(*text));
+  return {};
 }
 
-Result<void, std::string> parse_effects(std::string_view value, std::vector<Effect>& into) {
+std::string read_flag(std::string_view name, std::string_view json, Effect& effect) {
+  if (json != "true" && json != "false") return "must be true or false";
+  effect.values.emplace_back(name, json);
+  return {};
+}
+
+std::string read_anything(std::string_view name, std::string_view json, Effect& effect) {
+  if (json != "null") effect.values.emplace_back(name, json::string_of(json).value_or(std::string(json)));
+  return {};
+}
+
+std::string read_header_value(std::string_view name, std::string_view json, Effect& effect) {
+  if (json == "null") return {};
+  const bool is_number = json.front() >= '0' && json.front() <= '9';
+  auto text = is_number ? std::string(json) : json::string_of(json);
+  if (!text) return "must be a string";
+  if (text->empty()) return "cannot be empty";
+  if (!http::all_of(*text, http::value_byte) || http::trim(*text) != *text)
+    return "cannot contain control characters, or begin or end with a space";
+  effect.values.emplace_back(name, std::move(*text));
+  return {};
+}
+
+std::string read_body(std::string_view name, std::string_view json, Effect& effect) {
+  if (!effect.body_type.empty()) return "is a second body; use only one of json, text and base64";
+  if (name == json_body.field) {
+    effect.body_type = "application/json";
+    effect.body = json;
+    return {};
+  }
+  auto data = json::string_of(json);
+  if (!data) return "must be a string";
+  if (name == base64_body.field) data = decode_base64(*data);
+  if (!data) return "is not base64";
+  effect.body_type = name == text_body.field ? "text/plain; charset=utf-8" : "application/octet-stream";
+  effect.body = std::move(*data);
+  return {};
+}
+
+std::optional<std::string_view> Effect::get(std::string_view field) const {
+  for (const auto& [name, value] : values)
+    if (name == field) return value;
+  return field == content_type.field && !body_type.empty() ? std::optional(body_type) : std::nullopt;
+}
+
+// --- arguments
+
+std::string option_name(Spelling spelling, const Option& option) {
+  return spelling == Spelling::headers ? std::string(option.header) : quote(option.field);
+}
+
+std::optional<std::string_view> Arguments::get(const Option& option) const {
+  if (effect_ != nullptr) return effect_->get(option.field);
+  for (const http::Field& field : *headers_)
+    if (http::equals_ignore_case(field.name, option.header)) return field.value;
+  return std::nullopt;
+}
+
+std::optional<std::string> Arguments::check(const Option& option, std::size_t most) const {
+  const auto value = get(option);
+  const auto is_it = [&](const http::Field& field) {
+    return http::equals_ignore_case(field.name, option.header);
+  };
+  if (!value || (!value->empty() && value->size() <= most &&
+                 (headers_ == nullptr || std::ranges::count_if(*headers_, is_it) == 1)))
+    return std::nullopt;
+  return name_of(option) + " must be a single value of 1 to " + std::to_string(most) + " bytes";
+}
+
+// --- the header
+
+Result<void, std::string> parse_effects(std::string_view value, std::span<const EffectSyntax* const> kinds,
+                                        std::vector<Effect>& into) {
   const std::string all = "[" + std::string(value) + "]";
   const auto lists = json::elements_of(all);
   if (!lists) return std::string("the header is not JSON in ASCII or UTF-8");
@@ -188,7 +138,7 @@ Result<void, std::string> parse_effects(std::string_view value, std::vector<Effe
     const auto elements = json::elements_of_part(list);
     if (!elements) return std::string("the header is not a JSON array");
     for (const std::string_view element : *elements) {
-      auto effect = read_effect(element, into.size());
+      auto effect = read_effect(element, kinds, into.size());
       if (!effect) return std::move(effect).error();
       into.push_back(std::move(*effect));
     }
@@ -197,8 +147,7 @@ Result<void, std::string> parse_effects(std::string_view value, std::vector<Effe
 }
 
 std::string name_of(const Effect& effect, std::size_t index) {
-  return "effect " + std::to_string(index + 1) + " (" +
-         std::string(effect_verbs[static_cast<std::size_t>(effect.kind)]) + ")";
+  return "effect " + std::to_string(index + 1) + " (" + std::string(effect.syntax->verb()) + ")";
 }
 
 }  // namespace ringside::api

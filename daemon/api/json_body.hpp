@@ -1,4 +1,4 @@
-// Helpers that parse JSON request bodies and write JSON responses. Private to api/.
+// Helpers that parse JSON request bodies and write JSON responses.
 #pragma once
 
 #include <nlohmann/json.hpp>

@@ -1,5 +1,7 @@
 #include "daemon/api/query.hpp"
 
+#include "daemon/base/joined.hpp"
+#include "daemon/base/text.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::api {
@@ -36,6 +38,20 @@ std::vector<std::string_view> Query::all(std::string_view name) const {
 bool Query::flag(std::string_view name) const {
   const auto value = get(name);
   return value && (value->empty() || *value == "1" || *value == "true" || *value == "True");
+}
+
+// Unknown parameters are rejected because a misspelt filter would select all messages, which a command might
+// then cancel.
+std::optional<Problem> refuse_other_parameters(const Query& query, const std::vector<std::string_view>& known,
+                                               const std::vector<std::string_view>& may_be_empty) {
+  for (const auto& [name, value] : query.parts()) {
+    if (std::ranges::count(known, name) == 0)
+      return Problem{Code::bad_request,
+                     "the parameter " + quote(name) + " is not one of " + joined(known, ", ")};
+    if (query.all(name).size() > 1 || (value.empty() && std::ranges::count(may_be_empty, name) == 0))
+      return Problem{Code::bad_request, "the parameter " + name + " must appear once, with a value"};
+  }
+  return std::nullopt;
 }
 
 }  // namespace ringside::api

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/api/problem.hpp"
 #include "daemon/base/result.hpp"
 
 namespace ringside::api {
@@ -26,5 +27,11 @@ class Query {
  private:
   std::vector<std::pair<std::string, std::string>> parts_;
 };
+
+// Returns an error if a parameter is not in `known`, appears more than once, or is empty without being listed
+// in `may_be_empty`.
+[[nodiscard]] std::optional<Problem> refuse_other_parameters(
+    const Query&, const std::vector<std::string_view>& known,
+    const std::vector<std::string_view>& may_be_empty = {});
 
 }  // namespace ringside::api

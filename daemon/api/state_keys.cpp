@@ -1,7 +1,6 @@
 #include "daemon/api/state_keys.hpp"
 
 #include "daemon/api/json_body.hpp"
-#include "daemon/api/stream_wire.hpp"
 #include "daemon/base/text.hpp"
 #include "proto/http/message.hpp"
 
@@ -54,27 +53,6 @@ std::string state_alarms(const std::vector<keys::Alarm>& listed, int limit) {
   if (static_cast<int>(listed.size()) == limit)
     body["next"] = "/v1/alarms?limit=" + std::to_string(limit) +
                    "&after=" + http::percent_encode(rfc3339(listed.back().due) + listed.back().key);
-  return dump(body) + "\n";
-}
-
-std::string state_streams(const store::Page<store::KeyedStream>& page, int limit) {
-  Json streams = Json::array();
-  for (const auto& [key, stream] : page.items) {
-    Json& each = streams.emplace_back();
-    put_key(each, key);
-    each["name"] = stream->name;
-    each["type"] = stream->type;
-    each["bytes"] = stream->length - stream->retention.start;
-    each["offset"] = to_string({stream->offset_id(), stream->length});
-    each["state"] = stream->is_closed ? "closed" : "open";
-    if (stream->retention.limits) each["retention"] = retention_text(stream->retention.limits);
-    if (stream->expires != WallTime::max()) each["expires"] = rfc3339(stream->expires);
-  }
-  Json body{{"streams", std::move(streams)}};
-  if (page.last)
-    body["next"] = "/v1/streams?limit=" + std::to_string(limit) +
-                   "&after=" + http::percent_encode(page.last->key) +
-                   "&after_name=" + http::percent_encode(page.last->stream->name);
   return dump(body) + "\n";
 }
 

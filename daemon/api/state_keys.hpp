@@ -1,4 +1,4 @@
-// Renders the paginated lists of GET /v1/state, /v1/alarms and /v1/streams.
+// Renders the paginated lists of GET /v1/state and /v1/alarms.
 #pragma once
 
 #include <optional>
@@ -18,7 +18,6 @@ namespace ringside::api {
 [[nodiscard]] std::string keys_with_stored_responses(const store::Page<std::string>&, std::string_view prefix,
                                                      int limit);
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);
-[[nodiscard]] std::string state_streams(const store::Page<store::KeyedStream>&, int limit);
 // Parses the `after` parameter in the URL of the next page of alarms; nullopt: invalid.
 [[nodiscard]] std::optional<keys::Alarm> parse_after(std::string_view);
 

@@ -39,6 +39,7 @@
 #include "daemon/worker/worker.hpp"
 
 #if RINGSIDE_DAPR
+#include "daemon/app/features.hpp"
 #include "daemon/dapr/service/service.hpp"
 #endif
 
@@ -101,7 +102,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
         service_manager_(io_) {
     for (std::size_t i = 0; i < worker_count(config_); ++i)
       metrics_.workers.push_back(std::make_unique<obs::WorkerMetrics>());
-    shared_.emplace(config_, metrics_, control::random_bits());
+    shared_.emplace(config_, metrics_, features(), control::random_bits());
 #if RINGSIDE_DAPR
     if (!config_.state.store.empty()) {
       dapr_.emplace(shared_->key_service, !config_.listen.dapr.empty());
@@ -209,7 +210,8 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
 
   Result<void, std::string> open_state() {
     if (config_.state.store.empty()) return {};
-    const store::Options options{.where = store_of(config_, around_.environment),
+    const store::Options options{.schema = &schema(),
+                                 .where = store_of(config_, around_.environment),
                                  .app = config_.app.id,
                                  .fsync = config_.state.fsync,
                                  .password = store_password_};
@@ -292,6 +294,9 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
         });
   }
   keys::KeyService& key_service() override { return shared_->key_service; }
+  [[nodiscard]] bool features_delay_exit() const override {
+    return std::ranges::any_of(shared_->features, &worker::FeatureNode::delays_exit);
+  }
   void give_up_keys(const std::vector<std::string>& keys) override {
     for (const std::string& key : keys) shared_->key_service.use_pin(key, &ownership::Pin::give_up);
     for (auto& worker : workers_) worker->end_moved();

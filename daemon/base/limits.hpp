@@ -195,7 +195,7 @@ inline constexpr std::size_t app_causes_told = 8;      // most distinct causes l
 
 // Membership
 inline constexpr std::size_t members = 4096;
-inline constexpr std::size_t inquests = 64;          // most swim::DeathProbes in progress at once
+inline constexpr std::size_t inquests = 64;          // most death probes in progress at once
 inline constexpr std::size_t gossip_sources = 1024;  // most senders that swim::NewcomerQuota tracks
 inline constexpr std::size_t left_pings = 16;        // most concurrent pings to members that have left
 inline constexpr std::size_t newcomer_pings = 16;    // most concurrent pings to members known only by gossip
@@ -496,163 +496,27 @@ inline constexpr std::int64_t state_idempotency_max_response = 1 << 20;
 inline constexpr std::int64_t state_value_max = 64 << 20;
 inline constexpr std::int64_t state_stream_max = std::int64_t{1} << 40;
 
-// Messages, including alarms and reminders
-inline constexpr std::size_t message_bytes = 256 * 1024;  // largest message body
-inline constexpr std::size_t message_target_bytes = 2048;
-inline constexpr std::size_t message_field_bytes = 256;     // longest name, Content-Type or failure cause
-inline constexpr std::size_t message_context_bytes = 1024;  // longest tracestate, and longest baggage
-inline constexpr std::size_t effects_bytes = 32 << 10;      // total size of a response's Ringside-Effects
-inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
-// Most messages in one key's outbox, not counting dead letters, and their total memory. Every change to an
-// outbox copies its list.
-inline constexpr std::size_t outbox_messages = 2000;
-inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
-// A turn that handles a message may exceed both limits by this factor. Otherwise, handlers that send messages
-// would deadlock once the outboxes are full.
-inline constexpr std::size_t outbox_reserve_factor = 2;
-// Most concurrent deliveries from one key to other keys, with at most one per receiver.
-inline constexpr std::size_t outbox_in_flight = 16;
-inline constexpr std::size_t receiver_in_flight = 8;  // most deliveries from one member to one key
-// Most concurrent deliveries to any one other member, and to all other members together. These don't count
-// against alarms_at_once.
-inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;
-inline constexpr std::size_t deliveries_waiting = 100'000;  // most deliveries waiting for a free slot
-inline constexpr auto message_every_min = 100ms;
-inline constexpr auto message_pause_max = 4min;      // cap of the retry backoff, before jitter
-inline constexpr auto message_retry_time = 24h;      // a message is dead-lettered after failing this long
-inline constexpr auto message_rollout_time = 15min;  // the same if the app has no handler for the message
-// A message is dead-lettered once the app has crashed during this many isolated retries.
-inline constexpr int message_crashes = 3;
+// Calls, effects and deliveries
+// The body of an API call is buffered up to this size, unless its endpoint or state.value_max allows more.
+inline constexpr std::size_t call_body_bytes = 256 * 1024;
+inline constexpr std::size_t effects_bytes = 32 << 10;  // total size of a response's Ringside-Effects
 // Retries within one delivery attempt. They reveal whether the app has crashed.
 inline constexpr int delivery_retries = 2;
-inline constexpr auto isolated_retry_time = 2s;      // a message's first isolated retry runs alone this long
-inline constexpr auto isolated_retry_pause = 500ms;  // delay after an app crash before any isolated retry
-// Most ids, and most dead letters, that one call can cancel or retry.
-inline constexpr std::size_t chosen_messages = 100;
-inline constexpr std::size_t paused_paths = 100;
-// How often a member counts the message backlog and rereads the paused paths.
-inline constexpr auto backlog_count_period = 10s;
-inline constexpr int counted_outboxes = 200'000;  // most keys per shard whose due messages are counted
-inline constexpr auto message_late = 5min;        // a message that is overdue this long causes a warning
-inline constexpr auto members_ask_time = 1s;      // time for members to list their deliveries or pause a path
-inline constexpr auto long_transaction = 1min;    // `ringside state check` warns of older transactions
-// A receipt is kept for at least this long, and for as long as its message is stored.
+// A receipt is kept for at least this long, and for as long as its sender has the delivery.
 inline constexpr auto receipt_time = 2min;
 // Most aborted turns that each worker remembers, so that it can recognize late calls from them.
 inline constexpr std::size_t aborted_turns = 50'000;
 // How often a call that arrives during its turn's commit checks whether the commit has finished.
 inline constexpr auto commit_check_pause = 2ms;
-inline constexpr std::size_t alarms_at_once = 64;  // most concurrent deliveries to the member's own app
-// Most additional deliveries that the app has finished and that are only waiting for their commit.
-inline constexpr std::size_t deliveries_committing = 192;
-// A delivery without a response for this long counts as slow, and no longer counts against alarms_at_once.
-inline constexpr auto alarm_slow_time = 5s;
-inline constexpr auto alarm_queued_time = 1s;  // a delivery that took this long may have queued in the app
-// Most deliveries older than alarm_slow_time. All deliveries together stay below forward.in_flight.
-inline constexpr std::size_t alarms_slow = 448;
-inline constexpr auto alarm_poll = 1s;   // interval at which the store is polled for alarms
-inline constexpr auto alarm_ahead = 2s;  // a poll fetches alarms due within this time
-inline constexpr int alarm_page = 1000;  // most alarms per poll, and per page of GET /v1/alarms
-// A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
-inline constexpr std::size_t alarms_untried = 20'000;
+inline constexpr int alarm_page = 1000;         // most alarms per poll, and per page of GET /v1/alarms
+inline constexpr auto long_transaction = 1min;  // `ringside state check` warns of older transactions
+// How often features poll the store, for example to count a backlog (key_service/store_poll.hpp).
+inline constexpr auto store_poll_period = 10s;
 
-// Streams of keys
-inline constexpr std::int64_t key_streams = 1000;       // most streams per key; each change copies their list
-inline constexpr std::size_t stream_field_bytes = 256;  // longest name, Content-Type or producer id
-// Largest append. The protocol's producers send about 1 MiB at a time.
-inline constexpr std::size_t stream_append_bytes = 2 << 20;
-// Most bytes of producer records per stream. Beyond this, the least recent producers are forgotten.
-inline constexpr std::size_t stream_producers_bytes = 32 << 10;
-// A stream remembers the latest turn of at most this many keys that make live appends to it.
-inline constexpr std::int64_t stream_live_keys = 16;
-// Most bytes searched when a reader asks for a stream's last messages.
-inline constexpr std::int64_t stream_last_bytes = 16 << 20;
-inline constexpr std::size_t stream_tail_bytes = 1024;          // a longer tail becomes a chunk
-inline constexpr std::size_t streams_cached_bytes = 128 << 10;  // most bytes of stored chunks cached per key
-// A key refuses appends while more than this is waiting to be stored.
-inline constexpr std::size_t streams_unstored_bytes = 32 << 20;
-inline constexpr std::size_t turn_appends = 1000, turn_append_bytes = 8 << 20;
-inline constexpr std::int64_t stream_page_bytes = 128 << 10;  // a page ends with the chunk that reaches this
-inline constexpr std::size_t stream_page_reads = 32;          // most page reads queued for one store server
-inline constexpr std::int64_t stream_readers = 50'000, stream_readers_bytes = 256 << 20;  // per worker
-// Timeout of a client's long poll. The conformance suite allows no more.
-inline constexpr auto stream_poll_time = 3s;
-// How long the owner keeps another member's request for a page open while there is no new data.
-inline constexpr auto stream_watch_time = 20s;
-// Default time that a read other than an event stream waits for a page. Also the base timeout of a page
-// fetch.
-inline constexpr auto stream_retry_time = 10s;
-// Initial and maximum backoff before a page is requested again.
-inline constexpr auto stream_pause = 10ms, stream_pause_max = 500ms;
-
-// Held sockets
-inline constexpr std::size_t socket_message_bytes = 1 << 20;  // in either direction
-inline constexpr std::size_t socket_state_bytes = 1024;       // largest Ringside-Socket-State
-inline constexpr std::size_t socket_input_bytes = 16 << 10;   // input that a socket may always buffer
-inline constexpr std::size_t socket_queue_bytes = 1 << 20;    // queued input per socket, if memory allows
-// A client is disconnected if it is this far behind and has read nothing for this long.
-inline constexpr std::size_t socket_backlog_bytes = 1 << 20;
-inline constexpr auto socket_stall_time = 10s;
-// Even a client that is still reading is disconnected if it stays this far behind for this long.
-inline constexpr std::size_t socket_backlog_max_bytes = 16 << 20;
-inline constexpr auto socket_backlog_max_time = 1s;
-inline constexpr std::size_t key_sockets = 20'000;  // most sockets plus waiting messages per key
-inline constexpr std::size_t worker_sockets = 50'000;
-inline constexpr std::int64_t sockets_bytes = 256 << 20;   // input and output of one worker's sockets
-inline constexpr std::size_t turn_output_bytes = 8 << 20;  // most bytes that one turn sends to sockets
-// Most attempts of a socket message that may end in a crash of the app or its host.
-inline constexpr int socket_crashes = 3;
-inline constexpr int socket_unanswered = 5;             // most attempts that may end in a timeout, 502 or 504
-inline constexpr auto socket_unanswered_pause = 500ms;  // initial backoff after those; it doubles
-// After a client disconnects, its remaining messages wait this long for a busy key. If the client sent no
-// Close frame, only socket_last_messages of them are delivered.
-inline constexpr auto socket_last_messages_time = 1h;
-inline constexpr int socket_last_messages = 100;
-// New sockets of a key wait for a closing socket only if at most this many messages are ahead of its Close
-// frame. With no limit, one client's backlog could lock everybody out of a room.
-inline constexpr std::size_t socket_awaited_messages = 16;
-// How long new sockets wait for those messages, once the first of them has been handled.
-inline constexpr auto socket_awaited_time = 5s;
-// New sockets stop waiting for a close after this many attempts to deliver it have reached no app.
-inline constexpr int socket_close_failures = 30;
-// Extra delivery slots reserved for socket closes, on top of those for other messages.
-inline constexpr std::size_t urgent_at_once = 8;
-// Initial and maximum backoff before a socket message or a push is retried.
-inline constexpr auto socket_pause = 20ms, socket_pause_max = 500ms;
-inline constexpr std::size_t socket_batch = 8;  // In a busy room, replies are sent in batches of this many.
-// Longest wait for such a batch to fill. Also the commit interval of a busy room.
-inline constexpr auto socket_batch_time = 4ms;
-// The timeouts for a pong and for opening a socket are one ingress.ping_interval, but at least this long.
-inline constexpr auto socket_pong_time = 10s, socket_open_time = 10s;
+// WebSockets and event streams
 // Shortest and longest time that a rejected client is made to wait before it reconnects.
 inline constexpr auto reconnect_time = 1s, reconnect_time_max = 30s;
-// Delay between an event stream's last event and aborting its response to make the client reconnect.
-inline constexpr auto event_stream_break_time = 200ms;
-inline constexpr auto socket_ttl_max = 10 * 365 * 24h;  // a longer TTL would overflow the steady clock
-inline constexpr std::size_t heartbeat_bytes = 1024;    // longest text in a route's heartbeat
-inline constexpr auto socket_close_time = 2s;           // longest wait for the owner to confirm a close
-inline constexpr auto socket_confirm_time = 10s;        // the same if the client initiated the close
-inline constexpr auto socket_linger_time = 30s;         // time for a client to read up to its Close frame
-inline constexpr auto socket_leave_step = 20ms;         // delay between socket closes on a leaving member
-// How often a leaving member checks whether its sender records are gone from the socket registries.
-inline constexpr auto socket_leave_check = 100ms;
-inline constexpr auto socket_audit = 10s;  // How often an entry member reconciles its sockets with the store.
-// How often one member looks for dead entry members and dead owners.
-inline constexpr auto socket_sweep = 2s;
-inline constexpr auto socket_idle_sweep = 10s;  // the same while the store has no sockets
-// A process counts as dead if its lease hasn't been renewed for this long.
-inline constexpr auto socket_lease_time = 8s;
-// A process also counts as dead this long after gossip has given up on it.
-inline constexpr auto socket_silence_time = 12s;
-// Most socket reports of one kind in flight. Beyond that, each owner may still have an eighth of this number.
-inline constexpr std::size_t socket_reports = 64;
-inline constexpr auto output_clock_skew = 250ms;           // tolerated clock skew between two owners
-inline constexpr std::size_t push_bytes = 256 << 10;       // a push ends with the output that reaches this
-inline constexpr std::size_t push_queue_bytes = 64 << 20;  // most output queued for one entry member
-inline constexpr auto push_timeout = 2s;
-// How long an owner retries pushes to an entry member that is still alive according to gossip.
-inline constexpr auto push_max_wait = 10s;
-inline constexpr auto push_idle_time = 60s;  // an owner forgets an entry member idle this long
+inline constexpr std::size_t heartbeat_bytes = 1024;  // longest text in a route's heartbeat
 
 // Actors
 inline constexpr auto actor_type_time = 5s;        // longest wait for an app that hosts a call's actor type

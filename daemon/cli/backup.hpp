@@ -4,11 +4,14 @@
 
 #include <optional>
 
+#include "daemon/cli/http_client.hpp"
 #include "daemon/cli/state.hpp"
 
 namespace ringside::cli {
 
-// A store opened read-only as a backup. Expired values and streams are treated as missing.
+inline constexpr int backup_page = 100;  // items per page of a listing
+
+// A store opened read-only as a backup. Expired values are treated as missing.
 class Backup {
  public:
   Backup(const Context&, const std::string& where);
@@ -17,21 +20,15 @@ class Backup {
 
   [[nodiscard]] const std::string& app() const { return app_; }  // the app id; empty: unknown
   [[nodiscard]] WallTime now() const { return now_; }
-  [[nodiscard]] keys::Row row(const std::string& key);  // includes only the value and the streams
+  [[nodiscard]] keys::Row row(const std::string& key);
   void for_each_key(const std::string& prefix, const std::function<void(const store::ListedKey&)>& visit);
-  // Calls `take` with the stream's bytes, starting at position `from`. A piece never ends in the middle of an
-  // append.
-  void for_each_piece(const std::string& key, const keys::Stream&, std::int64_t from,
-                      const std::function<void(std::string_view)>& take);
 
   // --- These give the same results as a node's API would.
   [[nodiscard]] std::string value(const std::string& key);
   [[nodiscard]] Json list_keys(const std::string& prefix, bool with_values);
-  [[nodiscard]] Json list_streams(const std::string& key);  // empty key: the streams of all keys
-  void print_stream(std::ostream&, const std::string& key, const std::string& name,
-                    const std::string& offset);
 
- private:
+  // For a feature that reads its own tables. Pass each result through checked().
+  [[nodiscard]] store::Sql& sql() { return *store_; }
   // Unwraps the result of a read. Also calls connect(), which fails if the backup's file was overwritten
   // during the read.
   template <class T>
@@ -40,9 +37,23 @@ class Backup {
     return must(std::move(result));
   }
 
+ private:
   std::unique_ptr<store::Store> store_;
   std::string app_;
   WallTime now_;
+};
+
+// The node that `ringside state restore` writes to, through the public API like any other client.
+class RestoreTarget {
+ public:
+  RestoreTarget(const Context&, std::string app);
+  // Sends the request with the backup's app id, so that the node rejects a backup of a different app.
+  HttpResponse call(HttpRequest);
+
+ private:
+  const Endpoint node_;
+  const std::string app_;
+  std::optional<Connection> connection_;
 };
 
 Run copy_store, restore_keys, renew_store;  // ringside state copy, restore and renew

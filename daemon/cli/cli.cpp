@@ -11,14 +11,15 @@
 #include "daemon/base/text.hpp"
 #include "daemon/cli/http_client.hpp"
 #if RINGSIDE_DAPR
+#include "daemon/cli/extension.hpp"
 #include "daemon/dapr/commands/commands.hpp"
 #endif
 
 namespace ringside::cli {
 
 Run run_with_app, members, lookup, inspect, ring, plan, partitions, call, send_message, ask_apps, route,
-    state, alarms, messages, stream, sockets, status, wait, drain, leave, events, logs, labels, weight,
-    reload, log_level, join, evict, keygen, keyring, token, cert, validate, config, version;
+    state, alarms, messages, status, wait, drain, leave, events, logs, labels, weight, reload, log_level,
+    join, evict, keygen, keyring, token, cert, validate, config, version;
 
 namespace {
 
@@ -270,30 +271,6 @@ that receives it. A PATH can end in * to match a prefix.
       --pause PATH            pause delivery to this path across the whole cluster
       --resume PATH           resume delivery to a paused path
 )"},
-    Command{.run = stream, .text = R"(stream WHAT [KEY] [NAME]
-list, print or follow the streams of keys
-
-Leave out NAME to use the key's default stream. A JSON stream is printed as arrays of messages, one array per line.
-
-  ringside stream ls [KEY]          list all streams, or those of one key
-  ringside stream cat KEY [NAME]    print the stream's current contents
-  ringside stream tail KEY [NAME]   print new data as it's appended, until the stream is closed
-
-      --offset OFFSET         with cat and tail: start at this offset; -1 is the beginning
-      --from STORE            with ls and cat: read from this backup instead of the cluster
-      --password-file FILE    with --from: file containing the PostgreSQL password
-)"},
-    Command{.run = sockets, .text = R"(sockets [WHAT] [KEY] [TEXT]
-list, send to or close the sockets that ringside holds
-
-  ringside sockets [KEY]            list all sockets, or those of one key
-  ringside sockets send KEY TEXT    send TEXT to every socket of the key
-  ringside sockets close KEY ID     close one socket; use --all instead of ID to close all of the key's sockets
-
-      --to ID                 with send: send to this socket only
-      --all                   with close: close all of the key's sockets
-      --code N                with close: the WebSocket close code (default: 1000)
-)"},
 
     Command{.run = status,
             .text = R"(status [OTHER_API_ADDRESS...]
@@ -501,13 +478,15 @@ int fail(Terminal& terminal, Exit exit, std::string_view message) {
   return exit;
 }
 
-int run_command(const Command& command, std::span<const char* const> args, Terminal& terminal) try {
+int run_command(const Command& command, std::span<const char* const> args, const Handlers& handlers,
+                Terminal& terminal) try {
   Context cli{terminal, parse_arguments(command, args)};
   if (cli.has("--help")) {
     cli.out << command.help();
     return ok;
   }
   cli.token = load_token(cli);
+  cli.handlers = &handlers;
   command.run(cli);
   return ok;
 } catch (const Stop& stop) {
@@ -520,13 +499,19 @@ int run_command(const Command& command, std::span<const char* const> args, Termi
 
 }  // namespace
 
-std::span<const Command> commands() {
-  return table_of_commands;
+std::vector<Command> commands(const Handlers& handlers) {
+  // The commands of features are listed after those for a key's state, which come just before this topic.
+  const auto split = std::ranges::find(table_of_commands, "Nodes", &Command::topic);
+  std::vector<Command> all(table_of_commands.begin(), split);
+  for (const Extension* each : handlers.extensions)
+    all.insert(all.end(), each->commands.begin(), each->commands.end());
+  all.insert(all.end(), split, table_of_commands.end());
+  all.insert(all.end(), handlers.tools.begin(), handlers.tools.end());
+  return all;
 }
 
 int run(std::span<const char* const> args, const Handlers& handlers, Terminal& terminal) {
-  std::vector<Command> all(table_of_commands.begin(), table_of_commands.end());
-  all.insert(all.end(), handlers.tools.begin(), handlers.tools.end());
+  const std::vector<Command> all = commands(handlers);
   if (args.empty()) {
     terminal.err << overview(all);
     return usage;
@@ -544,7 +529,8 @@ int run(std::span<const char* const> args, const Handlers& handlers, Terminal& t
   if (wants_help) name = args[1];
   const auto command = std::ranges::find(all, name, &Command::name);
   if (command == all.end()) return fail(terminal, usage, unknown_command(name, all));
-  if (!wants_help && command->run != nullptr) return run_command(*command, args.subspan(1), terminal);
+  if (!wants_help && command->run != nullptr)
+    return run_command(*command, args.subspan(1), handlers, terminal);
   const auto is_help = [](std::string_view word) { return word == "--help" || word == "-h"; };
   if (!wants_help && std::ranges::none_of(args, is_help)) return handlers.agent(args.subspan(1));
   terminal.out << command->help();

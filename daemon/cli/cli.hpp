@@ -19,7 +19,14 @@
 #include "daemon/config/load.hpp"
 #include "daemon/run/plan.hpp"
 
+namespace ringside::store {
+class Schema;
+}
+
 namespace ringside::cli {
+
+struct Extension;
+struct Handlers;
 
 enum Exit : int { ok = 0, failed = 1, usage = 2, not_reachable = 3, not_found = 4, timed_out = 5 };
 
@@ -85,6 +92,7 @@ struct Arguments {
 // Everything that a running command needs: its terminal, arguments and API token.
 struct Context : Terminal, Arguments {
   std::string token{};  // API token from --token-file or RINGSIDE_API_TOKEN_FILE; may be empty
+  const Handlers* handlers = nullptr;
 };
 
 using Run = void(const Context&);  // a command's function; throws Stop to exit with any code other than `ok`
@@ -115,13 +123,17 @@ struct Command {
 // Throws Stop if an argument is missing, unknown or malformed.
 [[nodiscard]] Arguments parse_arguments(const Command&, std::span<const char* const> args);
 
-[[nodiscard]] std::span<const Command> commands();  // all commands except the developer tools
-
+// The parts of the program that the command line doesn't link to. main() supplies them.
 struct Handlers {
   // Runs `ringside agent ARGUMENTS...`. Receives the arguments after the command name.
   std::function<int(std::span<const char* const>)> agent{};
-  std::span<const Command> tools{};  // the developer tools, offered in addition to commands()
+  std::span<const Command> tools{};            // the developer tools
+  std::vector<const Extension*> extensions{};  // one for each feature that has any
+  const store::Schema* schema = nullptr;       // for commands that open a store
 };
+
+[[nodiscard]] std::vector<Command> commands(
+    const Handlers&);  // all commands, in the order of `ringside help`
 
 // Loads the configuration from the file, the environment and the flags of `agent`. If there are problems, it
 // prints all of them and throws Stop.

@@ -27,7 +27,12 @@ void inspect(const Context& cli) {
   if (key.empty()) throw Stop(usage, "the key is empty");
   Json found = ask(cli, {"/v1/keys?key=" + encoded});
   found["state"] = nullptr;
-  for (const char* list : {"messages", "streams", "sockets", "incomplete"}) found[list] = Json::array();
+  std::vector<InspectedList> lists;
+  for (const Extension* each : cli.handlers->extensions)
+    lists.insert(lists.end(), each->inspected.begin(), each->inspected.end());
+  found["messages"] = Json::array();
+  for (const InspectedList& list : lists) found[list.name] = Json::array();
+  found["incomplete"] = Json::array();
   found["errors"] = Json::object();
 
   // A key sorts before all longer keys that start with it, so if it has state, it is the first result.
@@ -40,9 +45,8 @@ void inspect(const Context& cli) {
   add_page(cli, found, "messages", "/v1/messages?limit=100&key=" + encoded);
   add_page(cli, found, "messages", "/v1/messages?limit=100&receiver=" + encoded,
            [&key](const Json& message) { return listed_key(message) != key; });
-  add_page(cli, found, "streams", "/v1/streams?key=" + encoded);
-  add_page(cli, found, "sockets", "/v1/sockets?limit=100&key=" + encoded);
-  print(cli, found.dump(), "", [&] { return render_inspection(found); });
+  for (const InspectedList& list : lists) add_page(cli, found, list.name, std::string(list.query) + encoded);
+  print(cli, found.dump(), "", [&] { return render_inspection(found, lists); });
 }
 
 }  // namespace ringside::cli

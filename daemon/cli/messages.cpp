@@ -14,12 +14,12 @@
 #include "daemon/cli/http_client.hpp"
 #include "daemon/cli/render.hpp"
 #include "daemon/cli/state.hpp"
-#include "daemon/keys/message.hpp"
 
 namespace ringside::cli {
 namespace {
 
 constexpr std::array message_filters{"--failing", "--state", "--prefix", "--receiver", "--path", "--cause"};
+constexpr std::size_t ids_per_call = 100;            // the most that the API accepts
 constexpr std::size_t outboxes_at_once = 16;         // concurrent changes to outboxes can share a commit
 constexpr std::chrono::seconds outbox_max_wait{60};  // how long to wait for room in a full outbox
 
@@ -75,7 +75,7 @@ class BulkChange {
   // large.
   void change(std::optional<Connection>& connection, const std::string& key,
               std::span<const std::string> ids) {
-    std::size_t most = limits::chosen_messages;
+    std::size_t most = ids_per_call;
     for (Instant moved = cli_.now(); !ids.empty();) {
       const auto batch = ids.first(std::min(most, ids.size()));
       HttpRequest request = request_for_messages(verb_, key, joined(batch, ","));
@@ -91,7 +91,7 @@ class BulkChange {
       if (response.status != 404) body_of(response);
       (response.status == 404 ? gone_ : done_) += batch.size();
       ids = ids.subspan(batch.size());
-      most = std::min(2 * most, limits::chosen_messages);
+      most = std::min(2 * most, ids_per_call);
       moved = cli_.now();
     }
   }
@@ -155,10 +155,10 @@ Json list_incoming(const Context& cli, const std::string& filter) {
   Json listed = Json::array();
   for (const Json& item : fetch_all(cli, "/v1/messages?" + filter, "messages"))
     if (!item.contains("socket_event")) listed.push_back(item);  // erasing a key closes its sockets anyway
-  std::map<std::string, std::set<std::string>> notices;          // notification names, by outbox key
+  std::map<std::string, std::set<std::string>> notices;  // the names of on_dead notifications, by outbox key
   for (const Json& item : listed)
     if (item.at("state") == "dead" && item.contains("on_dead"))
-      notices[listed_key(item)].insert(std::string(keys::notice_prefix) + text_at(item, "id"));
+      notices[listed_key(item)].insert("dead:" + text_at(item, "id"));
   for (const Json& item : listed)
     if (const auto at = notices.find(listed_key(item)); at != notices.end())
       at->second.erase(text_or(item, "name", ""));

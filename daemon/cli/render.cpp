@@ -238,21 +238,7 @@ std::string render_messages(const Json& messages) {
                              {"CAUSE", "cause"}});
 }
 
-std::string render_streams(const Json& streams) {
-  return table_of(streams, {{"KEY", "key"},
-                            {"NAME", "name"},
-                            {"TYPE", "type"},
-                            {"BYTES", "bytes"},
-                            {"STATE", "state"},
-                            {"EXPIRES", "expires"}});
-}
-
-std::string render_sockets(const Json& sockets) {
-  return table_of(
-      sockets, {{"KEY", "key"}, {"ID", "id"}, {"ENTRY", "entry"}, {"OPENED", "opened"}, {"STATE", "state"}});
-}
-
-std::string render_inspection(const Json& json) {
+std::string render_inspection(const Json& json, std::span<const InspectedList> of_features) {
   const Json &errors = json.at("errors"), &incomplete = json.at("incomplete");
   const auto section = [&](const std::string& title, const char* part, std::string (*render)(const Json&)) {
     const Json& items = json.at(part);
@@ -262,9 +248,11 @@ std::string render_inspection(const Json& json) {
     if (errors.contains(part)) note = " unknown: " + printable(text_at(errors, part));
     return "\n" + title + ":" + note + "\n" + (items.empty() ? "" : render(items));
   };
-  return render_key_summary(json) + section("running and waiting requests", "requests", render_requests) +
-         section("recent turns", "turns", render_turns) + section("messages", "messages", render_messages) +
-         section("streams", "streams", render_streams) + section("sockets", "sockets", render_sockets);
+  std::string text =
+      render_key_summary(json) + section("running and waiting requests", "requests", render_requests) +
+      section("recent turns", "turns", render_turns) + section("messages", "messages", render_messages);
+  for (const InspectedList& list : of_features) text += section(list.name, list.name, list.render);
+  return text;
 }
 
 std::string render_slow_keys(const Json& keys) {

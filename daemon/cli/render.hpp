@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "daemon/cli/extension.hpp"
 #include "daemon/cli/output.hpp"
 
 namespace ringside::cli {
@@ -13,13 +14,12 @@ namespace ringside::cli {
 // Shows `wanted` owners of a key. If `wanted` is 1, also shows the next owner, if the JSON has it.
 [[nodiscard]] std::string render_lookup(const Json& lookup, std::size_t wanted);
 [[nodiscard]] std::string render_past_owner(const Json&);  // GET /v1/lookup/{key}?at=
-[[nodiscard]] std::string render_inspection(const Json&);  // the JSON that `ringside inspect` collects
+[[nodiscard]] std::string render_inspection(
+    const Json&, std::span<const InspectedList> of_features);  // the JSON that `ringside inspect` collects
 // Renders the value of one item of GET /v1/state?values=true, truncated if it is long.
 [[nodiscard]] std::string render_value(const Json& item);
-// Each of these three renders a JSON array as a table.
+// Renders a JSON array as a table.
 [[nodiscard]] std::string render_messages(const Json&);
-[[nodiscard]] std::string render_streams(const Json&);
-[[nodiscard]] std::string render_sockets(const Json&);
 [[nodiscard]] std::string render_slow_keys(const Json& keys);  // `slow_keys` of GET /v1/cluster
 // Renders a warning for each member in GET /v1/cluster where a request has waited at least limits::long_wait.
 [[nodiscard]] std::string render_long_waits(const Json& cluster);

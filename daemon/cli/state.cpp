@@ -1,4 +1,4 @@
-// The commands `state`, `alarms` and `stream`. Most subcommands go through a node's API, but `state check`
+// The commands `state` and `alarms`. Most subcommands go through a node's API, but `state check`
 // and the backup commands (backup.hpp) open a store directly.
 #include "daemon/cli/state.hpp"
 
@@ -15,6 +15,7 @@
 #include "daemon/config/syntax.hpp"
 #include "daemon/security/secret.hpp"
 #include "proto/http/message.hpp"
+#include "proto/http/syntax.hpp"
 
 namespace ringside::cli {
 namespace {
@@ -195,8 +196,8 @@ std::vector<std::string> subcommands_of(const Flag& flag) {
 // Rejects flags that belong to other subcommands, because ignoring them could do harm. For example, `rm
 // --version-is` would delete the state regardless of its version.
 void reject_flags_of_other_subcommands(const Context& cli, std::string_view verb) {
-  for (const Flag& flag :
-       std::ranges::find(commands(), std::string_view("state"), &Command::name)->own_flags()) {
+  const std::vector<Command> all = commands(*cli.handlers);
+  for (const Flag& flag : std::ranges::find(all, std::string_view("state"), &Command::name)->own_flags()) {
     const auto verbs = subcommands_of(flag);
     if (cli.has(flag.name) && std::ranges::find(verbs, verb) == verbs.end())
       throw Stop(usage,
@@ -231,8 +232,9 @@ WallTime time_of(store::Store& store) {
 }
 
 bool has_state(const keys::Row& row, WallTime now) {
-  return row.value_at(now) != nullptr || row.alarm != WallTime{} || row.outbox ||
-         (row.streams && row.streams->expires > now);
+  const auto lasts = [now](const keys::Parts::Entry& each) { return each.part->lasts_until() > now; };
+  return row.value_at(now) != nullptr || row.alarm != WallTime{} ||
+         std::ranges::any_of(row.parts.entries(), lasts);
 }
 
 void write_all(store::Store& to, std::span<const keys::Write> writes, WallTime now) {
@@ -256,7 +258,7 @@ void check_store_name(const std::string& where) {
 
 store::Options options_of(const Context& cli, const std::string& where) {
   check_store_name(where);
-  const store::Options options{.where = where};
+  const store::Options options{.schema = cli.handlers->schema, .where = where};
   if (const auto file = cli.get("--password-file")) {
     auto password = security::read_password_file(*file);
     if (!password) throw Stop(usage, "--password-file: " + password.error());
@@ -274,43 +276,6 @@ std::unique_ptr<store::Store> open_store(const Context& cli, const std::string& 
 
 void alarms(const Context& cli) {
   list_all(cli, "/v1/alarms", "alarms", {{"DUE", "due"}, {"KEY", "key"}});
-}
-
-void stream(const Context& cli) {
-  const auto& words = cli.words;
-  const std::string& what = words.front();
-  if (words.size() > 1 && words[1].empty()) throw Stop(usage, "the key is empty");
-  const std::string key = words.size() > 1 ? http::percent_encode(words[1]) : "";
-  auto backup = Backup::of_flag(cli);
-  if (what == "ls" && words.size() <= 2 && !cli.has("--offset")) {
-    const Json all = backup
-                         ? backup->list_streams(key.empty() ? "" : words[1])
-                         : fetch_all(cli, key.empty() ? "/v1/streams" : "/v1/streams?key=" + key, "streams");
-    return print(cli, Json{{"streams", all}}.dump(), "streams", [&] { return render_streams(all); });
-  }
-  if ((what != "cat" && what != "tail") || key.empty() || words.size() > 3)
-    throw Stop(usage,
-               "usage: ringside stream ls [KEY], or ringside stream cat|tail KEY [NAME] [--offset OFFSET]");
-  if (backup && what == "tail") throw Stop(usage, "a backup cannot be followed; use `ringside stream cat`");
-  if (backup)
-    return backup->print_stream(cli.out, words[1], words.size() == 3 ? words[2] : "",
-                                cli.get("--offset").value_or("-1"));
-
-  const std::string path =
-      "/v1/stream/" + key + "/" + (words.size() == 3 ? http::percent_encode(words[2]) : "");
-  const Sink sink{.head = [](const HttpResponse& head) { return head.status == 200; },
-                  .body = [&cli](std::string_view piece) { cli.out << piece; }};
-  for (std::string offset = cli.get("--offset").value_or(what == "cat" ? "-1" : "now");;) {
-    const std::string target =
-        path + "?offset=" + http::percent_encode(offset) + (what == "cat" ? "" : "&live=long-poll");
-    const HttpResponse response = fetch(api_address(cli), {target}, 3 * ask_timeout, sink);
-    body_of(response);
-    if (response.status == 200 && keys::media_type(response.field("content-type")) == "application/json")
-      cli.out << "\n";
-    if (!cli.out.flush()) throw Stop(failed, "the output cannot be written");
-    if (what == "cat" || !response.field("stream-closed").empty()) return;
-    offset = response.field("stream-next-offset");
-  }
 }
 
 void state(const Context& cli) {

@@ -31,7 +31,7 @@ void check_store_name(const std::string& where);
 [[nodiscard]] std::unique_ptr<store::Store> open_store(
     const Context&, const std::string& where, store::Options::Prepares = store::Options::Prepares::tables);
 [[nodiscard]] WallTime time_of(store::Store&);  // the store's current time; throws Stop on error
-// Whether the row has a value, an alarm, messages or streams.
+// Whether the row has a value, an alarm, or any feature's data that hasn't expired.
 [[nodiscard]] bool has_state(const keys::Row&, WallTime now);
 // Writes the rows. Throws Stop with the reason if any row is not stored.
 void write_all(store::Store& to, std::span<const keys::Write>, WallTime now);

@@ -35,8 +35,7 @@ void ArbiterDriver::start() {
   if (!is_active_) return;
   verdict_.awaits_lease = true;
   keys::KeyService& service = plane_.workers_.key_service();
-  service.member_lease.open(std::to_string(service.outputs.self),
-                            [this] { plane_.post([this] { follow(); }); });
+  service.member_lease.open(std::to_string(service.process), [this] { plane_.post([this] { follow(); }); });
   timer_.after(limits::store_check);
 }
 

@@ -65,7 +65,8 @@ class Workers {
   virtual void inquire(api::KeyInquiry, std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
   // Reads the time of the key's alarm from the store. Calls back on any thread.
   virtual void read_alarm(const std::string& key, std::function<void(Alarm)>) = 0;
-  [[nodiscard]] virtual keys::KeyService& key_service() = 0;  // knows the pinned keys and the loads
+  [[nodiscard]] virtual keys::KeyService& key_service() = 0;   // knows the pinned keys and the loads
+  [[nodiscard]] virtual bool features_delay_exit() const = 0;  // see worker::FeatureNode::delays_exit()
   // Unpins keys that this member has lost to another member.
   virtual void give_up_keys(const std::vector<std::string>&) = 0;
   // Returns the adapter's observer, or null. It calls `changed` with the app's actor types, for gossip.

@@ -136,7 +136,7 @@ Drain::Inputs ControlPlane::drain_inputs() const {
   inputs.last = !view || view->ring->servers().empty();
   inputs.goodbye_said = goodbye_said;
   inputs.workers_empty = workers_empty;
-  inputs.has_sockets = workers_.key_service().outputs.delays_exit();
+  inputs.features_delay_exit = workers_.features_delay_exit();
   return inputs;
 }
 

@@ -72,14 +72,15 @@ Drain::Step Drain::poll(Instant now, const Inputs& inputs) {
     }
     case DrainState::finishing: return finish(now, inputs);
     case DrainState::drained:
-      return leaving() && (!inputs.has_sockets || now >= deadline_) ? begin_to_depart(now) : Step::none;
+      return leaving() && (!inputs.features_delay_exit || now >= deadline_) ? begin_to_depart(now)
+                                                                            : Step::none;
     case DrainState::departing: return depart(now, inputs);
   }
   return Step::none;
 }
 
 Drain::Step Drain::finish(Instant now, const Inputs& inputs) {
-  const bool stays = leaving() && ((options_.app_first && !inputs.app_ended) || inputs.has_sockets);
+  const bool stays = leaving() && ((options_.app_first && !inputs.app_ended) || inputs.features_delay_exit);
   const bool has_keys = (inputs.sessions > 0 || inputs.has_keys_to_release) && !view_.overdue;
   if (inputs.at_app == 0 && !has_keys && !stays) return go(DrainState::drained, Step::show);
   // The ring's last member may never become idle, so it departs without being drained. However, departing

@@ -47,7 +47,7 @@ class Drain {
     bool last = false;                 // no other member owns keys
     bool goodbye_said = false;         // Step::say_goodbye has been carried out
     bool workers_empty = false;        // no connection is left; used only while departing
-    bool has_sockets = false;          // see keys::OutputRouter::delays_exit()
+    bool features_delay_exit = false;  // see worker::FeatureNode::delays_exit()
   };
   enum class Step : std::uint8_t {
     none,

@@ -43,16 +43,14 @@ std::size_t bytes_of(const Actors::Due::Timer& timer) {
 
 Actors::Record* Actors::find(std::string_view name) const {
   const keys::Key* const key = table_.find(name);
-  return key == nullptr ? nullptr : static_cast<Record*>(key->attachment.get());
+  return key == nullptr ? nullptr : key->attached<Record>();
 }
 
 Actors::Record& Actors::open(std::string_view name) {
   if (Record* const record = find(name)) return *record;
   ++totals_.actors;
-  table_.attach(name, [this](keys::Key& key, keys::TimerQueue& queue) {
-    return std::make_unique<Record>(*this, key, queue);
-  });
-  return *find(name);
+  keys::Key& key = table_.record(name);
+  return table_.attach(key, std::make_unique<Record>(*this, key, table_.timers()));
 }
 
 void Actors::erase(Record& record) {
@@ -60,7 +58,7 @@ void Actors::erase(Record& record) {
   if (record.place) by_use_.erase(*record.place);
   deactivate(record);
   --totals_.actors;
-  table_.detach(record.key());
+  table_.detach(record.key(), record);
 }
 
 void Actors::activate(Record& record, std::uint64_t stamp) {
@@ -114,22 +112,22 @@ Actors::Timer::Timer(Record& of, Due::Timer timer, const Schedule& times)
       schedule(times) {}
 
 // An actor has at most one timer call in flight, because a second call would only wait and waste a slot of
-// the keys::SendWindow. A timer that fires during the call is skipped; timer_ended() schedules it again.
-std::optional<keys::Due> Actors::Timer::fire(Now) {
+// the messages::SendWindow. A timer that fires during the call is skipped; timer_ended() schedules it again.
+std::optional<keys::FiredTimer> Actors::Timer::fire(Now) {
   if (record.timer_call != 0) return std::nullopt;
   record.timer_call = number = ++record.actors.last_;
-  return keys::Due{.key = key().name, .what = Due{key().name, number, what}};
+  return keys::FiredTimer{.key = key().name, .what = Due{key().name, number, what}};
 }
 
-std::optional<keys::Due> Actors::Record::fire(Now now) {
+std::optional<keys::FiredTimer> Actors::Record::fire(Now now) {
   if (!outdated && calls > 0) return std::nullopt;  // still in use; leave() restarts the idle timer
   if (const Instant end = used + idle_timeout; !outdated && end > now.steady) {
     set(end);
     return std::nullopt;
   }
   deactivation = ++actors.last_;
-  return keys::Due{.key = key().name,
-                   .what = Due{key().name, deactivation, {}, cleanup == Cleanup::activate}};
+  return keys::FiredTimer{.key = key().name,
+                          .what = Due{key().name, deactivation, {}, cleanup == Cleanup::activate}};
 }
 
 void Actors::ended(const Due& due, End end, Now now) {
@@ -359,12 +357,16 @@ void Actors::new_process() {
   cleared_ = {};
 }
 
+bool Actors::has_record(const keys::Key& key) {
+  return key.attached<Record>() != nullptr;
+}
+
 void Actors::forget(keys::Key& key) {
-  if (key.attachment) erase(static_cast<Record&>(*key.attachment));
+  if (Record* const record = key.attached<Record>()) erase(*record);
 }
 
 void Actors::abandon(keys::Key& key) {
-  auto& record = static_cast<Record&>(*key.attachment);
+  auto& record = *key.attached<Record>();
   if (record.active && record.calls == 0) record.stale = true;
   table_.release_if_unused(key);
 }
@@ -384,7 +386,7 @@ void Actors::Record::hand_over(Instant due, keys::Lane lane) {
 }
 
 void Actors::release(keys::Key& key, Instant now) {
-  auto* const record = static_cast<Record*>(key.attachment.get());
+  auto* const record = key.attached<Record>();
   if (record == nullptr || record->outdated) return;
   if (!record->active) return erase(*record);
   record->change_lane(record->queue, keys::Lane::moved);

@@ -118,6 +118,8 @@ class Actors {
   void set_history(History);  // has no effect once the history is known
   // After an app restart, call new_process(), and then forget() for each key that the table has in memory.
   void new_process();
+  [[nodiscard]] static bool has_record(
+      const keys::Key&);  // whether the key is an actor that this member knows
   void forget(keys::Key&);
   // Deactivates the key's actor, because another member serves it from now on.
   void release(keys::Key&, Instant now);
@@ -139,7 +141,7 @@ class Actors {
   struct Record;
   struct Timer final : keys::Timer {
     Timer(Record& of, Due::Timer timer, const Schedule& times);
-    std::optional<keys::Due> fire(Now) override;
+    std::optional<keys::FiredTimer> fire(Now) override;
 
     Record& record;
     Due::Timer what;
@@ -150,7 +152,7 @@ class Actors {
   struct Record final : keys::Attachment, keys::Timer {
     Record(Actors& all, keys::Key& key, keys::TimerQueue& timer_queue)
         : keys::Timer(timer_queue, keys::Lane::memory, key), actors(all), queue(timer_queue) {}
-    std::optional<keys::Due> fire(Now) override;
+    std::optional<keys::FiredTimer> fire(Now) override;
     // An active instance keeps its key in use, because it may still save state while it is being deactivated.
     [[nodiscard]] bool uses_key() const override { return active && !stale; }
     void hand_over(Instant due, keys::Lane) override;

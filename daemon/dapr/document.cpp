@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "daemon/dapr/fields.hpp"
-#include "daemon/keys/retry_policy.hpp"
+#include "daemon/messages/model/retry_policy.hpp"
 
 namespace ringside::dapr {
 namespace {
@@ -109,7 +109,7 @@ bool Document::called(const Reminder& sent, bool succeeded, WallTime now) {
   if (!succeeded && ++at->failures != at->policy.attempts) {
     const Millis interval = at->policy.interval;
     at->retry =
-        now + (interval == Millis::zero() ? keys::backoff_after(at->failures - quick_retries) : interval);
+        now + (interval == Millis::zero() ? messages::backoff_after(at->failures - quick_retries) : interval);
     if (is_over(at->schedule.ends, at->retry)) reminders.erase(at);
     return true;
   }

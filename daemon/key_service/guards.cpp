@@ -7,10 +7,7 @@
 namespace ringside::keys {
 
 AccessGuards::AccessGuards(net::WriteBatch& batch, KeyService& service, std::size_t worker)
-    : deliveries(service.deliveries, [&batch](std::function<void()> task) { batch.post(std::move(task)); }),
-      batch_(batch),
-      service_(service),
-      worker_(worker) {
+    : batch_(batch), service_(service), worker_(worker) {
   service.connect(worker, [this](std::vector<Event> events) {
     batch_.post([this, events = std::move(events)]() mutable { take(std::move(events)); });
   });
@@ -61,7 +58,6 @@ void AccessGuards::ring_changed() {
     const AccessGuard& guard = *found->second;
     guard.listener_.on_ring_change(ownership_->since(ring::fingerprint32(guard.key_)) != guard.owned_since_);
   }
-  deliveries.wake();
 }
 
 // Access::ownership is the time since which no other member can have served the key. Rows cached before then
@@ -77,13 +73,13 @@ Begun AccessGuard::acquire(std::string_view key, Access access, bool reread, Sta
   access.ownership =
       is_unsure ? 0
                 : std::max(owned_since_, all_.cache_valid_since_) + *epoch;  // neither term ever decreases
-  access.id = KeyService::access_id(all_.worker_, ++all_.last_);
+  const AccessId id = access.id = KeyService::access_id(all_.worker_, ++all_.last_);
   key_ = key;
   shard_ = service.shard_of(hash);
 
   Begun begun{};
-  all_.in_shard(shard_, [&](Table& table) { begun = table.begin(key, access, now, snapshot); });
-  if (begun == Begun::runs || begun == Begun::waits) access_ = access.id;
+  all_.in_shard(shard_, [&](Table& table) { begun = table.begin(key, std::move(access), now, snapshot); });
+  if (begun == Begun::runs || begun == Begun::waits) access_ = id;
   if (begun == Begun::waits) all_.waiting_.emplace(access_.value, this);
   return begun;
 }
@@ -96,12 +92,12 @@ void AccessGuard::inherit(const AccessGuard& running) {
   all_.in_shard(shard_, [&](Table& table) { table.add_successor(key_, running.access_, access_); });
 }
 
-void AccessGuard::watch(std::string_view key, std::string_view stream) {
+void AccessGuard::watch(std::string_view key, Table::IsAwaited is_awaited) {
   RINGSIDE_ASSERT(!is_active());
   access_ = KeyService::access_id(all_.worker_, ++all_.last_);
   key_ = key;
   shard_ = all_.service_.shard_of(ring::fingerprint32(key));
-  all_.in_shard(shard_, [&](Table& table) { table.watch(key_, std::string(stream), access_); });
+  all_.in_shard(shard_, [&](Table& table) { table.watch(key_, std::move(is_awaited), access_); });
   all_.waiting_.emplace(access_.value, this);
 }
 
@@ -152,15 +148,14 @@ void TransactionGuard::open(std::uint64_t transaction_id, std::string_view key, 
   transaction_.key = key;
   transaction_.terms = terms;
   transaction_.snapshot = snapshot;
-  transaction_.base = snapshot.outbox;
-  transaction_.base_streams = snapshot.streams;
+  transaction_.base = snapshot.parts;
   with_transactions(
       [this](TransactionTable& transactions) { transactions.open(transaction_id_, transaction_); });
 }
 
-void TransactionGuard::put_first(std::vector<SocketChange> sockets) {
+void TransactionGuard::put_first(Operations operations) {
   RINGSIDE_ASSERT(is_active());
-  with_transactions([&](TransactionTable&) { transaction_.put_first(std::move(sockets)); });
+  with_transactions([&](TransactionTable&) { transaction_.put_first(std::move(operations)); });
 }
 
 // Drops the references to the key's state right away, because the response may stream for hours.
@@ -169,8 +164,7 @@ std::optional<Change> TransactionGuard::seal() {
   return with_transactions([this](TransactionTable&) {
     if (transaction_.state == Transaction::State::open) transaction_.state = Transaction::State::committing;
     transaction_.snapshot = {};
-    transaction_.base = nullptr;
-    transaction_.base_streams = nullptr;
+    transaction_.base = {};
     return std::exchange(transaction_.change, std::nullopt);
   });
 }
@@ -185,11 +179,11 @@ void TransactionGuard::release() {
   with_transactions(
       [this](TransactionTable& transactions) { transactions.close(std::exchange(transaction_id_, 0)); });
   transaction_.snapshot = {};
-  transaction_.base = nullptr;
-  transaction_.base_streams = nullptr;
+  transaction_.base = {};
   transaction_.change.reset();
   transaction_.responses.clear();
-  transaction_.live_streams.clear();
+  transaction_.usage.clear();
+  transaction_.notes = {};
 }
 
 bool PinGuard::acquire(std::string_view key, ownership::PinUse use,

@@ -28,8 +28,6 @@ class AccessGuards final : net::Flushable {
   void ring_changed();  // notifies the waiting guards, oldest first
   [[nodiscard]] CallSlots& call_slots() { return call_slots_; }
 
-  WorkerDeliveries deliveries;
-
  private:
   friend class AccessGuard;
   friend class TransactionGuard;
@@ -81,7 +79,7 @@ class AccessGuard {
   // Begins an access that inherits the turn of `running` when that guard commits, and keeps it until
   // release().
   void inherit(const AccessGuard& running);
-  void watch(std::string_view key, std::string_view stream);  // begins an access; see Table::watch()
+  void watch(std::string_view key, Table::IsAwaited);  // begins an access; see Table::watch()
   void set_transaction_id(std::uint64_t);  // replaces Access::transaction_id while the request runs
   // Ends the turn. `change` is null if the value stays as it is.
   [[nodiscard]] Committed commit(const Change* change);
@@ -117,7 +115,7 @@ class TransactionGuard {
   // Opens the transaction, aborting any earlier one of this guard.
   void open(std::uint64_t transaction_id, std::string_view key, const StateSnapshot&, Transaction::Terms);
   [[nodiscard]] bool is_active() const { return transaction_id_ != 0; }
-  void put_first(std::vector<SocketChange>);  // see Transaction::put_first()
+  void put_first(Operations);  // see Transaction::put_first()
   // The next three have no effect unless is_active().
   // seal() returns the change that the app's calls have made so far. Later calls wait for the commit.
   [[nodiscard]] std::optional<Change> seal();

@@ -31,20 +31,23 @@ ShardSet PendingShards::take(Instant until) {
 
 KeyService::KeyService(const Options& options, obs::StateMetrics& metrics, std::size_t workers,
                        std::uint64_t seed)
-    : loads(metrics.held),
-      outputs(Rng(~seed).next(), workers),
+    : process(Rng(~seed).next()),
+      loads(metrics.held),
       gives_turns_(options.gives_turns),
       metrics_(metrics),
       workers_(workers) {
   Settings each = options.settings;
-  each.process = outputs.self;
   const auto count = std::clamp<std::size_t>(each.memory / (4 * options.value_max), 1, limits::key_shards);
   each.memory /= count;
-  each.failing_alarms /= count;
   Rng seeds(seed);
   while (shards_.size() < count) shards_.push_back(std::make_unique<Shard>(each, store, seeds.next()));
   while (transaction_tables_.size() < workers)
     transaction_tables_.emplace_back(TransactionTable(seeds.next()));
+}
+
+void KeyService::add_part_type(PartType& type) {
+  part_types_.push_back(&type);
+  for (const auto& shard : shards_) shard->table.add_part_type(type);
 }
 
 // --- locks
@@ -53,7 +56,6 @@ void KeyService::unlock(std::size_t index, Wakeups& wakeups) {
   Shard& shard = *shards_[index];
   Table& table = shard.table;
   if (table.has_events()) std::ranges::move(table.take_events(), std::back_inserter(wakeups.events));
-  if (table.has_outputs()) outputs.send(table.take_outputs());  // under the shard's lock, to keep their order
   const ServerSet readers = table.servers_with_reads(), writers = table.servers_with_writes();
   if (readers != 0) wakeups.reads |= ShardSet{1} << index;
   if (writers != 0) wakeups.writes |= ShardSet{1} << index;
@@ -86,8 +88,6 @@ void KeyService::publish(Table::Counts& before, const Table::Counts& now) {
   add(metrics_.unstored, before.unstored, now.unstored);
   add(metrics_.held, before.held, now.held);
   add(metrics_.placed, before.placed, now.placed);
-  if (now.untried_alarms != before.untried_alarms)
-    untried_alarms_ += now.untried_alarms - before.untried_alarms;
   if (now.granted != before.granted) granted_ += now.granted - before.granted;
   before = now;
 }
@@ -223,7 +223,7 @@ void KeyService::scan_pins(const ownership::Pins::Visit& visit, const std::strin
 
 // Deques collect the key names, because a vector's reallocation would keep a shard locked for too long.
 ownership::HeldAnswer KeyService::report(const std::function<bool(std::string_view)>& is_wanted,
-                              const std::string& after) {
+                                         const std::string& after) {
   std::deque<std::string> held, in_use;
   const Instant now = Clock::now();
   scan_pins(
@@ -304,20 +304,6 @@ bool KeyService::is_in_use(std::string_view key) {
   return with_key(key, [key](const Table& table) { return table.is_in_use(key); });
 }
 
-// --- deliveries of messages
-
-void KeyService::set_paused(const PausedPaths& paths) {
-  if (*paused() == paths) return;
-  in_shards(all_shards, [&](Table& table, std::size_t) { table.set_paused(paths); });
-  const std::lock_guard lock(mutex_);
-  paused_ = std::make_shared<PausedPaths>(paths);
-}
-
-std::shared_ptr<const PausedPaths> KeyService::paused() const {
-  const std::lock_guard lock(mutex_);
-  return paused_;
-}
-
 // --- timers
 
 void KeyService::on_sooner(std::function<void()> sooner) {
@@ -344,7 +330,7 @@ Instant KeyService::next_due(Lane lane) {
   return next;
 }
 
-std::optional<Due> KeyService::take_due(Lane lane, Now now) {
+std::optional<FiredTimer> KeyService::take_due(Lane lane, Now now) {
   for (;;) {
     const auto [at, shard] = earliest(lane);
     if (at > now.steady) return std::nullopt;

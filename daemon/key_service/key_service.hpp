@@ -10,10 +10,9 @@
 #include <memory>
 #include <mutex>
 
-#include "daemon/key_service/delivery_guard.hpp"
 #include "daemon/key_service/member_lease.hpp"
-#include "daemon/key_service/output_router.hpp"
 #include "daemon/key_service/shared_loads.hpp"
+#include "daemon/key_service/store_poll.hpp"
 #include "daemon/keys/deadlock.hpp"
 #include "daemon/keys/table.hpp"
 #include "daemon/keys/transaction.hpp"
@@ -60,6 +59,13 @@ class KeyService {
   };
   KeyService(const Options&, obs::StateMetrics&, std::size_t workers, std::uint64_t seed);
 
+  // Features register with these two before any other thread uses the service. See Table::add_part_type().
+  void add_part_type(PartType&);
+  void add_store_poll(StorePoll& poll) { store_polls_.push_back(&poll); }
+  [[nodiscard]] PartTypes part_types() const { return part_types_; }
+  [[nodiscard]] std::span<StorePoll* const> store_polls() const { return store_polls_; }
+
+  const std::uint64_t process;  // random; identifies this run of the member, as in Presence::id
   [[nodiscard]] bool gives_turns() const { return gives_turns_; }
   [[nodiscard]] std::size_t shards() const { return shards_.size(); }
   [[nodiscard]] std::size_t shard_of(std::uint32_t hash) const { return hash % shards_.size(); }
@@ -152,25 +158,14 @@ class KeyService {
   // If false, former_owner_of() is empty for every key.
   [[nodiscard]] bool awaits_releases() const { return awaited_ != 0; }
 
-  // --- timers, for the node's only scheduler (worker/state/scheduler.hpp)
+  // --- timers, for the node's only scheduler
 
   // Sets the callback that runs, on any thread, when a timer is set earlier than next_due()'s last result.
   void on_sooner(std::function<void()> sooner);
   [[nodiscard]] Instant next_due(Lane);
-  [[nodiscard]] std::optional<Due> take_due(Lane, Now);  // earliest due timer of all shards, if any
+  [[nodiscard]] std::optional<FiredTimer> take_due(Lane, Now);  // earliest due timer of all shards, if any
   // Like next_due(), but doesn't arm the on_sooner() callback.
   [[nodiscard]] Instant peek_due(Lane lane) const { return earliest(lane).first; }
-  [[nodiscard]] std::size_t untried_alarms() const { return untried_alarms_; }
-
-  // --- deliveries of messages
-
-  SharedDeliveries deliveries;
-  void set_paused(const PausedPaths&);                              // one thread at a time
-  [[nodiscard]] std::shared_ptr<const PausedPaths> paused() const;  // the same object until they change
-
-  // --- sockets
-
-  OutputRouter outputs;
 
   // --- the store's threads
 
@@ -214,6 +209,8 @@ class KeyService {
 
   const bool gives_turns_;
   obs::StateMetrics& metrics_;
+  std::vector<PartType*> part_types_;
+  std::vector<StorePoll*> store_polls_;
   std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<std::function<void(std::vector<Event>)>> workers_;
   std::deque<SharedTransactionTable> transaction_tables_;  // by worker
@@ -223,12 +220,11 @@ class KeyService {
   std::function<void()> on_release_ = [] {};
   // The store's clock minus the steady clock, or Duration::min() while that is unknown.
   std::atomic<Duration> clock_lead_ = Duration::min();
-  std::atomic<std::size_t> untried_alarms_ = 0, granted_ = 0;
+  std::atomic<std::size_t> granted_ = 0;
   // When the scheduler next checks for due timers.
   PerLane<std::atomic<Instant>> armed_{{never, never, never, never}};
 
-  mutable std::mutex mutex_;  // guards the next three fields, which requests rarely need
-  std::shared_ptr<const PausedPaths> paused_ = std::make_shared<PausedPaths>();
+  mutable std::mutex mutex_;  // guards the next two fields, which requests rarely need
   CallWaits call_waits_;
   std::function<void()> sooner_;
 };

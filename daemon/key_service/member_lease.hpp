@@ -12,6 +12,7 @@
 #include <functional>
 #include <mutex>
 
+#include "daemon/keys/servers.hpp"
 #include "daemon/ownership/lease_arbiter.hpp"
 #include "daemon/ring/slice.hpp"
 

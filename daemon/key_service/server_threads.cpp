@@ -275,10 +275,11 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch
   if (needs_extra_writers() && service_.store.servers[id_].retry_at.load() != never)
     service_.to_write[id_].add(1);
   if (had_more) note_write_backlog(took);
-  // A busy socket room can commit less often, because its replies are sent in batches anyway.
-  const bool is_one_room =
-      batch.writes.size() == 1 && batch.writes.front().row.sockets && batch.queued >= limits::socket_batch;
-  const Instant next = begun + (is_one_room ? limits::socket_batch_time : limits::commit_period);
+  Duration interval = limits::commit_period;
+  if (batch.writes.size() == 1)
+    for (const Parts::Entry& each : batch.writes.front().row.parts.entries())
+      interval = std::max(interval, each.part->commit_interval(batch.queued));
+  const Instant next = begun + interval;
   if (Clock::now() < next && expects_changes(batch, had_more)) std::this_thread::sleep_until(next);
   return {};
 }
@@ -374,7 +375,7 @@ void ServerThreads::maintain() {
     if (outcome) {
       if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
       works(Role::maintainer);
-      if (queried) queried = count_backlog();
+      if (queried) queried = run_polls();
       if (!queried && shared_.health.trouble(id_).empty() && query_failures.due(Clock::now()))
         obs::log(obs::Level::warn, "state_query_failed", {{"cause", queried.error().text}});
       continue;
@@ -390,11 +391,11 @@ store::Answer<void> ServerThreads::check_server() {
   const auto status = ask_status(Role::maintainer);
   if (!status) return status.error();
   if (id_ == 0) shared_.on_status(*status);
-  // Read the paused paths on the first check, because a starting member must not deliver to a paused path.
   if (id_ == 0 && !incarnation_)
-    if (const auto paused = ask(Role::maintainer, std::bind_front(&ServerThreads::read_paused, this));
-        !paused)
-      return paused.error();
+    for (StorePoll* poll : service_.store_polls()) {
+      const auto open = [&](store::Store& store) { return poll->on_open(store, shared_.health); };
+      if (auto opened = ask(Role::maintainer, open); !opened) return opened;
+    }
   shared_.health.warn(id_, status->warning);
   std::shift_right(round_trips_.begin(), round_trips_.end(), 1);
   round_trips_.front() = status->answered - status->asked;
@@ -415,30 +416,23 @@ store::Answer<void> ServerThreads::check_and_renew() {
   });
 }
 
-store::Answer<PausedPaths> ServerThreads::read_paused(store::Store& store) {
-  auto paused = store.paused_paths();
-  if (!paused) return paused;
-  service_.set_paused(*paused);
-  shared_.health.set_paused(*paused);
-  return paused;
-}
-
-// Counts the due, failing and dead-lettered messages. A slow count is repeated less often, but at least once
-// a minute.
-store::Answer<void> ServerThreads::count_backlog() {
+// Slow polls are repeated less often, but at least once a minute.
+store::Answer<void> ServerThreads::run_polls() {
   const Instant began = Clock::now();
-  if (began < backlog_count_at_) return {};
+  if (began < poll_at_) return {};
   const ring::Slices slices = service_.store.slices_of(id_);
-  const auto counts =
-      id_ != 0 && slices.none() ? store::MessageCounts() : ask(Role::maintainer, [&](store::Store& store) {
-        const auto paused = id_ == 0 ? read_paused(store) : PausedPaths();
-        return paused ? store.count_messages(slices, service_.now().wall) : paused.error();
-      });
-  backlog_count_at_ = began + std::clamp<Duration>(100 * (Clock::now() - began), limits::backlog_count_period,
-                                                   4 * limits::backlog_count_period);
-  if (!counts) return counts.error();
-  shared_.health.set_messages(id_, *counts);
-  return {};
+  const auto poll_all = [&](store::Sql* sql) {
+    store::Answer<void> outcome;
+    for (StorePoll* poll : service_.store_polls())
+      if (outcome) outcome = poll->poll(sql, id_, slices, service_.now().wall, shared_.health);
+    return outcome;
+  };
+  auto outcome = id_ != 0 && slices.none()
+                     ? poll_all(nullptr)
+                     : ask(Role::maintainer, [&](store::Store& store) { return poll_all(&store); });
+  poll_at_ = began + std::clamp<Duration>(100 * (Clock::now() - began), limits::store_poll_period,
+                                          4 * limits::store_poll_period);
+  return outcome;
 }
 
 store::Answer<void> ServerThreads::clean() {

@@ -40,8 +40,6 @@ class ServerThreads {
   // The next two functions are only for server 0, which stores this member's lease.
   void wake_maintainer();  // call when MemberLease::next_round() has changed
   void resign();           // gives up the lease; call after join()
-  // Reads the paused paths and applies them. Call only on the maintenance thread of server 0.
-  [[nodiscard]] store::Answer<PausedPaths> read_paused(store::Store&);
 
   // Queues `run` for the maintenance thread, and passes its result to `on_result` on any thread. An urgent
   // query jumps the queue and is exempt from limits::state_lists, so the caller must limit the number of
@@ -100,7 +98,7 @@ class ServerThreads {
   [[nodiscard]] store::Answer<void> check_server();
   [[nodiscard]] store::Answer<void> check_and_renew();
   [[nodiscard]] store::Answer<void> clean();
-  [[nodiscard]] store::Answer<void> count_backlog();
+  [[nodiscard]] store::Answer<void> run_polls();
   [[nodiscard]] bool stops_within(Duration);
 
   const Shared& shared_;
@@ -127,7 +125,7 @@ class ServerThreads {
   // --- state of the maintenance thread
   std::optional<std::string> incarnation_;
   std::array<Duration, 4> round_trips_{};  // measured by the latest server checks
-  Instant clean_at_{}, backlog_count_at_{};
+  Instant clean_at_{}, poll_at_{};
   obs::LogThrottle sweep_failures_;
 
   std::mutex mutex_;

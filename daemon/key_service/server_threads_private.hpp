@@ -33,14 +33,11 @@ class ServerThreads::BatchParts {
   void give(const std::vector<Result>& results, const auto& report) const {
     const Now now = server_.service_.now();
     std::vector<Loss> losses;
-    std::vector<Cancelled> cancelled;
     server_.service_.in_shards(shards_, [&](Table& table, std::size_t shard) {
       report(table, std::span(results).subspan(parts_[shard].first, parts_[shard].second), now);
       std::ranges::move(table.take_losses(), std::back_inserter(losses));
-      std::ranges::move(table.take_cancelled(), std::back_inserter(cancelled));
     });
     server_.shared_.health.report(losses);
-    if (!cancelled.empty()) server_.service_.deliveries.cancel(cancelled);
   }
 
  private:

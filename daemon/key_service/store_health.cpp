@@ -113,52 +113,12 @@ void StoreHealth::set_clock_offset(Millis offset) {
             {"remedy", "synchronise the clocks of both hosts"}});
 }
 
-void StoreHealth::set_messages(ServerId server, const store::MessageCounts& counts) {
+void StoreHealth::set_warnings(std::string_view feature, Warnings warnings) {
   const std::lock_guard lock(mutex_);
-  servers_[server].messages = counts;
-  publish_messages();
-}
-
-void StoreHealth::set_paused(const PausedPaths& paused) {
-  const std::lock_guard lock(mutex_);
-  if (std::exchange(paused_, paused) == paused) return;
-  obs::log(obs::Level::info, "messages_paused", {{"paths", joined(paused.patterns, " ")}});
-  publish_messages();
-}
-
-void StoreHealth::publish_messages() {
-  store::MessageCounts all;
-  for (const Server& server : servers_) {
-    all.due += server.messages.due;
-    all.failing += server.messages.failing;
-    all.dead += server.messages.dead;
-    all.oldest_due = std::max(all.oldest_due, server.messages.oldest_due);
-  }
-  metrics_.messages_due.set(all.due);
-  metrics_.messages_failing.set(all.failing);
-  metrics_.messages_dead.set(all.dead);
-  metrics_.oldest_due.set(all.oldest_due / std::chrono::seconds(1));
-  metrics_.paused_paths.set(std::ssize(paused_.patterns));
-
-  const auto are = [](std::int64_t count) {
-    return std::to_string(count) + (count == 1 ? " message is" : " messages are");
-  };
-  const auto before = std::exchange(report_.warnings, {});
-  auto& warnings = report_.warnings;
-  if (all.dead > 0)
-    warnings.emplace_back(
-        "messages_dead",
-        are(all.dead) + " dead-lettered; see `ringside messages --state dead`, then retry or cancel");
-  if (all.oldest_due >= limits::message_late)
-    warnings.emplace_back("messages_late",
-                          are(all.due) + " due and not finished, the oldest for " +
-                              print_duration(std::chrono::floor<std::chrono::minutes>(all.oldest_due)) +
-                              "; see `ringside messages --state running` and `ringside alarms`");
-  if (!paused_.patterns.empty())
-    warnings.emplace_back("messages_paused",
-                          "messages to " + joined(paused_.patterns, ", ") +
-                              " are paused; resume them with `ringside messages --resume PATH`");
-  if (warnings != before) on_change_(report_);
+  warnings_[std::string(feature)] = std::move(warnings);
+  Warnings all;
+  for (const auto& [name, its] : warnings_) all.insert(all.end(), its.begin(), its.end());
+  if (std::exchange(report_.warnings, all) != all) on_change_(report_);
 }
 
 void StoreHealth::count_reads(std::size_t rows) {

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <span>
 
@@ -21,6 +22,8 @@ static_assert(roles.size() == store::connections_per_server);
 
 class StoreHealth {
  public:
+  using Warnings = std::vector<std::pair<std::string, std::string>>;  // each as a code and a sentence
+
   struct Report {
     // The store's id. Empty until all threads of server 0 have been healthy at the same time.
     std::string id{};
@@ -28,8 +31,7 @@ class StoreHealth {
     // Server 0 has run out of connections. It may still work for other members, so they should serve the
     // keys.
     bool lacks_connections = false;
-    // Warnings about messages, each as a code and a sentence.
-    std::vector<std::pair<std::string, std::string>> warnings{};
+    Warnings warnings{};  // see set_warnings()
 
     friend bool operator==(const Report&, const Report&) = default;
   };
@@ -44,8 +46,8 @@ class StoreHealth {
   // Logs the warning unless it repeats the server's previous warning.
   void warn(ServerId, const std::string& warning);
   void set_clock_offset(Millis);  // the store's clock minus this host's
-  void set_messages(ServerId, const store::MessageCounts&);
-  void set_paused(const PausedPaths&);
+  // Replaces the warnings that `ringside status` shows for one feature.
+  void set_warnings(std::string_view feature, Warnings);
 
   void count_reads(std::size_t rows);
   void count_writes(std::span<const Write>, std::span<const Written>, Duration took);
@@ -63,13 +65,11 @@ class StoreHealth {
   struct Server {
     std::array<Thread, roles.size()> threads{};
     std::string address{}, warning{};
-    store::MessageCounts messages{};
 
     [[nodiscard]] std::string trouble() const;
   };
 
   void publish(const std::string& store_id);
-  void publish_messages();
 
   obs::StateMetrics& metrics_;
   const std::function<void(const Report&)> on_change_;
@@ -77,7 +77,7 @@ class StoreHealth {
   mutable std::mutex mutex_;  // also guards the metrics, which allow only one writer at a time
   std::array<Server, most_servers> servers_;
   Report report_;
-  PausedPaths paused_;
+  std::map<std::string, Warnings> warnings_;  // by feature
   bool clock_differs_ = false;
   std::string unreadable_key_, unreadable_cause_;
   obs::LogThrottle row_failures_, read_failures_;

@@ -92,20 +92,6 @@ void StoreThreads::scan_alarms(ServerId server, AlarmScan scan,
                           std::move(answer), true);
 }
 
-// The separate limit on stream reads leaves room in the queue for listings.
-void StoreThreads::read_chunks(const std::string& key, StreamPtr stream, std::int64_t from,
-                               std::function<void(store::Answer<std::vector<Chunk>>)> answer) {
-  const ServerId server = service_.store.server_of(ring::fingerprint32(key));
-  const auto end = [this, server, answer](store::Answer<std::vector<Chunk>> result) {
-    --page_reads_[server];
-    answer(std::move(result));
-  };
-  if (++page_reads_[server] > limits::stream_page_reads)
-    return end(store::Failure{"too many stream reads are waiting for it"});
-  servers_[server]->query([=](store::Store& store) { return store.read_chunks(key, *stream, from); }, end,
-                          false);
-}
-
 std::string StoreThreads::trouble(std::string_view key) const {
   std::string cause = service_.with_key(key, [key](const Table& table) { return table.lock_cause(key); });
   if (cause.empty()) cause = health_.trouble(service_.store.server_of(ring::fingerprint32(key)));

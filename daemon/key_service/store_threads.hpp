@@ -32,17 +32,9 @@ class StoreThreads {
     const ServerId server = key.empty() ? 0 : service_.store.server_of(ring::fingerprint32(key));
     servers_[server]->query(std::move(run), std::move(on_result), false);
   }
-  // Calls ServerThreads::read_paused(). Use it only inside a query on server 0.
-  [[nodiscard]] store::Answer<PausedPaths> read_paused(store::Store& store) {
-    return servers_[0]->read_paused(store);
-  }
+  [[nodiscard]] StoreHealth& health() { return health_; }
   // Jumps the queue, so that listings don't delay alarms. The server must have appeared in StoreStatus::map.
   void scan_alarms(ServerId, AlarmScan, std::function<void(store::Answer<AlarmPage>)>);
-  // Queues Store::read_chunks() on the key's server. It fails if limits::stream_page_reads such reads are
-  // already queued there.
-  void read_chunks(const std::string& key, StreamPtr, std::int64_t from,
-                   std::function<void(store::Answer<std::vector<Chunk>>)>);
-
   // Explains a failure: why the key's row is locked or, if it isn't, why its server is unavailable.
   [[nodiscard]] std::string trouble(std::string_view key) const;
 
@@ -53,7 +45,6 @@ class StoreThreads {
   KeyService& service_;
   StoreHealth health_;
   ServerThreads::Shared shared_;
-  std::array<std::atomic<std::size_t>, most_servers> page_reads_{};
 
   // Guards stopping_, layout_ and servers_. An element of servers_ that is already set can be read without
   // the lock.

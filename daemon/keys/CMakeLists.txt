@@ -1,1 +1,1 @@
-ringside_library(ringside_keys LINK ringside_base ringside_calendar ringside_ring ringside_ownership)
+ringside_library(ringside_keys LINK ringside_base ringside_ring ringside_ownership)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,12 +13,26 @@
 #include "daemon/base/ids.hpp"
 #include "daemon/base/time.hpp"
 #include "daemon/keys/calls.hpp"
-#include "daemon/keys/socket_registry.hpp"
-#include "daemon/keys/stream.hpp"
+#include "daemon/keys/operations.hpp"
+#include "daemon/keys/receipt.hpp"
 
 namespace ringside::keys {
 
 using AccessId = Id<struct AccessTag>;  // identifies one request for a key; never reused
+
+struct Key;
+class Table;
+
+// Something that an access waits for besides its turn. Other requests may overtake the access meanwhile. Both
+// functions are called while the key's shard is locked.
+class Condition {
+ public:
+  virtual ~Condition() = default;
+  // Asked when the access is otherwise ready to run, and again after each change until it returns true.
+  [[nodiscard]] virtual bool is_met(const Key&) = 0;
+  // Called when the access waits and the key's row is in memory. Starts whatever will meet the condition.
+  virtual void prepare(Table&, Key&, Now) = 0;
+};
 
 struct Access {
   AccessId id{};
@@ -38,7 +53,7 @@ struct Access {
   // Set by begin() to the transaction id of the access that holds the turn, which is this access or one of
   // its callers (0: none).
   std::uint64_t turn = 0;
-  bool is_message = false;  // `repeat` is the id of a message, and its stored response is the receipt
+  bool is_delivery = false;  // `repeat` is a delivery id, and its stored response is the receipt
   // No other request may hold the turn at the same time, regardless of Settings::concurrency.
   bool is_exclusive = false;
   // A handoff request: the key has moved to another member, but this node hasn't released it yet. The access
@@ -52,11 +67,10 @@ struct Access {
   // A former owner hasn't reported which keys it still uses, so it could be in a turn of any key. To fence
   // off its writes, the row's version is incremented first.
   bool needs_fence = false;
-  // The access opens a socket, so it waits for earlier close events (EarlierCloses).
-  bool opens_socket = false;
-  // Announces that this socket is about to close. While the access is running and the socket is still open,
-  // accesses that open a socket wait for this close too.
-  SocketId closing_socket{};
+  std::shared_ptr<Condition> condition{};  // null: none
+  // If set, the access neither reads nor changes the key. It only marks the key with this id for as long as it
+  // runs, which the conditions of other accesses can see.
+  RepeatId marker{};
   // When the request reached the cluster. The turn queue is sorted by this time, so a request keeps its
   // position even if it first waited at another member.
   Instant arrived{};
@@ -77,36 +91,20 @@ struct StateSnapshot {
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
   bool joins_turn = false;       // the request joins a shared turn that another request already holds
   bool has_row = false;          // the key has been changed at least once, in any way
-  OutboxPtr outbox{};            // Row::outbox
+  Parts parts{};                 // Row::parts
   ValuePtr calls{};              // Row::calls
-  StreamsPtr streams{};          // Row::streams
   ResponseUse responses{};       // set only for a request with an Idempotency-Key
   ValuePtr alarm_trace{};        // Row::alarm_trace
-  SocketRegistryPtr sockets{};   // Row::sockets
-
-  // Returns the message or alarm of `key` that has this id, or nullopt if it no longer exists.
-  [[nodiscard]] std::optional<Message> message(std::string_view key, RepeatId id) const {
-    if (id == alarm_id(alarm)) return alarm_of(key, alarm, alarm_trace);
-    const MessagePtr found = find_message(outbox, id);
-    return found ? std::optional(*found) : std::nullopt;
-  }
-  [[nodiscard]] bool has_message(RepeatId id) const {
-    return id == alarm_id(alarm) || find_message(outbox, id);
-  }
 };
 
 // A request's change to its key. The change is refused if it is stale, which depends on what it contains:
 // - A value, with `is_conditional`: stale if the value changed while the request ran, or if another member
 //   changed the key. However, deleting the value after the request itself erased the key is never stale.
 // - A lifetime without a value: stale if an unrelated request changed the value while this request ran.
-// - Only messages, the alarm or the stored response: stale if another member changed the key while this
+// - Only operations, the alarm or the stored response: stale if another member changed the key while this
 //   request ran.
-// - The removal of a message: stale if the message has since been delivered, cancelled or replaced, unless
-//   the request itself erased it.
-// - Messages sent by a read in a shared turn: stale if other requests have since filled the outbox.
-// - Stream changes: stale if any of them no longer applies. Concurrent appends don't conflict.
+// - Operations: stale if their feature says that one of them no longer applies (PartType::apply()).
 // - A `call`: stale if it is no longer fresh (see calls.hpp).
-// - A socket event: stale if another run of the same event has already changed the key.
 //
 // In addition, every change is stale if this node released the key while the request ran, or if the request
 // is a read in a shared turn and an unrelated request has changed the value.
@@ -117,26 +115,22 @@ struct Change {
   bool is_conditional = false;      // `value` depends on the value that the request has seen
   std::optional<WallTime> alarm{};  // new alarm time; WallTime{} removes the alarm; nullopt: unchanged
   StoredResponsePtr response{};     // the response to store for retries; null: a retry runs again
-  // The message or alarm that this request has delivered. If the key still has it, it is removed, or
-  // rescheduled if it recurs.
+  // The id of a delivery that the key has made to itself, and that this request completes. It needs no
+  // receipt, because the feature that stores it removes it in the same commit.
   RepeatId delivered{};
   std::string_view callers{};  // Access::callers of the request that makes the change; read by commit()
-  // If true and `value` is null, the key's messages, streams and stored responses are erased too, including the
-  // responses that running requests have yet to store (decisions/0080).
+  // If true and `value` is null, the key's parts and stored responses are erased too, including the responses
+  // that running requests have yet to store (decisions/0080).
   bool erases = false;
   std::string_view span{};  // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
-  // A change with the alarm's id updates the alarm's attempts or aborts its delivery.
-  std::vector<MessageChange> messages{};
-  std::vector<StreamChange> streams{};
-  StreamsPtr* streams_after = nullptr;  // if set, commit() puts the result of `streams` there
-  // The call to record in Row::calls. It is recorded as voided unless the change includes a value, an alarm,
-  // messages or streams.
+  Operations operations{};
+  Parts* parts_after = nullptr;  // if set, commit() puts the result of `operations` there
+  // The call to record in Row::calls. It is recorded as voided unless the change includes a value, an alarm or
+  // operations.
   OwnCallId call{};
-  std::vector<SocketChange> sockets{};
 
-  [[nodiscard]] bool is_only_for_sockets() const {
-    return !sockets.empty() && !value && !lifetime && !alarm && !response && !delivered && messages.empty() &&
-           streams.empty() && !call;
+  [[nodiscard]] bool has_only_operations() const {
+    return !operations.empty() && !value && !lifetime && !alarm && !response && !delivered && !call;
   }
 };
 

@@ -10,10 +10,7 @@ bool TurnQueue::Running::conflicts_with(const Change& change, Version latest) co
   const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};
   // These changes would recreate an erased key. However, a request that erased the key itself may still send
   // notifications about it.
-  if (is_erased && (has_erased() ? sets_alarm
-                                 : change.alarm || !change.messages.empty() || !change.streams.empty() ||
-                                       !change.sockets.empty()))
-    return true;
+  if (is_erased && (has_erased() ? sets_alarm : change.alarm || !change.operations.empty())) return true;
   if (may_share && is_outdated()) return true;
   // Deleting the value doesn't conflict with the request's own erasure of the key.
   if (has_erased() && change.value == ValuePtr()) return false;
@@ -72,11 +69,11 @@ bool TurnQueue::is_running(RepeatId id) const {
   return std::ranges::find(running, id, &Running::repeat) != running.end();
 }
 
-void TurnQueue::note_erasure(std::string_view callers, const OutboxPtr& removed) {
+void TurnQueue::note_erasure(std::string_view callers, const Parts& removed) {
   for (auto& next : waiting)
     if (next.response) next.response = erased(*next.response);
   for (auto& run : running) {
-    if (!run.is_erased && run.is_among(callers)) run.erased_outbox = removed;
+    if (!run.is_erased && run.is_among(callers)) run.erased_parts = removed;
     run.is_erased = true;
     if (run.replays) run.is_stale = true;
   }
@@ -86,7 +83,6 @@ void TurnQueue::remove(AccessId id) {
   const auto is_it = [id](const auto& each) { return each.id == id; };
   if (const auto at = std::ranges::find_if(running, is_it); at != running.end()) stop(at);
   std::erase_if(waiting, is_it);
-  std::erase_if(committing, is_it);
 }
 
 // --- reads of the row
@@ -133,10 +129,6 @@ bool RowWrites::has_tried(Version version) const {
   return std::ranges::find(tried_, version) != tried_.end();
 }
 
-bool RowWrites::was_delivered(RepeatId message) const {
-  return std::ranges::find(delivered_, message) != delivered_.end();
-}
-
 bool RowWrites::want() {
   if (is_busy()) return false;
   state_ = State::wanted;
@@ -146,20 +138,13 @@ bool RowWrites::want() {
 void RowWrites::start(Write& write) {
   state_ = State::writing;
   if (!has_tried(write.row.version)) tried_.push_back(write.row.version);
-  write.had = stored_outbox;
-  writing_outbox_ = write.row.outbox;
-  write.had_streams = stored_streams;
-  writing_streams_ = write.row.streams;
-  write.had_sockets = stored_sockets;
-  writing_sockets_ = write.row.sockets;
+  write.had = stored_parts;
+  writing_parts_ = write.row.parts;
 }
 
 Version RowWrites::answered(const Written& result) {
   end();
-  stored_outbox = result.stored ? writing_outbox_ : result.now.outbox;
-  stored_streams = result.stored ? std::move(writing_streams_) : result.now.streams;
-  stored_sockets = result.stored ? std::move(writing_sockets_) : result.now.sockets;
-  std::erase_if(delivered_, [this](RepeatId id) { return !find_message(stored_outbox, id); });
+  stored_parts = result.stored ? std::move(writing_parts_) : result.now.parts;
   return result.stored ? tried_.back() : result.now.version;
 }
 
@@ -187,11 +172,7 @@ void RowWrites::forget_tries() {
 
 void RowWrites::clear() {
   forget_tries();
-  stored_outbox = writing_outbox_ = nullptr;
-  stored_streams = writing_streams_ = nullptr;
-  stored_sockets.reset();
-  writing_sockets_.reset();
-  delivered_.clear();
+  stored_parts = writing_parts_ = {};
 }
 
 // --- stored responses
@@ -229,7 +210,7 @@ void ResponseCache::start_lookups(Key& key, std::span<TurnQueue::Waiting> waitin
     if (!std::exchange(next.wants_lookup, false) || next.response || !cache.is_done(next.read)) continue;
     next.lookup = lookups_taken_;
     ++looking_up_;
-    into.push_back({&key, next.id, next.repeat, next.is_message, others_changes_});
+    into.push_back({&key, next.id, next.repeat, next.is_delivery, others_changes_});
   }
 }
 
@@ -284,13 +265,10 @@ void ResponseCache::drop_unstored() {
 
 // --- KeyActivity
 
-bool KeyActivity::is_idle_except_closing_sockets() const {
-  const auto is_announcement = [](const TurnQueue::Running& each) {
-    return each.closing_socket != SocketId();
-  };
-  return std::ranges::all_of(queue.running, is_announcement) && queue.waiting.empty() &&
-         queue.committing.empty() && !queue.has_own_message && !cache.is_busy() && !writes.is_busy() &&
-         !repeats.is_busy() && outputs.in_flight == 0;
+bool KeyActivity::is_idle_except_markers() const {
+  const auto is_marker = [](const TurnQueue::Running& each) { return bool(each.marker); };
+  return std::ranges::all_of(queue.running, is_marker) && queue.waiting.empty() && gate.empty() &&
+         !queue.has_own_delivery && !cache.is_busy() && !writes.is_busy() && !repeats.is_busy() && holds == 0;
 }
 
 void KeyActivity::clear() {

@@ -1,15 +1,13 @@
-// The requests and store operations that are in progress for one key. They are split into five parts, each of
-// which maintains one invariant. Key (key.hpp) owns the row and passes results between the parts. Pure: no
+// The requests and store operations that are in progress for one key. They are split into five classes, each of
+// which maintains one invariant. Key (key.hpp) owns the row and passes results between them. Pure: no
 // clock, I/O or threads.
 #pragma once
 
 #include <utility>
 
-#include "daemon/keys/access.hpp"
+#include "daemon/keys/output_gate.hpp"
 
 namespace ringside::keys {
-
-struct Key;
 
 struct Settings {
   bool stored = true;             // false: there is no store, so keys only have turns and pins
@@ -17,12 +15,9 @@ struct Settings {
   std::size_t queue = 64;         // maximum number of waiting requests per key
   std::size_t sharing = 64;       // maximum number of requests that share a turn
   std::size_t memory = 64 << 20;  // bytes per table above which unused rows are evicted
-  // The maximum number of alarms per table that are waiting to be retried. Any others wait for the next poll.
-  std::size_t failing_alarms = 100'000;
   // state.idempotency_max_per_key. If it is 0, there is no limit, so requests never have to wait for a
   // Listing.
   std::int64_t response_bytes = 0;
-  ProcessId process = 0;
 };
 
 // The lookup of one waiting request's stored response.
@@ -30,7 +25,7 @@ struct Lookup {
   Key* key;
   AccessId id;
   RepeatId repeat;
-  bool is_message;
+  bool is_delivery;
   std::uint64_t others_changes;  // calls of ResponseCache::note_others_change() before the lookup began
 };
 
@@ -49,11 +44,11 @@ struct TurnQueue {
     Now began;
     bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
     bool replays;            // the request gets a stored response
-    bool is_message, is_exclusive;
-    SocketId closing_socket{};
-    bool is_stale = false;      // the request saw a change that was later refused, or an erased response
-    bool is_erased = false;     // the key was erased during the request; the response may hold erased data
-    OutboxPtr erased_outbox{};  // if has_erased(): the messages that the erasure removed
+    bool is_delivery, is_exclusive;
+    RepeatId marker{};
+    bool is_stale = false;   // the request saw a change that was later refused, or an erased response
+    bool is_erased = false;  // the key was erased during the request; the response may hold erased data
+    Parts erased_parts{};    // if has_erased(): the parts that the erasure removed
     Changed changed = Changed::no;
     bool was_read_by_api = false;  // the app has read the value by GET /v1/state while serving this request
     bool is_released = false;      // the key has been released, which only a long poll can outlast
@@ -81,33 +76,26 @@ struct TurnQueue {
     bool has_sharing_caller = false;  // the request is a call within a shared turn
     bool wants_lookup = false;        // the next batch of lookups includes this request
     bool is_looked_up = false;        // the lookup has finished
-    bool was_late = false;            // is_late() was already true for the message before its lookup began
+    bool was_late = false;            // is_late() was already true for the delivery before its lookup began
     bool unchecked = false;           // the store cannot be read, so the request gets the cached row
-    // For a request that opens a socket, the close events that it is waiting for. The request keeps its
-    // position in the queue meanwhile, but others may overtake it.
-    std::optional<EarlierCloses> closes{};
-  };
-  struct Committing {  // a response that waits until its version is stored
-    AccessId id;
-    Version saw;
+    // Access::condition was checked and is not met. The request keeps its position in the queue meanwhile, but
+    // others may overtake it.
+    bool is_held_back = false;
   };
 
   std::vector<Running> running;
   std::vector<Waiting> waiting;  // sorted by Access::arrived
-  std::vector<Committing> committing;
-  // A message that the key sent to itself is being delivered, and the result hasn't been recorded yet.
-  bool has_own_message = false;
+  // The key is making a delivery to itself (Change::delivered), and the result hasn't been recorded yet.
+  bool has_own_delivery = false;
 
-  [[nodiscard]] bool is_busy() const {
-    return !running.empty() || !waiting.empty() || !committing.empty() || has_own_message;
-  }
+  [[nodiscard]] bool is_busy() const { return !running.empty() || !waiting.empty() || has_own_delivery; }
   [[nodiscard]] const Running* find_caller(std::string_view callers) const;
   [[nodiscard]] Count turns() const;
   [[nodiscard]] bool is_running(RepeatId) const;
   [[nodiscard]] bool mark_stale_callers(const Change&);
   Running stop(std::vector<Running>::iterator);
   void note(Changed, std::string_view callers = {});
-  void note_erasure(std::string_view callers, const OutboxPtr& removed);
+  void note_erasure(std::string_view callers, const Parts& removed);
   void remove(AccessId);
 };
 
@@ -153,14 +141,12 @@ class RowWrites {
  public:
   [[nodiscard]] bool is_busy() const { return state_ != State::idle; }
   [[nodiscard]] bool has_tried(Version) const;
-  [[nodiscard]] bool was_delivered(RepeatId) const;
   [[nodiscard]] bool in_doubt() const { return in_doubt_; }
   [[nodiscard]] Instant locked_since() const { return locked_since_; }
   [[nodiscard]] const std::string& lock_cause() const { return lock_cause_; }
 
-  void note_delivered(RepeatId message) { delivered_.push_back(message); }
   [[nodiscard]] bool want();  // returns true if the caller must add the key to a CommitQueue
-  void start(Write&);         // fills in the Write's `had` fields from the stored state
+  void start(Write&);         // fills in Write::had
   // Exactly one of the next three functions must be called to end the write in flight.
   [[nodiscard]] Version answered(const Written&);            // returns the version that the store has
   void found_locked(const std::string& cause, Instant now);  // the write has to be retried
@@ -168,12 +154,9 @@ class RowWrites {
   void forget_tries();  // call when the store's version is known
   void clear();
 
-  // The state that is in the store. Only valid while the row has unstored changes: Key sets these fields
-  // before it makes the first one.
-  OutboxPtr stored_outbox;
-  StreamsPtr stored_streams;
-  SocketRegistryPtr stored_sockets;
-  std::vector<std::pair<Version, Cancelled>> cancelled;  // unstored cancellations, each with its row version
+  // The parts that are in the store. Only valid while the row has unstored changes: Key sets this before it
+  // makes the first one.
+  Parts stored_parts;
 
  private:
   enum class State : std::uint8_t { idle, wanted, writing };
@@ -183,12 +166,9 @@ class RowWrites {
   State state_ = State::idle;
   // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
   std::vector<Version> tried_;
-  OutboxPtr writing_outbox_;           // as sent in the last write
-  StreamsPtr writing_streams_;         // likewise
-  SocketRegistryPtr writing_sockets_;  // likewise
-  std::vector<RepeatId> delivered_;    // the messages of stored_outbox that have been delivered
-  bool in_doubt_ = false;              // a write got no reply, so the store may or may not have its row
-  Instant locked_since_ = never;       // when writes began to find the row locked; never: not locked
+  Parts writing_parts_;           // as sent in the last write
+  bool in_doubt_ = false;         // a write got no reply, so the store may or may not have its row
+  Instant locked_since_ = never;  // when writes began to find the row locked; never: not locked
   std::string lock_cause_;
 };
 
@@ -231,26 +211,21 @@ class ResponseCache {
   int looking_up_ = 0;
 };
 
-// Output for the key's sockets. Invariant: output is only sent once the row version that produced it is
-// stored, and the key isn't released to its next owner until the entry member has received the output.
-struct Outputs {
-  std::vector<Output> waiting;  // empty unless the row has unstored changes
-  std::size_t in_flight = 0;    // outputs on their way to other members
-};
-
 // Everything that is in progress for one key. Only keys that are in use have a KeyActivity.
 struct KeyActivity {
   TurnQueue queue;
   CacheReads cache;
   RowWrites writes;
   ResponseCache repeats;
-  Outputs outputs;
+  OutputGate gate;
+  // Counts what Actions have started and not finished. The key isn't released to its next owner until then.
+  // Table::end_hold() decrements it.
+  std::size_t holds = 0;
   ServerId reader = 0;  // the store server that the key's reads and lookups are queued for
 
-  [[nodiscard]] bool idle() const { return queue.running.empty() && is_idle_except_closing_sockets(); }
-  // Whether the key is idle except for accesses with Access::closing_socket, which neither read nor change
-  // it.
-  [[nodiscard]] bool is_idle_except_closing_sockets() const;
+  [[nodiscard]] bool idle() const { return queue.running.empty() && is_idle_except_markers(); }
+  // Whether the key is idle except for accesses with Access::marker, which neither read nor change it.
+  [[nodiscard]] bool is_idle_except_markers() const;
   void clear();  // resets an idle object for reuse by another key; the vectors keep their capacity
 };
 

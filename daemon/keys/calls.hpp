@@ -40,12 +40,8 @@ class CallSlots {
   boost::unordered_flat_set<std::uint64_t> taken_;
 };
 
-// The two numbers from which the response to a call can be rebuilt. Their meaning depends on the change:
-//
-//   the change          first                 second
-//   sets the value      Row::value_version    the number of messages that the key had
-//   adds a message      RepeatId::high        RepeatId::low
-//   changes a stream    Stream::offset_id()   Stream::length
+// The two numbers from which the response to a call can be rebuilt. For a call that sets the value, they are
+// Row::value_version and Parts::undelivered() before the call. For operations, the feature chooses them.
 struct CallResult {
   std::int64_t first = 0, second = 0;
   friend bool operator==(const CallResult&, const CallResult&) = default;

@@ -14,24 +14,12 @@ std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list, Wal
   return ids;
 }
 
-// `row` already has the version and streams that result from the change, but still has the old outbox.
-std::optional<CallResult> result_of_call(const Change& change, const Row& row) {
-  if (change.value) return CallResult{row.version.number, count_messages(row.outbox)};
-  if (!change.messages.empty()) {
-    const auto& message = change.messages.front().message;
-    const RepeatId id = message ? message->id : RepeatId();
-    return CallResult{static_cast<std::int64_t>(id.high), static_cast<std::int64_t>(id.low)};
-  }
-  if (!change.streams.empty()) {
-    const StreamPtr stream = find_stream(row.streams, change.streams.front().name);
-    return stream ? CallResult{stream->offset_id(), stream->length} : CallResult();
-  }
-  return change.alarm ? std::optional(CallResult()) : std::nullopt;
-}
-
-bool repeats_change(const Change& change, const Row& row) {
-  return (change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh) ||
-         (!change.sockets.empty() && repeats_event(row.sockets, change.sockets));
+// Returns nullopt if the call has changed nothing.
+std::optional<CallResult> result_of_call(const Draft& draft) {
+  const Change& change = draft.commit->change;
+  if (change.value) return CallResult{draft.version.number, draft.before.undelivered()};
+  if (change.operations.empty() && !change.alarm) return std::nullopt;
+  return draft.commit->call_result;
 }
 
 }  // namespace
@@ -52,7 +40,7 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
   pending.may_share = access.may_share && pending.takes_turn;
   if (access.takes_turn) pending.turn = caller == nullptr ? access.transaction_id : caller->turn;
   if (access.needs_fence && context.settings.stored && handover == Handover::done &&
-      activity->is_idle_except_closing_sockets())
+      activity->is_idle_except_markers())
     handover = Handover::fencing;
 
   const StoreStatus& store = context.store;
@@ -60,7 +48,7 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
   const bool is_valid = is_valid_for(access, context.settings);
   const bool cannot_read = store.cannot_read(now.steady, server);
   pending.unchecked = !is_valid && cannot_read && store.is_down_for(hash);
-  pending.was_late = access.is_message && is_late(access.repeat, now.wall);
+  pending.was_late = access.is_delivery && is_late(access.repeat, now.wall);
   const bool needs_lookup = access.repeat && (!is_valid || may_have_response(access, now.wall)) &&
                             !activity->repeats.response_to(access.repeat);
   const bool lacks_data = cannot_read && (needs_lookup || (!is_valid && !(access.reads_only && known)));
@@ -79,21 +67,21 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
   const bool is_decided =
       !pending.repeat || pending.response || (!needs_lookup && !activity->queue.is_running(pending.repeat));
 
-  // Socket opens that are waiting for close events must not block other requests, least of all those close
-  // events. They only count towards the queue limit for further opens.
+  // Requests that are held back by their condition must not block other requests, least of all those that they
+  // are waiting for. They only count towards the queue limit for further requests with a condition.
   const auto queued = std::ranges::count_if(activity->queue.waiting, [](const TurnQueue::Waiting& each) {
-    return each.takes_turn && !each.closes;
+    return each.takes_turn && !each.is_held_back;
   });
   const bool is_next = queued == 0 || context.settings.concurrency == 0;
   if (is_decided && has_row &&
       (!pending.takes_turn || (is_next && activity->queue.turns().have_room(
                                               shares(pending), pending.is_exclusive, context.settings))) &&
-      !awaits_closes(pending, context)) {
+      !is_held_back(pending)) {
     run(pending, now, snapshot);
     return Begun::runs;
   }
   const auto rivals =
-      pending.opens_socket ? std::ranges::count_if(activity->queue.waiting, &Access::takes_turn) : queued;
+      pending.condition ? std::ranges::count_if(activity->queue.waiting, &Access::takes_turn) : queued;
   if (pending.takes_turn && std::cmp_greater_equal(rivals, context.settings.queue)) return Begun::queue_full;
   if (needs_lookup && pending.read == 0) want_lookup(pending, context);
   auto& waiting = activity->queue.waiting;
@@ -102,18 +90,11 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
   return Begun::waits;
 }
 
-// Call when the access is otherwise ready to run. The first call fixes the set of close events that it waits
-// for.
-bool Key::awaits_closes(TurnQueue::Waiting& access, const KeyContext& context) const {
-  if (!access.opens_socket) return false;
-  std::vector<SocketId> announced;
-  for (const TurnQueue::Running& each : activity->queue.running)
-    if (each.closing_socket != SocketId()) announced.push_back(each.closing_socket);
-  if (!access.closes) access.closes.emplace(row.sockets, announced);
-  if (access.closes->are_pending(row.sockets, announced, row.outbox, context.paused)) return true;
-  access.opens_socket = false;
-  access.closes.reset();
-  return false;
+// Call only when the access is otherwise ready to run, because a condition may remember what it saw first.
+bool Key::is_held_back(TurnQueue::Waiting& access) const {
+  access.is_held_back = access.condition && !access.condition->is_met(*this);
+  if (!access.is_held_back) access.condition.reset();
+  return access.is_held_back;
 }
 
 // Whether the cached row may be used without reading the store. A row with a change that hasn't been sent to
@@ -129,12 +110,10 @@ void Key::run(TurnQueue::Waiting& access, Now now, StateSnapshot& snapshot) {
   snapshot = {row.value_version, row.value_at(now.wall), row.alarm, access.unchecked,
               std::move(access.response)};
   snapshot.has_row = row.version != Version();
-  snapshot.outbox = row.outbox;
+  snapshot.parts = row.parts;
   snapshot.alarm_trace = row.alarm_trace;
   snapshot.calls = row.calls;
-  snapshot.streams = row.streams;
-  if (row.sockets) snapshot.sockets = row.sockets;
-  if (responses && access.repeat && !access.is_message)
+  if (responses && access.repeat && !access.is_delivery)
     snapshot.responses = responses->use(name.size(), now.wall);
   snapshot.has_expired = snapshot.value != row.value;
   snapshot.joins_turn =
@@ -142,7 +121,7 @@ void Key::run(TurnQueue::Waiting& access, Now now, StateSnapshot& snapshot) {
   activity->queue.running.push_back(
       {access.id, row.version, access.transaction_id, access.turn, access.takes_turn, access.reads_only,
        access.repeat, now, access.may_share, shares(access) || access.has_sharing_caller,
-       snapshot.response != nullptr, access.is_message, access.is_exclusive, access.closing_socket});
+       snapshot.response != nullptr, access.is_delivery, access.is_exclusive, access.marker});
 }
 
 // Starts the waiting requests that can run now. A request that awaits a read or lookup keeps its queue place.
@@ -154,13 +133,13 @@ void Key::give_turns(Now now, KeyContext& context) {
     const bool is_next = !queued || context.settings.concurrency == 0;
     if (!is_next && next.takes_turn && !next.repeat) return false;  // the fast path for most of a long queue
     bool ready = activity->cache.is_done(next.read);
-    if (next.closes && (!ready || awaits_closes(next, context))) return false;
+    if (next.is_held_back && (!ready || is_held_back(next))) return false;
     if (ready && next.repeat) {
       if (!next.response) next.response = activity->repeats.response_to(next.repeat);
       if (next.response) next.takes_turn = false;
-      // The message has become late (is_late()) since its lookup began, so its receipt may have been deleted
+      // The delivery has become late (is_late()) since its lookup began, so its receipt may have been deleted
       // during the lookup. Look it up again.
-      if (next.is_message && next.is_looked_up && !next.was_late && is_late(next.repeat, now.wall)) {
+      if (next.is_delivery && next.is_looked_up && !next.was_late && is_late(next.repeat, now.wall)) {
         next.was_late = true;
         next.is_looked_up = false;
         next.lookup = 0;
@@ -168,7 +147,7 @@ void Key::give_turns(Now now, KeyContext& context) {
       const bool is_new = next.is_looked_up || !may_have_response(next, now.wall);
       if (!next.response && !is_new && next.lookup == 0) want_lookup(next, context);
       const bool awaits_sizes =
-          context.settings.response_bytes > 0 && !next.is_message && responses && responses->is_listing();
+          context.settings.response_bytes > 0 && !next.is_delivery && responses && responses->is_listing();
       ready = next.response || (is_new && !activity->queue.is_running(next.repeat));
       if (awaits_sizes && !next.response) ready = false;
     }
@@ -178,7 +157,7 @@ void Key::give_turns(Now now, KeyContext& context) {
       queued = queued || next.takes_turn;
       return false;
     }
-    if (awaits_closes(next, context)) return false;
+    if (is_held_back(next)) return false;
     if (next.takes_turn) turns.add(shares(next), next.is_exclusive);
     StateSnapshot snapshot;
     run(next, now, snapshot);
@@ -197,94 +176,70 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   if (run.may_share && !run.shares && !sets_value && run.changed == TurnQueue::Changed::no)
     last_read_changed_value = false;
 
-  const OutboxPtr& cancellable = run.has_erased() ? run.erased_outbox : row.outbox;
   Committed committed = Committed::stored;
   if (change != nullptr && activity->queue.mark_stale_callers(*change)) {
     committed = Committed::caller_is_stale;
   } else if (change != nullptr && run.conflicts_with(*change, row.version)) {
     const bool by_own_call = run.changed == TurnQueue::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
-  } else if (change != nullptr && (!can_remove_all(cancellable, change->messages) ||
-                                   (run.may_share && !has_room(row.outbox, change->messages)) ||
-                                   repeats_change(*change, row) || !apply_to_streams(*change, now.wall))) {
+  } else if (change != nullptr && !apply(*change, run, now, context)) {
     committed = Committed::changed;
   } else if (change != nullptr) {
-    change->sockets.empty() && !row.sockets ? apply(*change, run, now, context)
-                                            : apply_with_sockets(*change, run, now, context);
     if (has_unstored()) {
-      activity->queue.committing.push_back({id, row.version});
+      activity->gate.hold(row.version, id);
       committed = Committed::waits;
     }
   } else if (run.is_stale) {
     committed = Committed::changed;
   } else if (has_unstored() && run.saw.count() > stored.count()) {
-    activity->queue.committing.push_back({id, run.saw});
+    activity->gate.hold(run.saw, id);
     committed = Committed::waits;
   }
   give_turns(now, context);
   return committed;
 }
 
-// Returns false and changes nothing if a stream change no longer applies. Otherwise, if there are any stream
-// changes, the caller must go on to call apply().
-bool Key::apply_to_streams(const Change& change, WallTime now) {
-  if (!has_unstored()) activity->writes.stored_streams = row.streams;
-  if (change.streams.empty()) return true;
-  auto streams = Streams::with(row.streams, change.streams, now);
-  if (!streams) return false;
-  row.streams = std::move(*streams);
-  if (change.streams_after != nullptr) *change.streams_after = row.streams;
+// Returns false and changes nothing if the change is a duplicate call, or if one of its operations is stale.
+bool Key::apply(const Change& change, const TurnQueue::Running& run, Now now, KeyContext& context) {
+  RINGSIDE_ASSERT(!change.erases || (change.value && *change.value == nullptr));
+  if (change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh) return false;
+
+  Commit commit{*this, change, run, context.rng, row.alarm, row.alarm_trace};
+  Draft draft{.operations = change.operations,
+              .before = row.parts,
+              .parts = change.erases ? Parts() : row.parts,
+              .now = now.wall,
+              .version = row.version.next(context.rng),
+              .commit = &commit,
+              .writes = !change.has_only_operations() || change.operations.has_several_types()};
+  if (!change.operations.empty() || !row.parts.empty() || change.delivered || change.erases)
+    for (const PartType* type : context.part_types)
+      if (!type->apply(draft)) return false;
+
+  if (change.parts_after != nullptr) *change.parts_after = draft.parts;
+  if (draft.writes) change_row(std::move(draft), now, context);
+  for (ActionPtr& action : commit.actions) activity->gate.hold(row.version, std::move(action));
+  if (!has_unstored()) activity->gate.open(*this, stored, context.events);
   return true;
 }
 
-void Key::apply_to_messages(const Change& change, const TurnQueue::Running& run, WallTime now) {
-  const auto abort = [&](const Message& message) {
-    const std::string callers = std::string(change.callers) + " " + hex(run.transaction_id, 16);
-    activity->writes.cancelled.push_back(
-        {row.version, {message.id, message.receiver != name, callers, message.is_alarm() ? name : ""}});
-  };
-  if (change.erases && timer)
-    for (const MessagePtr& sent : timer->in_flight()) abort(*sent);
-  for (const MessageChange& each : change.messages) {
-    if (each.message && each.id && each.id == alarm_id(row.alarm))
-      row.alarm_trace = alarm_trace_of(*each.message);
-    if (!each.aborts) continue;
-    if (each.id == alarm_id(row.alarm)) abort(alarm_of(name, row.alarm, nullptr));
-    for (const MessagePtr& message : messages_of(row.outbox)) {
-      if (!message->has_handle(each.id)) continue;
-      if (message->due <= now) abort(*message);
-      // Also abort a delivery whose message was replaced while it ran, since there is no other way to refer
-      // to it.
-      for (const MessagePtr& sent : timer ? timer->in_flight() : std::span<const MessagePtr>())
-        if (sent->id != message->id && message->replaces(*sent)) abort(*sent);
-    }
-  }
-  if (!change.messages.empty()) row.outbox = Outbox::with(row.outbox, change.messages, now, row.version);
-  if (const MessagePtr message = change.delivered ? find_message(row.outbox, change.delivered) : nullptr) {
-    activity->writes.note_delivered(message->id);
-    const MessageChange end{message->handle(), message->next_repetition(now)};
-    row.outbox = Outbox::with(row.outbox, {&end, 1}, now, row.version);
-  }
-}
-
-void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, KeyContext& context) {
-  RINGSIDE_ASSERT(!change.erases || (change.value && *change.value == nullptr));
-  if (!has_unstored()) {
-    activity->writes.stored_outbox = row.outbox;
-    activity->writes.stored_sockets = row.sockets;
-  }
-  row.version = row.version.next(context.rng);
+// Makes the draft and the rest of its change the key's next version.
+void Key::change_row(Draft&& draft, Now now, KeyContext& context) {
+  const Change& change = draft.commit->change;
+  const TurnQueue::Running& run = draft.commit->request;
+  if (!has_unstored()) activity->writes.stored_parts = row.parts;
+  row.version = draft.version;
   row.value = row.value_at(now.wall - tombstone_time);  // a sweep may have removed it from the store
-  if (change.call) row.calls = with_call(row.calls, change.call, result_of_call(change, row));
+  if (change.call) row.calls = with_call(row.calls, change.call, result_of_call(draft));
   if (row.calls) row.calls = without_old_calls(row.calls, now.wall);
   if (change.erases) {
-    activity->queue.note_erasure(change.callers, row.outbox);
+    activity->queue.note_erasure(change.callers, row.parts);
     activity->repeats.erase(row.version);
     if (responses) responses->erase();
-    row.outbox = nullptr;
-    row.streams = nullptr;
   }
-  apply_to_messages(change, run, now.wall);
+  row.parts = std::move(draft.parts);
+  row.alarm = draft.commit->alarm;
+  row.alarm_trace = std::move(draft.commit->alarm_trace);
   if (change.value) {
     row.value = *change.value;
     row.value_version = row.version;
@@ -295,7 +250,6 @@ void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
   if (change.lifetime && row.value_at(run.began.wall) != nullptr)
     row.expires = *change.lifetime == Millis::zero() ? WallTime{} : now.wall + *change.lifetime;
   if (row.value == nullptr) row.expires = now.wall;
-  if (change.delivered == alarm_id(row.alarm)) row.alarm = {};
   if (change.alarm) row.alarm = *change.alarm;
   if (change.alarm || row.alarm == WallTime{})
     row.alarm_trace = row.alarm == WallTime{} || change.span.empty() ? nullptr : Value::make(change.span);
@@ -313,37 +267,9 @@ void Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
   want_write(context);
 }
 
-// A change that only sends output to sockets doesn't modify the row.
-void Key::apply_with_sockets(const Change& change, const TurnQueue::Running& run, Now now,
-                             KeyContext& context) {
-  SocketRegistryEdit edit{name,       context.settings.process,     now.wall, context.rng, row.sockets,
-                          row.outbox, !change.is_only_for_sockets()};
-  edit.apply(change.sockets, change.erases);
-  edit.follow_dead_letters(change.messages);
-  if (edit.writes) {
-    apply(change, run, now, context);
-    edit.store_closes(row.outbox, context.paused);
-  }
-  row.sockets = std::move(edit.registry);
-  if (!edit.messages.empty()) row.outbox = Outbox::with(row.outbox, edit.messages, now.wall, row.version);
-  for (Output& output : edit.outputs) {
-    output.row_count = {row.generation, row.version.count()};
-    activity->outputs.waiting.push_back(std::move(output));
-  }
-  if (!has_unstored()) send_outputs(context);
-}
-
-void Key::send_outputs(KeyContext& context) {
-  std::erase_if(activity->outputs.waiting, [&](Output& output) {
-    if (has_unstored() && output.row_count.second > stored.count()) return false;
-    activity->outputs.in_flight += output.process != context.settings.process;
-    context.outputs.push_back(std::move(output));
-    return true;
-  });
-}
-
 void Key::end(AccessId id, Now now, KeyContext& context) {
   activity->queue.remove(id);
+  activity->gate.remove(id);
   give_turns(now, context);
 }
 
@@ -363,20 +289,20 @@ void Key::add_successor(AccessId id, AccessId successor) {
 // for each other.
 bool Key::is_in_use() const {
   const bool may_begin = handover != Handover::awaited;
-  if (may_begin && attachment && attachment->uses_key()) return true;
+  for (const Attachment* each = attachments.get(); each != nullptr; each = each->next_.get())
+    if (may_begin && each->uses_key()) return true;
   if (!activity) return false;
   const TurnQueue& queue = activity->queue;
   // Even a GET may change the value in its turn. Long polls are ignored, as they would block the new owner.
   const auto may_change = [](const TurnQueue::Running& run) { return !run.reads_only || run.takes_turn; };
   // A failing write is retried forever. Once its requests have received their errors, the key can be
   // released, and the new owner fences off the write.
-  const bool is_storing = has_unstored() && (!activity->writes.in_doubt() || !queue.committing.empty());
+  const bool is_storing = has_unstored() && (!activity->writes.in_doubt() || activity->gate.has_responses());
   // A fence is written after the row has been read. If another member took the key in between, the fence
   // would make that member's turn fail.
   const bool is_fencing = handover == Handover::fencing && activity->cache.is_busy();
-  return is_storing || is_fencing || activity->outputs.in_flight > 0 ||
-         std::ranges::any_of(queue.running, may_change) ||
-         (may_begin && (!queue.waiting.empty() || queue.has_own_message));
+  return is_storing || is_fencing || activity->holds > 0 || std::ranges::any_of(queue.running, may_change) ||
+         (may_begin && (!queue.waiting.empty() || queue.has_own_delivery));
 }
 
 void Key::invalidate_cache() {
@@ -399,8 +325,9 @@ void Key::take_over(bool needs_fence, Now now, KeyContext& context) {
 // been read from the store. All requests then see the new version, so their responses wait until it is
 // stored.
 void Key::fence(Now now, KeyContext& context) {
-  if (handover == Handover::fencing && !has_unstored() && apply_to_streams({}, now.wall))
-    apply({}, {}, now, context);
+  if (handover != Handover::fencing || has_unstored()) return;
+  const bool is_applied = apply({}, {}, now, context);
+  RINGSIDE_ASSERT(is_applied);  // an empty change can't be stale
 }
 
 // --- reads of the row
@@ -591,48 +518,32 @@ void Key::write_failed(KeyContext& context) {
 }
 
 void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& context) {
-  for (const auto& response : std::exchange(activity->queue.committing, {}))
-    context.events.emplace_back(Settled{response.id, result, response.saw, cause});
+  activity->gate.fail_responses(result, cause, context.events);
 }
 
 // Records that the store has `version`, and releases the responses that waited for it or an earlier version.
 void Key::confirm(Version version, WallTime now, KeyContext& context) {
   note_stored(version, now);
   if (handover == Handover::fencing) handover = Handover::done;
-  for (StreamsPtr* each : {&row.streams, &activity->writes.stored_streams})
-    if (*each) *each = Streams::trimmed(*each, activity->writes.stored_streams);
-  if (row.outbox && !row.outbox->dead_changes.empty()) row.outbox = Outbox::trimmed(row.outbox, version);
-  std::erase_if(activity->writes.cancelled, [&](const auto& each) {
-    if (each.first <= version) context.cancelled.push_back(each.second);
-    return each.first <= version;
-  });
+  Parts& stored_parts = activity->writes.stored_parts;
+  row.parts = row.parts.trimmed(stored_parts, version);
+  if (has_unstored()) stored_parts = stored_parts.trimmed(stored_parts, version);
   activity->writes.forget_tries();
   activity->repeats.confirm(version, activity->queue.waiting);
-  if (!activity->outputs.waiting.empty()) send_outputs(context);
-
-  std::erase_if(activity->queue.committing, [&](const TurnQueue::Committing& response) {
-    if (has_unstored() && response.saw.count() > stored.count()) return false;
-    context.events.emplace_back(Settled{response.id, CommitResult::stored, response.saw});
-    return true;
-  });
+  activity->gate.open(*this, version, context.events);
 }
 
 // Discards the unstored changes, marks the requests that saw them as stale, and adopts the store's row.
 void Key::drop_changes(const Row& found, CommitResult result, const std::string& cause, WallTime now,
                        KeyContext& context) {
   activity->writes.forget_tries();
-  activity->writes.cancelled.clear();
   settle_all(result, cause, context);
   for (auto& run : activity->queue.running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
   activity->repeats.drop_unstored();
   // Ownership 0 forces a new read, because another member may also be serving the key.
   take(found, 0, now, context);
 
-  // If the store's reply was lost, the changes may have been stored, but nobody would send their output. In
-  // that case the output is reported as lost.
-  if (result != CommitResult::unsure && result != CommitResult::late) activity->outputs.waiting.clear();
-  for (Output& output : activity->outputs.waiting) output.payload = {Payload::Kind::loss};
-  send_outputs(context);
+  activity->gate.drop_actions(*this, result == CommitResult::unsure || result == CommitResult::late);
 }
 
 }  // namespace ringside::keys

@@ -25,8 +25,8 @@
 #include <vector>
 
 #include "daemon/base/rng.hpp"
-#include "daemon/keys/activity.hpp"
 #include "daemon/keys/commit_queue.hpp"
+#include "daemon/keys/part_type.hpp"
 #include "daemon/keys/response_ids.hpp"
 #include "daemon/keys/timers.hpp"
 
@@ -49,22 +49,29 @@ struct KeyContext {
   std::deque<ServerQueue> queues{};  // by ServerId; a deque, because it may grow while a queue is in use
   std::vector<Event> events{};
   std::vector<Loss> losses{};
-  std::vector<Cancelled> cancelled{};
-  std::vector<Output> outputs{};
-  PausedPaths paused{};
+  std::vector<PartType*> part_types{};
 
   [[nodiscard]] ServerQueue& queue(ServerId);
 };
 
-// An adapter's data for a key. Only the adapter reads it.
-struct Attachment {
+// In-memory data that a feature or an adapter keeps with a key's record, such as a timer. Unlike a part, it is
+// mutable and is never stored. It keeps the record in memory, even if the row is evicted.
+class Attachment {
+ public:
   virtual ~Attachment() = default;
   // Whether the app may change the key even between turns. Call Table::release_if_unused() when this becomes
   // false.
-  [[nodiscard]] virtual bool uses_key() const = 0;
-  // Called when the key has moved to another member. The adapter must stop using the key, by setting a timer
-  // in the given lane for the time `at`.
-  virtual void hand_over(Instant at, Lane) = 0;
+  [[nodiscard]] virtual bool uses_key() const { return false; }
+  // Called when the key has moved to another member. If uses_key(), the attachment must stop using the key, by
+  // setting a timer in the given lane for the time `at`.
+  virtual void hand_over(Instant /*at*/, Lane) {}
+
+ private:
+  friend struct Key;
+  friend class Table;
+
+  TypeTag type_ = nullptr;
+  std::unique_ptr<Attachment> next_;  // the key's next attachment
 };
 
 // Whether the key's former owner still uses the key (takeover.hpp).
@@ -103,19 +110,22 @@ struct Key {
 
   // --- fields that keep the record alive after its row is evicted
   Handover handover = Handover::done;
-  std::unique_ptr<OutboxTimer> timer{};
-  std::unique_ptr<Attachment> attachment{};
+  std::unique_ptr<Attachment> attachments{};  // a linked list, with at most one of each type
 
   std::unique_ptr<KeyActivity> activity{};                        // null: not in use
   boost::intrusive::list_member_hook<> by_use{}, by_residence{};  // hooks for the table's lists
 
   [[nodiscard]] bool has_unstored() const { return row.version != stored; }
-  [[nodiscard]] bool is_resident() const { return handover != Handover::done || timer || attachment; }
-  [[nodiscard]] const OutboxPtr& stored_outbox() const {
-    return has_unstored() ? activity->writes.stored_outbox : row.outbox;
+  [[nodiscard]] bool is_resident() const { return handover != Handover::done || attachments; }
+  [[nodiscard]] const Parts& stored_parts() const {
+    return has_unstored() ? activity->writes.stored_parts : row.parts;
   }
-  [[nodiscard]] const StreamsPtr& stored_streams() const {
-    return has_unstored() ? activity->writes.stored_streams : row.streams;
+  // Returns null if the key has no attachment of this type.
+  template <class T>
+  [[nodiscard]] T* attached() const {
+    Attachment* each = attachments.get();
+    while (each != nullptr && each->type_ != type_tag<T>) each = each->next_.get();
+    return static_cast<T*>(each);
   }
   // Whether a new owner has to wait, because a request may still change the key here or a change isn't stored
   // yet.
@@ -153,20 +163,17 @@ struct Key {
 
  private:
   [[nodiscard]] bool is_valid_for(const Access&, const Settings&) const;
-  [[nodiscard]] bool awaits_closes(TurnQueue::Waiting&, const KeyContext&) const;
+  [[nodiscard]] bool is_held_back(TurnQueue::Waiting&) const;
   [[nodiscard]] bool shares(const Access& access) const {
     return access.may_share && !last_read_changed_value;
   }
   [[nodiscard]] bool may_have_response(const Access& access, WallTime now) const {
     return (responses && responses->may_have(access.repeat, now)) ||
-           (access.is_message && is_late(access.repeat, now));
+           (access.is_delivery && is_late(access.repeat, now));
   }
   void run(TurnQueue::Waiting&, Now, StateSnapshot&);
-  [[nodiscard]] bool apply_to_streams(const Change&, WallTime now);
-  void apply_to_messages(const Change&, const TurnQueue::Running&, WallTime now);
-  void apply(const Change&, const TurnQueue::Running&, Now, KeyContext&);
-  void apply_with_sockets(const Change&, const TurnQueue::Running&, Now, KeyContext&);
-  void send_outputs(KeyContext&);
+  [[nodiscard]] bool apply(const Change&, const TurnQueue::Running&, Now, KeyContext&);
+  void change_row(Draft&&, Now, KeyContext&);
   void want_read(TurnQueue::Waiting&, KeyContext&);
   void want_lookup(TurnQueue::Waiting&, KeyContext&);
   void want_write(KeyContext&);

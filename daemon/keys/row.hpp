@@ -11,28 +11,11 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/base/rng.hpp"
 #include "daemon/base/time.hpp"
+#include "daemon/keys/part.hpp"
 #include "daemon/keys/servers.hpp"
 
 namespace ringside::keys {
-
-// Identifies one state of one key's row, as in `17-a3f9c1`: the row's change count and 24 random bits. The random
-// bits keep versions distinct when two members change the same row. Stored as one number.
-// 0: the key has no row.
-struct Version {
-  static constexpr int random_bits = 24;
-
-  std::int64_t number = 0;
-
-  [[nodiscard]] std::int64_t count() const { return number >> random_bits; }
-  [[nodiscard]] Version next(Rng& rng) const {
-    const auto random = static_cast<std::int64_t>(rng.next() >> (64 - random_bits));
-    return {((count() + 1) << random_bits) | random};
-  }
-  friend auto operator<=>(const Version&, const Version&) = default;
-};
-[[nodiscard]] std::string to_string(Version);
 
 class Value;
 using ValuePtr = boost::intrusive_ptr<const Value>;  // null: no value, or deleted or expired
@@ -62,23 +45,8 @@ class Value {
 // Value::type() of the daemon's own rows. Key listings and copies omit these rows.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";
 
-class Outbox;  // outbox.hpp
-void intrusive_ptr_add_ref(const Outbox*);
-void intrusive_ptr_release(const Outbox*);
-using OutboxPtr = boost::intrusive_ptr<const Outbox>;
-
-class Streams;  // stream.hpp
-void intrusive_ptr_add_ref(const Streams*);
-void intrusive_ptr_release(const Streams*);
-using StreamsPtr = boost::intrusive_ptr<const Streams>;
-
-class SocketRegistry;  // socket_registry.hpp
-void intrusive_ptr_add_ref(const SocketRegistry*);
-void intrusive_ptr_release(const SocketRegistry*);
-using SocketRegistryPtr = boost::intrusive_ptr<const SocketRegistry>;
-
 // The store deletes a value this long after it has expired. At that point, or this long after the value was
-// deleted, it also deletes the row, unless the key has messages, streams, sockets or an alarm.
+// deleted, it also deletes the row, unless the key has an alarm or any parts.
 inline constexpr auto tombstone_time = std::chrono::hours(24);
 
 // Distinguishes the histories that result from copying or restoring a store (decisions/0099). It is the time
@@ -90,17 +58,15 @@ struct Row {
   ValuePtr value;
   WallTime expires{};  // when the value expires or was deleted; the epoch: never
   WallTime alarm{};    // when the app gets an alarm request for the key; the epoch: never
-  // The span that set the alarm, and the alarm's delivery attempts (message.hpp). Null if there is neither.
+  // The span that set the alarm, followed by the alarm's delivery attempts. Null if there is neither.
   ValuePtr alarm_trace{};
-  OutboxPtr outbox{};  // the other messages of the key
-  StreamsPtr streams{};
+  Parts parts{};  // the data that features keep for the key
   // The store's generation when the row was read or found missing. Changes to the row preserve it.
   Generation generation = 0;
   // The `version` at which the value was last set or deleted, or 0 if it never was. This is the only version
   // that apps see (decisions/0106).
   Version value_version{};
   ValuePtr calls{};  // the recent calls that other members have forwarded (calls.hpp); null: none
-  SocketRegistryPtr sockets{};
 
   [[nodiscard]] ValuePtr value_at(WallTime now) const {
     return expires != WallTime{} && expires <= now ? nullptr : value;
@@ -120,8 +86,8 @@ struct RepeatId {
 struct WantedResponse {  // a request to the store to look up a stored response
   RepeatId id;
   std::string_view key;  // the key that the request is for
-  // The response is a message's receipt, which the store returns even if it has expired. If the message
-  // is_late() and is no longer in any outbox, the store reports a receipt even without finding one, because
+  // The response is a receipt (receipt.hpp), which the store returns even if it has expired. If the delivery
+  // is_late() and its sender no longer has it, the store reports a receipt even without finding one, because
   // the real receipt may have been deleted.
   bool is_receipt = false;
 };
@@ -167,10 +133,8 @@ struct Write {
   Row row;
   Version was;
   std::vector<StoredResponsePtr> answers{};
-  bool erases = false;              // also replaces the key's previously stored responses by erased_response
-  OutboxPtr had{};                  // the outbox at version `was`; only the difference is written
-  StreamsPtr had_streams{};         // likewise
-  SocketRegistryPtr had_sockets{};  // likewise
+  bool erases = false;  // also replaces the key's previously stored responses by erased_response
+  Parts had{};          // the parts at version `was`; only the difference is written
 };
 
 // Why the store didn't write a row even though it was available.
@@ -199,7 +163,7 @@ struct Loss {
   friend bool operator==(const Loss&, const Loss&) = default;
 };
 
-// A key and the time of its alarm, or of its next message, as the store lists them.
+// A key and the time at which it has work to do, as the store lists them.
 struct Alarm {
   std::string key;
   WallTime due;
@@ -217,9 +181,9 @@ struct AlarmScan {
   ring::Slices slices{};
   WallTime from{}, until{};         // from <= due < until
   std::optional<Position> after{};  // nullopt: the first page
-  // Scans for the next message of each key instead of its alarm. A page may then be unsorted, and may be
-  // short.
-  bool of_messages = false;
+  // The column of ringside_state to scan. A feature can name its summary column instead (store::Summary), if
+  // that holds a due time. A page may then be unsorted, and may be short.
+  std::string_view column = "alarm";
 };
 struct AlarmPage {
   std::vector<Alarm> alarms{};

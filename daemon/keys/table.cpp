@@ -10,10 +10,6 @@ namespace {
 
 constexpr std::size_t record_overhead = 272;  // bytes in addition to key and value: Key, Value and Slot
 constexpr std::size_t calls_overhead = 32;    // the same for Row::calls
-constexpr std::size_t message_overhead = 96;  // the same for a message: its pointers and allocations
-// At most this many bytes of a socket registry count towards the cache's size. Otherwise a large room would
-// evict itself after every message. Its memory is limited by the number of connections anyway.
-constexpr std::size_t counted_registry = 128 << 10;
 constexpr std::size_t spare_activities = 64;
 constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
 
@@ -26,7 +22,6 @@ Key* Table::find(std::string_view key) const {
   return found == records_.end() ? nullptr : found->key.get();
 }
 
-// Finds or creates the record. The caller must then call update_residence() or finish_use(), which remove an unused record.
 Key& Table::record(std::string_view name) {
   if (Key* const key = find(name)) return *key;
   Slot slot{TextHash()(name), std::make_unique<Key>(std::string(name), ring::fingerprint32(name))};
@@ -55,14 +50,11 @@ const KeyActivity& Table::activity_of(std::string_view name) const {
 void Table::finish_use(Key& key) {
   if (!leaving_.empty()) release_if_unused(key);
   const ValuePtr& value = key.row.value;
-  const std::size_t size =
-      record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
-      (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
-      (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
-      (key.row.calls ? calls_overhead + key.row.calls->bytes().size() : 0) +
-      (key.row.outbox ? key.row.outbox->bytes + message_overhead * key.row.outbox->messages.size() : 0) +
-      (key.row.streams ? key.row.streams->bytes : 0) +
-      (key.row.sockets ? std::min(key.row.sockets->bytes, counted_registry) : 0);
+  const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
+                           (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
+                           (key.row.alarm_trace ? key.row.alarm_trace->bytes().size() : 0) +
+                           (key.row.calls ? calls_overhead + key.row.calls->bytes().size() : 0) +
+                           (key.row.parts.empty() ? 0 : key.row.parts.cached_bytes());
   bytes_ += size - key.bytes;
   key.bytes = static_cast<std::uint32_t>(size);
   if (!key.activity->idle()) return;
@@ -108,9 +100,9 @@ Begun Table::begin(std::string_view name, Access access, Now now, StateSnapshot&
   if (!pins_.empty() && !pins_.holder(name, ownership::PinUse::visit, now.steady).member.empty())
     access.ownership = 0;
   Key& key = open(name);
-  const bool opens_socket = access.opens_socket;
+  const bool has_condition = access.condition != nullptr;
   const Begun begun = key.begin(std::move(access), now, snapshot, context_);
-  if (opens_socket) start_closes(key, now);
+  if (has_condition) prepare_conditions(key, now);
   finish_use(key);
   return begun;
 }
@@ -133,25 +125,19 @@ void Table::end(std::string_view name, AccessId id, Now now) {
   finish_use(*key);
 }
 
-void Table::end_output(std::string_view name) {
-  Key& key = open(name);
-  RINGSIDE_ASSERT(key.activity->outputs.in_flight > 0);
-  --key.activity->outputs.in_flight;
-  finish_use(key);
-}
-
 void Table::add_successor(std::string_view name, AccessId id, AccessId successor) {
   Key& key = open(name);
   key.add_successor(id, successor);
   finish_use(key);
 }
 
-// Ends the watches of the streams that differ between `before` and `after`. If `before` is null, ends all of
-// the key's watches, which is needed when another member may change the key.
-void Table::end_watches(std::string_view key, const StreamsPtr& before, const StreamsPtr& after) {
+// Ends the watches that await the change from `before` to `after`. If `before` is null, ends all of the key's
+// watches, which is needed when another member may change the key.
+void Table::end_watches(std::string_view key, const Parts* before, const Parts& after) {
+  if (before != nullptr && *before == after) return;
   for (auto [at, end] = watches_.equal_range(key); at != end;) {
-    const auto& [stream, id] = at->second;
-    const bool ends = !before || !have_same_content(find_stream(before, stream), find_stream(after, stream));
+    const auto& [is_awaited, id] = at->second;
+    const bool ends = before == nullptr || is_awaited(*before, after);
     if (ends) context_.events.emplace_back(Settled{id, CommitResult::stored});
     at = ends ? watches_.erase(at) : std::next(at);
   }
@@ -242,15 +228,15 @@ void Table::read(std::span<const Loaded> rows, Now now, ServerId server,
   context_.store.servers[server].read_failed = false;
   auto row = rows.begin();
   for (Key* key : std::exchange(queue.reading, {})) {
-    const StreamsPtr before = key->stored_streams();
+    const Parts before = key->stored_parts();
     const bool was_known = key->known;
     const Loaded& loaded = *row++;
     if (std::ranges::count(unreadable, key->name) > 0)
       key->read_failed(now, context_);
     else
       key->read(loaded, now, context_);
-    start_closes(*key, now);
-    if (before || (was_known && key->row.streams)) end_watches(key->name, before, key->stored_streams());
+    prepare_conditions(*key, now);
+    if (was_known) end_watches(key->name, &before, key->stored_parts());
     finish_use(*key);
   }
 }
@@ -275,7 +261,7 @@ std::size_t Table::take_lookups(std::vector<WantedResponse>& wanted, Instant now
     finish_use(*key);  // the key may be idle now, if all its waiting requests have ended
   }
   for (const Lookup& lookup : queue.looking_up)
-    wanted.push_back({lookup.repeat, lookup.key->name, lookup.is_message});
+    wanted.push_back({lookup.repeat, lookup.key->name, lookup.is_delivery});
   if (!queue.looking_up.empty()) context_.store.servers[server].reading_since = now;
   return queue.looking_up.size();
 }
@@ -368,14 +354,11 @@ void Table::written(std::span<const Written> results, Now now, ServerId server, 
   RINGSIDE_ASSERT(results.size() == keys.size());
   auto result = results.begin();
   for (Key* key : keys) {
-    const StreamsPtr before = key->stored_streams();
+    const Parts before = key->stored_parts();
     key->written(*result, now, context_);
-    if (before || key->row.streams) end_watches(key->name, before, key->stored_streams());
-    const WallTime alarm = key->row.alarm;
-    const bool may_be_due =
-        key->row.outbox || (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);
-    if (result++->stored && (may_be_due || key->timer))
-      use_timer(*key, [now](OutboxTimer& timer) { timer.stored(now); });
+    end_watches(key->name, &before, key->stored_parts());
+    if (result++->stored)
+      for (PartType* type : context_.part_types) type->on_written(*this, *key, now);
     if (key->by_residence.is_linked()) update_residence(*key);  // this write may have completed a fence
     finish_use(*key);
   }
@@ -404,83 +387,51 @@ void Table::use_pin(std::string_view name, Instant now, const std::function<void
 
 // --- timers
 
-std::optional<Due> Table::fire(Lane lane, Now now) {
+std::optional<FiredTimer> Table::fire(Lane lane, Now now) {
   if (lane == Lane::memory && pins_.fire(now.steady)) return std::nullopt;
   auto* const timer = static_cast<Timer*>(timers_.of(lane).pop_due(now.steady));
   if (timer == nullptr) return std::nullopt;
   Key& key = timer->key();
-  // The delivery would only wait for the handover, while occupying a slot that other keys could use.
-  if (lane == Lane::stored && key.handover == Handover::awaited) {
-    awaited_.at(&key).has_due = true;
-    use_timer(key, [](OutboxTimer&) {});
-    return std::nullopt;
-  }
   auto due = timer->fire(now);
   update_residence(key);
   return due;
 }
 
-// Calls `use` with the key's timer, creating the timer if necessary. Afterwards the timer is kept only if it
-// is still needed.
-void Table::use_timer(Key& key, const std::function<void(OutboxTimer&)>& use) {
-  if (!key.timer) {
-    key.timer = std::make_unique<OutboxTimer>(timers_, key, context_.paused);
-    ++alarms_;
-  }
-  OutboxTimer& timer = *key.timer;
-  failing_alarms_ -= timer.has_failed();
-  use(timer);
-  const bool has_room = !timer.has_failed() || failing_alarms_ < context_.settings.failing_alarms;
-  if (timer.is_busy() || (timer.queued() && has_room)) {
-    failing_alarms_ += timer.has_failed();
-  } else {
-    key.timer.reset();
-    --alarms_;
-  }
-  update_residence(key);
-}
+// --- features and adapters
 
-// A key's timer is normally only set by a write or a poll. A key that has just moved here has had neither, so
-// its close events wouldn't be delivered yet, and the socket opens that wait for them would be held up.
-void Table::start_closes(Key& key, Now now) {
-  if (key.known && key.row.outbox && std::ranges::any_of(key.activity->queue.waiting, &Access::opens_socket))
-    use_timer(key, [&](OutboxTimer& timer) { timer.listed(keys::next_due(key.row.outbox), now); });
-}
-
-void Table::add_alarm(const Alarm& alarm, Now now) {
-  use_timer(record(alarm.key), [&](OutboxTimer& timer) { timer.listed(alarm.due, now); });
-}
-
-MessagePtr Table::claim(std::string_view name, Now now) {
+void Table::use(std::string_view name, const std::function<void(Key&)>& use) {
   Key& key = open(name);
-  MessagePtr message;
-  use_timer(key, [&](OutboxTimer& timer) { message = timer.claim(now); });
-  if (message && message->receiver == name) key.activity->queue.has_own_message = true;
-  finish_use(key);
-  return message;
-}
-
-void Table::end_due(const Due& due, DueEnd end, Now now) {
-  Key& key = record(due.key);
-  use_timer(key, [&](OutboxTimer& timer) { timer.ended(due, end, now); });
-  if (!due.message || due.message->receiver != due.key) return;
-  key.activity->queue.has_own_message = false;
+  use(key);
   finish_use(key);
 }
 
-// --- adapters
+void Table::end_hold(std::string_view name) {
+  use(name, [](Key& key) {
+    RINGSIDE_ASSERT(key.activity->holds > 0);
+    --key.activity->holds;
+  });
+}
 
-void Table::attach(std::string_view name,
-                   const std::function<std::unique_ptr<Attachment>(Key&, TimerQueue&)>& make) {
-  Key& key = record(name);
-  RINGSIDE_ASSERT(!key.attachment);
-  key.attachment = make(key, timers_);
+// One call is enough for all waiting accesses, because they share the key.
+void Table::prepare_conditions(Key& key, Now now) {
+  if (!key.known) return;
+  for (const TurnQueue::Waiting& access : key.activity->queue.waiting)
+    if (access.condition) return access.condition->prepare(*this, key, now);
+}
+
+Attachment& Table::attach(Key& key, TypeTag type, std::unique_ptr<Attachment> attachment) {
+  attachment->type_ = type;
+  attachment->next_ = std::move(key.attachments);
+  key.attachments = std::move(attachment);
   update_residence(key);
+  return *key.attachments;
 }
 
-void Table::detach(Key& key) {
-  key.attachment.reset();
-  release_if_unused(key);
+void Table::detach(Key& key, const Attachment& attachment) {
+  std::unique_ptr<Attachment>* link = &key.attachments;
+  while (link->get() != &attachment) link = &(*link)->next_;
+  *link = std::move((*link)->next_);
+  if (!leaving_.empty()) release_if_unused(key);
   update_residence(key);
 }
 
@@ -502,12 +453,7 @@ void Table::scan(List list, std::size_t count, const std::function<void(Key&)>& 
 Table::Counts Table::counts() const {
   std::size_t unstored = 0;
   for (const ServerQueue& queue : context_.queues) unstored += queue.commits.size();
-  return {busy_.size() + cached_.size(),
-          bytes_,
-          unstored,
-          alarms_ - failing_alarms_,
-          pins_.counts().held,
-          pins_.counts().placed,
+  return {busy_.size() + cached_.size(), bytes_, unstored, pins_.counts().held, pins_.counts().placed,
           pins_.counts().granted};
 }
 

@@ -2,8 +2,8 @@
 // key_service/key_service.hpp has one table.
 //
 // A record is in use while it has requests or store operations. After that its row is cached, and the least
-// recently used rows are evicted. A record is resident while it has a timer, an attachment or a
-// pending handover. A record that is neither in use, nor cached, nor resident is removed.
+// recently used rows are evicted. A record is resident while it has an attachment or a pending
+// handover. A record that is neither in use, nor cached, nor resident is removed.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -26,6 +26,10 @@ class Table {
   Table(const Table&) = delete;
   Table& operator=(const Table&) = delete;
 
+  // Call before the first request, in the order in which the features apply their operations. The PartType must
+  // stay valid for as long as the table is used.
+  void add_part_type(PartType& type) { context_.part_types.push_back(&type); }
+
   // --- requests
 
   [[nodiscard]] Begun begin(std::string_view key, Access, Now, StateSnapshot&);
@@ -36,19 +40,16 @@ class Table {
   // Begins the access `successor`, which inherits the turn of a running access when that access ends. The
   // only thing that can be done with a successor is to end() it.
   void add_successor(std::string_view key, AccessId, AccessId successor);
-  // Begins an access that gets a Settled event when a change to the stream is stored, or when another member
-  // starts using the key. A watch doesn't keep the key's record in memory.
-  void watch(std::string key, std::string stream, AccessId id) { watches_.insert({key, {stream, id}}); }
+  // Begins an access that gets a Settled event when a change is stored for which `is_awaited` returns true, or
+  // when another member starts using the key. A watch doesn't keep the key's record in memory.
+  using IsAwaited = std::function<bool(const Parts& before, const Parts& after)>;
+  void watch(std::string key, IsAwaited is_awaited, AccessId id) {
+    watches_.emplace(std::move(key), std::pair(std::move(is_awaited), id));
+  }
   // Changes the transaction id of a running access.
   void set_transaction_id(std::string_view key, AccessId, std::uint64_t transaction_id);
   [[nodiscard]] bool has_events() const { return !context_.events.empty(); }
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
-  // The output for sockets, in the order in which it must be sent. Call end_output() once for each output
-  // that is addressed to another process.
-  [[nodiscard]] bool has_outputs() const { return !context_.outputs.empty(); }
-  [[nodiscard]] std::vector<Output> take_outputs() { return std::exchange(context_.outputs, {}); }
-  void end_output(std::string_view key);
-
   // Records that the app has read the value by GET /v1/state, for the running accesses listed in `callers`.
   void note_read_by_api(std::string_view key, std::string_view callers);
   [[nodiscard]] bool was_read_by_api(std::string_view key,
@@ -97,7 +98,6 @@ class Table {
   void verify(ServerId = 0);
   // Call after read() and written(). Returns the losses that they have revealed.
   [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(context_.losses, {}); }
-  [[nodiscard]] std::vector<Cancelled> take_cancelled() { return std::exchange(context_.cancelled, {}); }
 
   // --- other members
 
@@ -107,7 +107,7 @@ class Table {
 
   // --- handovers, at the new owner (table_handover.cpp)
 
-  // The member at the address `former_owner` still uses the key. Its accesses and messages wait here until take_over().
+  // The member at the address `former_owner` still uses the key. Its accesses and timers wait here until take_over().
   void await_release(std::string_view key, std::string former_owner);
   [[nodiscard]] std::string former_owner_of(std::string_view key) const;  // empty: no release is awaited
   void take_over(const ownership::Release&, Now);
@@ -115,7 +115,7 @@ class Table {
   // --- handovers, at the former owner
 
   [[nodiscard]] bool is_in_use(std::string_view key) const;
-  // Whether the turn is held by a request that is neither a read nor a message. Those two kinds are excluded
+  // Whether the turn is held by a request that is neither a read nor a delivery. Those two kinds are excluded
   // because they can arrive for a new key even before an app has announced it in a response (a learned key).
   [[nodiscard]] bool has_client_turn(std::string_view key) const;
   // Whether the request with this transaction id is running, and nothing is known to have happened that would
@@ -135,21 +135,23 @@ class Table {
     return std::min(timers_.of(lane).next(), lane == Lane::memory ? pins_.next_due() : never);
   }
   // Fires the lane's earliest timer if it is due. Returns the request to send to the app, if there is one.
-  [[nodiscard]] std::optional<Due> fire(Lane, Now);
-  // These three call OutboxTimer::listed(), claim() and ended().
-  void add_alarm(const Alarm&, Now);
-  [[nodiscard]] MessagePtr claim(std::string_view key, Now);
-  void end_due(const Due&, DueEnd, Now);
-  // Messages that this unpauses are picked up by a later poll of the store.
-  void set_paused(PausedPaths paused) { context_.paused = std::move(paused); }
+  [[nodiscard]] std::optional<FiredTimer> fire(Lane, Now);
+  [[nodiscard]] TimerQueue& timers() { return timers_; }
 
-  // --- adapters
+  // --- features and adapters
 
   [[nodiscard]] Key* find(std::string_view key) const;  // null: there is no record
-  // Gives the key the attachment that `make` returns. The attachment's timers must use the given TimerQueue.
-  void attach(std::string_view key,
-              const std::function<std::unique_ptr<Attachment>(Key&, TimerQueue&)>& make);
-  void detach(Key&);  // destroys the attachment, and possibly the record
+  // Finds or creates the record. A new record must get an attachment at once, or it would never be removed.
+  [[nodiscard]] Key& record(std::string_view key);
+  // Calls `use` with the key's record, which has a KeyActivity during the call.
+  void use(std::string_view key, const std::function<void(Key&)>& use);
+  void end_hold(std::string_view key);  // see KeyActivity::holds
+  // The key must not have an attachment of this type yet.
+  template <class T>
+  T& attach(Key& key, std::unique_ptr<T> attachment) {
+    return static_cast<T&>(attach(key, type_tag<T>, std::move(attachment)));
+  }
+  void detach(Key&, const Attachment&);  // destroys the attachment, and possibly the record
 
   // --- many keys
 
@@ -166,10 +168,8 @@ class Table {
   [[nodiscard]] bool list_served(std::vector<std::string>& keys, std::size_t bytes) const;
 
   struct Counts {
-    std::size_t keys = 0, bytes = 0;  // totals of the records that are in use or cached
-    std::size_t unstored = 0;         // keys with changes that the store does not have yet
-    // Keys with messages scheduled or in flight, unless they are backing off after a failure.
-    std::size_t untried_alarms = 0;
+    std::size_t keys = 0, bytes = 0;                // totals of the records that are in use or cached
+    std::size_t unstored = 0;                       // keys with changes that the store does not have yet
     std::size_t held = 0, placed = 0, granted = 0;  // as in Pins::Counts
 
     friend bool operator==(const Counts&, const Counts&) = default;
@@ -192,14 +192,12 @@ class Table {
   struct Awaited {
     std::string former_owner;
     bool needs_fence = false;  // the fence required by an earlier release hasn't been stored yet
-    bool has_due = false;      // a message or the alarm has come due during the wait
   };
   template <auto hook>
   using KeyList =
       boost::intrusive::list<Key,
                              boost::intrusive::member_hook<Key, boost::intrusive::list_member_hook<>, hook>>;
 
-  Key& record(std::string_view name);
   Key& open(std::string_view name);
   [[nodiscard]] const KeyActivity& activity_of(std::string_view name) const;
   // Decides what happens to a handoff request. Returns nullopt if it may begin like any other access.
@@ -207,9 +205,9 @@ class Table {
   void finish_use(Key&);
   void evict(Key&);
   void update_residence(Key&);
-  void use_timer(Key&, const std::function<void(OutboxTimer&)>& use);
-  void start_closes(Key&, Now);
-  void end_watches(std::string_view key, const StreamsPtr& before = {}, const StreamsPtr& after = {});
+  Attachment& attach(Key&, TypeTag, std::unique_ptr<Attachment>);
+  void prepare_conditions(Key&, Now);
+  void end_watches(std::string_view key, const Parts* before = nullptr, const Parts& after = {});
   void end_lookups(ServerQueue&, Now);
 
   KeyContext context_;
@@ -221,11 +219,11 @@ class Table {
   // Keys to release, each with the handoff requests that are waiting for the release.
   std::map<const Key*, std::vector<AccessId>> leaving_;
   std::vector<ownership::Release> releases_;
-  // Maps a key to the stream name and access id passed to watch().
-  std::multimap<std::string, std::pair<std::string, AccessId>, std::less<>> watches_;
+  // Maps a key to the arguments of watch().
+  std::multimap<std::string, std::pair<IsAwaited, AccessId>, std::less<>> watches_;
   ownership::Pins pins_;
   std::vector<std::unique_ptr<KeyActivity>> spare_;
-  std::size_t bytes_ = 0, alarms_ = 0, failing_alarms_ = 0;
+  std::size_t bytes_ = 0;
   bool has_evicted_served_ = false;
 };
 

@@ -26,7 +26,7 @@ void Table::take_over(const ownership::Release& release, Now now) {
   awaited_.erase(&key);
   key.take_over(release.needs_fence || awaited.needs_fence, now, context_);
   end_watches(key.name);
-  if (awaited.has_due) add_alarm({key.name, now.wall}, now);
+  for (PartType* type : context_.part_types) type->on_take_over(*this, key, now);
   update_residence(key);
   finish_use(key);
 }
@@ -52,14 +52,15 @@ bool Table::keeps_turn(std::string_view name, std::uint64_t transaction_id) cons
 
 bool Table::has_client_turn(std::string_view name) const {
   const TurnQueue& queue = activity_of(name).queue;
-  return !queue.has_own_message && std::ranges::any_of(queue.running, [](const TurnQueue::Running& run) {
-    return run.takes_turn && !run.reads_only && !run.is_message;
+  return !queue.has_own_delivery && std::ranges::any_of(queue.running, [](const TurnQueue::Running& run) {
+    return run.takes_turn && !run.reads_only && !run.is_delivery;
   });
 }
 
 void Table::hand_over(Key& key, Instant now, Lane lane) {
   leaving_.try_emplace(&key);
-  if (key.attachment) key.attachment->hand_over(now, lane);
+  for (Attachment* each = key.attachments.get(); each != nullptr; each = each->next_.get())
+    each->hand_over(now, lane);
   release_if_unused(key);
 }
 

@@ -6,48 +6,48 @@
 
 #include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
-#include "daemon/base/text.hpp"
-#include "daemon/ring/hash.hpp"
 
 namespace ringside::keys {
 
-void Transaction::refresh(const Row& row, WallTime now) {
+namespace {
+
+// Returns nullopt if an operation doesn't apply to these parts.
+std::optional<Parts> preview(const Parts& parts, const Operations& operations, WallTime now,
+                             PartTypes types) {
+  Draft draft{operations, parts, parts, now};
+  for (const PartType* type : types)
+    if (!type->apply(draft)) return std::nullopt;
+  return std::move(draft.parts);
+}
+
+}  // namespace
+
+void Transaction::refresh(const Row& row, WallTime now, PartTypes types) {
   if (!change || !change->alarm) snapshot.alarm = row.alarm;
   if (!change || !change->value)
     std::tie(snapshot.version, snapshot.value) = std::pair(row.value_version, row.value_at(now));
-  if (std::exchange(base, row.outbox) != row.outbox)
-    snapshot.outbox = change ? Outbox::with(base, change->messages, now) : base;
-  // If one of the turn's stream changes no longer applies, keep the old snapshot. The commit will fail
-  // anyway.
-  if (std::exchange(base_streams, row.streams) != row.streams)
-    snapshot.streams =
-        change ? Streams::with(row.streams, change->streams, now).value_or(snapshot.streams) : row.streams;
+  if (base == row.parts) return;
+  base = row.parts;
+  // If one of the turn's operations no longer applies, keep the old snapshot. The commit will fail anyway.
+  snapshot.parts = change ? preview(base, change->operations, now, types).value_or(snapshot.parts) : base;
 }
 
-bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
+Result<void, std::string> Transaction::add(const Edit& edit, RepeatId repeat, WallTime now, PartTypes types) {
   RINGSIDE_ASSERT(state == State::open);
   const auto earlier = std::ranges::find(responses, repeat, &StoredResponse::id);
   snapshot.response = earlier == responses.end() ? nullptr : *earlier;
   std::optional<Change> call = edit(snapshot);
-  if (!call) return true;
-  if (!change) output_bytes = 0;
-  Change& all = change ? *change : change.emplace();
-  if (all.messages.size() + call->messages.size() > limits::turn_messages) return false;
-  std::size_t bytes = 0;  // a message that the turn has replaced or cancelled is still in memory
-  for (const Change* each : {&all, &*call})
-    for (const MessageChange& sent : each->messages) bytes += sent.id ? 0 : sent.message->bytes();
-  if (bytes > limits::outbox_bytes) return false;
-  std::size_t appended = 0;
-  for (const Change* each : {&all, &*call})
-    for (const StreamChange& stream : each->streams) appended += stream.bytes();
-  if (all.streams.size() + call->streams.size() > limits::turn_appends ||
-      appended > limits::turn_append_bytes)
-    return false;
-  std::size_t output = output_bytes;
-  for (const SocketChange& each : call->sockets) output += bytes_of(each);
-  if (output > limits::turn_output_bytes) return false;
-  output_bytes = output;
+  if (!call) return {};
 
+  usage.resize(types.size());
+  for (std::size_t i = 0; i < types.size(); ++i) {
+    TurnUsage used = usage[i];
+    if (auto limit = types[i]->add_usage(used, call->operations); !limit.empty()) return limit;
+  }
+  for (std::size_t i = 0; i < types.size(); ++i)
+    static_cast<void>(types[i]->add_usage(usage[i], call->operations));
+
+  Change& all = change ? *change : change.emplace();
   if (call->value) {
     all.value = snapshot.value = *call->value;
     all.lifetime = call->lifetime;
@@ -57,50 +57,16 @@ bool Transaction::add(const Edit& edit, RepeatId repeat, WallTime now) {
   }
   if (call->alarm) all.alarm = snapshot.alarm = *call->alarm;
   if (call->response) responses.push_back(call->response);
-  if (!call->messages.empty()) snapshot.outbox = Outbox::with(snapshot.outbox, call->messages, now);
-  std::ranges::move(call->messages, std::back_inserter(all.messages));
-  // Another writer may create the stream before this turn commits. In that case, all of the turn's appends
-  // must go to that writer's stream.
-  for (StreamChange& each : call->streams)
-    if (each.kind == StreamChange::Kind::append && !each.creates)
-      each.creates = std::ranges::any_of(
-          all.streams, [&](const auto& first) { return first.creates && first.id == each.id; });
-  snapshot.streams = Streams::with(snapshot.streams, call->streams, now).value_or(snapshot.streams);
-  std::ranges::move(call->streams, std::back_inserter(all.streams));
-  std::ranges::move(call->sockets, std::back_inserter(all.sockets));
-  return true;
+  if (auto parts = preview(snapshot.parts, call->operations, now, types)) snapshot.parts = std::move(*parts);
+  all.operations.append(std::move(call->operations));
+  return {};
 }
 
-void Transaction::put_first(std::vector<SocketChange> sockets) {
+void Transaction::put_first(Operations first) {
   RINGSIDE_ASSERT(state == State::open);
-  if (!change) output_bytes = 0;
   Change& all = change ? *change : change.emplace();
-  std::ranges::move(all.sockets, std::back_inserter(sockets));
-  all.sockets = std::move(sockets);
-}
-
-std::string Transaction::live_writer(std::uint64_t transaction_id, std::size_t stream) const {
-  if (!terms.is_alone) return "true";
-  return hex(ring::fingerprint32(key), 8) + " " + std::to_string(transaction_id << 1 >> 1) + " " +
-         std::to_string(std::ranges::count(live_streams, stream));
-}
-
-bool Transaction::replaces_stream(std::string_view name) const {
-  return change && std::ranges::any_of(change->streams, [name](const StreamChange& each) {
-           return each.name == name && each.kind != StreamChange::Kind::append;
-         });
-}
-
-void Transaction::note_live_append(std::size_t stream) {
-  if (live_streams.size() < limits::turn_appends && std::ranges::count(live_streams, stream) == 0)
-    live_streams.push_back(stream);
-}
-
-std::optional<Producer> parse_live_writer(std::string_view text) {
-  const std::string_view key = take_until(text, ' ');
-  if (text.empty()) return std::nullopt;
-  const auto transaction_id = integer_or(take_until(text, ' '), 0);
-  return Producer{turn_id_prefix + std::string(key), transaction_id, text == "1"};
+  first.append(std::move(all.operations));
+  all.operations = std::move(first);
 }
 
 void merge(Change& response, Change calls) {
@@ -109,9 +75,7 @@ void merge(Change& response, Change calls) {
   if (!response.lifetime) response.lifetime = calls.lifetime;
   if (!response.alarm && !(response.value && *response.value == nullptr && !calls.value))
     response.alarm = calls.alarm;
-  response.messages = std::move(calls.messages);
-  response.streams = std::move(calls.streams);
-  response.sockets = std::move(calls.sockets);
+  response.operations = std::move(calls.operations);
 }
 
 std::uint64_t last_transaction_id(std::string_view callers) {

@@ -6,7 +6,8 @@
 #include <functional>
 #include <set>
 
-#include "daemon/keys/access.hpp"
+#include "daemon/base/result.hpp"
+#include "daemon/keys/part_type.hpp"
 
 namespace ringside::keys {
 
@@ -28,31 +29,23 @@ struct Transaction {
   Terms terms{};
   // The key's state, with the changes of the turn's calls. A changed value has a provisional version.
   StateSnapshot snapshot{};
-  OutboxPtr base{};                            // snapshot.outbox without the turn's changes
-  StreamsPtr base_streams{};                   // snapshot.streams without the turn's changes
+  Parts base{};                                // snapshot.parts without the turn's changes
   std::optional<Change> change{};              // the combined change of all calls; nullopt: none so far
   std::vector<StoredResponsePtr> responses{};  // the responses to calls with an Idempotency-Key
-  std::vector<std::size_t> live_streams{};  // hashes of the streams to which this turn has made live appends
-  std::size_t output_bytes = 0;  // the size of the turn's socket output; only valid if `change` is set
+  std::vector<TurnUsage> usage{};              // for each PartType
+  Operations notes{};  // what features remember about the turn until it ends; never committed
 
-  void refresh(const Row&, WallTime now);  // call before add(), with the key's present row
-  // Runs one call. If the turn has already made a call with the same `repeat`, `edit` gets that call's
-  // response in StateSnapshot::response. Returns false and changes nothing if the turn would exceed a limit
-  // on its messages, appends or socket output.
-  [[nodiscard]] bool add(const Edit& edit, RepeatId repeat, WallTime now);
-  // Inserts a socket event and its reply before the turn's other socket changes.
-  void put_first(std::vector<SocketChange>);
-
-  // --- live appends
+  // Whether the app may still be working in this turn.
   [[nodiscard]] bool runs() const { return state == State::open || terms.lasts_for_body; }
-  // Returns the encoded StreamChange::turn for the next live append to the stream with this hash.
-  // parse_live_writer() decodes it.
-  [[nodiscard]] std::string live_writer(std::uint64_t transaction_id, std::size_t stream) const;
-  // Whether the turn has made a PUT or DELETE of that stream.
-  [[nodiscard]] bool replaces_stream(std::string_view name) const;
-  void note_live_append(std::size_t stream);
+  void refresh(const Row&, WallTime now, PartTypes);  // call before add(), with the key's present row
+  // Runs one call. If the turn has already made a call with the same `repeat`, `edit` gets that call's
+  // response in StateSnapshot::response. If the call would exceed one of the turn's limits, nothing is changed,
+  // and the error is the result of PartType::add_usage().
+  [[nodiscard]] Result<void, std::string> add(const Edit& edit, RepeatId repeat, WallTime now, PartTypes);
+  // Inserts operations before those that the turn has so far. They don't count towards its limits, and its
+  // snapshot doesn't show them.
+  void put_first(Operations);
 };
-[[nodiscard]] std::optional<Producer> parse_live_writer(std::string_view);
 
 // Merges the change made by a turn's calls into the change made by its response. The response's lifetime and
 // alarm take precedence. At most one of the two changes may set the value.

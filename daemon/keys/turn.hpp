@@ -33,27 +33,26 @@ class Turn {
   struct Request {
     std::uint64_t transaction_id = 0;  // identifies the request in call chains (Access::transaction_id)
     RepeatId repeat{};                 // identifies retries of the request; zero: don't store the response
-    RepeatId message{};                // the message that the request delivers; zero: none
-    bool is_own_message = false;       // the key sent the message to itself, so no receipt is needed
+    RepeatId delivery{};               // the delivery id (receipt.hpp); zero: the request is not a delivery
+    bool is_own_delivery = false;      // the key delivers to itself, so no receipt is needed
     bool is_read = false;
     bool is_long_poll = false;  // the request waits for a change, so it must not block that change
     bool runs_alone = false;    // never shares its turn, even if it is a read
     bool observes = false;      // reads the value without taking a turn, and changes nothing
-    // The request's query string is that of a stream read, so it runs without a turn. If it does change the
+    // A feature expects the request to leave the key alone, so it runs without a turn. If it does change the
     // key, it is run again with a turn.
-    bool is_stream_read = false;
+    bool is_optimistic = false;
 
     [[nodiscard]] bool has_transaction() const { return !is_long_poll && !observes; }
-    [[nodiscard]] bool takes_turn() const { return has_transaction() && !is_stream_read; }
+    [[nodiscard]] bool takes_turn() const { return has_transaction() && !is_optimistic; }
   };
 
   // --- actions
   enum class Start : std::uint8_t {
     run,
-    run_and_record,   // run the request, and store its response for retries
-    replay,           // respond with StateSnapshot::response
-    confirm_message,  // the message has already taken effect
-    refuse_message,   // the message has been cancelled or replaced
+    run_and_record,    // run the request, and store its response for retries
+    replay,            // respond with StateSnapshot::response
+    confirm_delivery,  // the delivery has already taken effect
   };
   enum class End : std::uint8_t {
     pass_on,    // the response may be sent
@@ -70,15 +69,15 @@ class Turn {
   [[nodiscard]] Access ask(const Request& request, std::string_view callers) {
     RINGSIDE_ASSERT(is(State::idle));
     request_ = request;
-    const bool needs_receipt = request.message && !request.is_own_message;
+    const bool needs_receipt = request.delivery && !request.is_own_delivery;
     return {.takes_turn = request.takes_turn(),
             .may_share = may_share(),
             .reads_only = request.is_read || request.observes,
             .transaction_id = request.observes ? 0 : request.transaction_id,
             .callers = callers,
-            .repeat = needs_receipt ? request.message : request.repeat,
-            .is_message = needs_receipt,
-            .is_exclusive = request.message && rules_.has_state_fields};
+            .repeat = needs_receipt ? request.delivery : request.repeat,
+            .is_delivery = needs_receipt,
+            .is_exclusive = request.delivery && rules_.has_state_fields};
   }
   void queued() { move(State::idle, State::waiting); }
   void granted(StateSnapshot&& snapshot, bool has_store) {
@@ -90,10 +89,7 @@ class Turn {
   // Decides whether the app gets the request.
   [[nodiscard]] Start start() const {
     RINGSIDE_ASSERT(is(State::running));
-    if (request_.message) {
-      if (request_.is_own_message && !snapshot_->has_message(request_.message)) return Start::refuse_message;
-      if (snapshot_->response) return Start::confirm_message;
-    }
+    if (request_.delivery && snapshot_->response) return Start::confirm_delivery;
     if (!request_.repeat) return Start::run;
     return snapshot_->response ? Start::replay : Start::run_and_record;
   }
@@ -127,7 +123,7 @@ class Turn {
   // Records a conflict, so that the next attempt runs alone. Returns whether the failed attempt was allowed
   // to run concurrently with other requests.
   [[nodiscard]] bool conflicted() {
-    const bool has_shared = may_share() || request_.is_stream_read;
+    const bool has_shared = may_share() || request_.is_optimistic;
     has_had_conflict_ = true;
     return has_shared;
   }
@@ -155,12 +151,12 @@ class Turn {
   // app.key_concurrency.
   [[nodiscard]] Transaction::Terms terms(bool lasts_for_body, bool is_call, int concurrency) const {
     using enum Transaction::Of;
-    return {.of = request_.observes  ? observer
-                  : request_.message ? delivery
-                                     : request,
+    return {.of = request_.observes   ? observer
+                  : request_.delivery ? delivery
+                                      : request,
             .lasts_for_body = lasts_for_body,
             .is_alone =
-                !is_call && request_.takes_turn() && !may_share() && (request_.message || concurrency <= 1)};
+                !is_call && request_.takes_turn() && !may_share() && (request_.delivery || concurrency <= 1)};
   }
   // Whether the app may be working on the request during its turn. `is_sent` means that an attempt is waiting
   // for its response.

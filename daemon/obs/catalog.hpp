@@ -63,7 +63,7 @@ struct WorkerMetrics {
   Counter stream_readers_slow;                                 // disconnected for not reading
   Gauge sockets_open, sockets_bytes;  // this worker's sockets, and their buffered input and output
   Counter sockets_refused, socket_messages_in, socket_messages_out, socket_outputs_lost;
-  // Closed sockets, by forward::Socket::Cause.
+  // Closed sockets, by sockets::Connection::Cause.
   Counter sockets_by_client, sockets_by_app, sockets_vanished, sockets_invalid, sockets_failed,
       sockets_overloaded, sockets_leaving, sockets_unlisted;
   // Requests refused because of overload, by the limit that was reached.

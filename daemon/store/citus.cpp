@@ -64,8 +64,8 @@ bool add_slice_to_key(PgConnection& connection, const std::string& table, const 
                              "_pkey, ADD PRIMARY KEY (" + column + ", slice)"));
 }
 
-bool distribute_tables(PgConnection& connection, const std::string& mark, std::int64_t format,
-                       std::int64_t workers) {
+bool distribute_tables(PgConnection& connection, const Schema& schema, const std::string& mark,
+                       std::int64_t format, std::int64_t workers) {
   connection.send(set_lock_wait(conversion_lock_wait));
   connection.send("LOCK TABLE ringside_state, ringside_answers");
   if (!connection.ask(set_lock_wait(longest_lock_wait))) return false;
@@ -74,8 +74,8 @@ bool distribute_tables(PgConnection& connection, const std::string& mark, std::i
                                   connection.ask(add_mark(mark))))
     return false;
   std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
-  for (const std::string table : {"ringside_state", "ringside_answers", "ringside_messages",
-                                  "ringside_streams", "ringside_chunks", "ringside_sockets"}) {
+  for (const TableSchema* each : schema.tables) {
+    const std::string table(each->name);
     // An operator may have undistributed only ringside_state.
     if (!connection.ask("SELECT undistribute_table(logicalrelid) FROM pg_dist_partition WHERE logicalrelid = "
                         "to_regclass($1)",
@@ -154,7 +154,7 @@ Answer<bool> is_distributed(PgConnection& connection) {
   return rows.size() > 0;
 }
 
-Answer<bool> distribute(PgConnection& connection, const std::string& store_id) {
+Answer<bool> distribute(PgConnection& connection, const Schema& schema, const std::string& store_id) {
   const auto before = is_distributed(connection);
   if (!before) return before.error();
   const auto workers = count_workers(connection);
@@ -170,7 +170,7 @@ Answer<bool> distribute(PgConnection& connection, const std::string& store_id) {
   const auto usual = connection.set_timeout(distribution_time);
   const bool is_done = meanwhile &&
                        (format.size() == 0 || *meanwhile ||
-                        distribute_tables(connection, mark_of(store_id, format.number(0, 1)),
+                        distribute_tables(connection, schema, mark_of(store_id, format.number(0, 1)),
                                           format.number(0, 0), *workers)) &&
                        connection.ask("COMMIT");
   connection.set_timeout(usual);

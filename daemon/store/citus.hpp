@@ -37,7 +37,7 @@ using CitusShardsPtr = std::shared_ptr<const CitusShards>;
 // Distributes the tables and their rows, in one transaction. Returns false if there are no workers, or if the
 // tables were already distributed. The format number doesn't tell us that, because a restored dump has
 // distributed_format without being distributed.
-[[nodiscard]] Answer<bool> distribute(PgConnection&, const std::string& store_id);
+[[nodiscard]] Answer<bool> distribute(PgConnection&, const Schema&, const std::string& store_id);
 // Fails unless the coordinator can read from this worker. The worker must hold at least one slice.
 [[nodiscard]] Answer<void> reach_through_coordinator(PgConnection&, const CitusShards&, keys::ServerId);
 

@@ -1,4 +1,4 @@
-// Paginated listings of keys, alarms, messages, streams and sockets, for both engines. Expired rows are
+// Paginated listings of keys and alarms, for both engines. Expired rows are
 // filtered out here rather than in SQL, because there may be millions of them and a single page must not scan
 // them all.
 #include <algorithm>
@@ -8,26 +8,6 @@
 
 namespace ringside::store {
 namespace {
-
-// Reads a page of up to `most` items. `select` fetches a given number of rows from the start of the page.
-// Usually `most` rows are enough, but if `is_shown` filters some out, we try again with
-// limits::state_list_rows.
-template <class Item>
-Answer<Page<Item>> read_page(int most, const std::function<Answer<void>(int rows, const OnRow&)>& select,
-                             Item (*item_of)(const ResultRow&),
-                             const std::function<bool(const ResultRow&)>& is_shown) {
-  for (int rows = most;; rows = limits::state_list_rows) {
-    Page<Item> page;
-    int count = 0;
-    auto done = select(rows, [&](const ResultRow& row) {
-      if (page.last) return;
-      if (is_shown(row)) page.items.push_back(item_of(row));
-      if (++count == rows || std::ssize(page.items) == most) page.last = item_of(row);
-    });
-    if (!done) return std::move(done).error();
-    if (!page.last || std::ssize(page.items) == most || rows >= limits::state_list_rows) return page;
-  }
-}
 
 // Selects the keys that begin with `prefix` and come after `after`. The two lower bounds are merged, because
 // SQLite uses only one of them to search an index.
@@ -42,11 +22,6 @@ struct KeyRange {
 
   std::string from, until;
 };
-
-KeyedSocket socket_id_of(const ResultRow& row) {
-  const keys::SocketId id = keys::parse_socket_id(row.text(1)).value_or(keys::SocketId());
-  return {key_of(row.text(0)), std::make_shared<const keys::Socket>(keys::Socket{id})};
-}
 
 ListedKey listed_of(const ResultRow& row) {
   const bool has_value = !row.is_null(1);
@@ -63,19 +38,18 @@ ListedKey listed_of(const ResultRow& row) {
 
 Answer<Page<ListedKey>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
                                        WallTime now) {
-  const std::string sql =
-      "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
-      ", value_version, version, type, expires, alarm, changed, next_message, streams_until, sockets "
-      "FROM ringside_state" +
-      KeyRange::sql("key");
+  const std::string sql = "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
+                          ", value_version, version, type, expires, alarm, changed" +
+                          schema_.summary_columns + " FROM ringside_state" + KeyRange::sql("key");
   const KeyRange range(prefix, after);
   const auto read = [&](int rows, const OnRow& on_row) {
     return select(sql, {range.from, range.until, rows}, on_row);
   };
-  return read_page(most, read, listed_of, [now](const ResultRow& row) {
+  return read_page(most, read, listed_of, [&](const ResultRow& row) {
     const bool has_value = !row.is_null(1) && (row.number(5) == 0 || row.time(5) > now);
-    return row.text(4) != keys::own_type &&
-           (has_value || row.number(6) > 0 || row.number(8) > 0 || row.number(9) > 0 || row.number(10) > 0);
+    bool has_parts = false;
+    for (int i = 0; i < std::ssize(schema_.parts); ++i) has_parts = has_parts || row.number(8 + i) > 0;
+    return row.text(4) != keys::own_type && (has_value || row.number(6) > 0 || has_parts);
   });
 }
 
@@ -141,32 +115,6 @@ Answer<Page<std::string>> SqlStore::list_keys_with_responses(std::string_view pr
   return page;
 }
 
-// `expires = 1` marks a deleted stream that was too long to remove in one transaction. Such a row only lasts
-// until the next sweep.
-Answer<Page<KeyedStream>> SqlStore::list_streams(std::string_view key, std::string_view name, int most,
-                                                 WallTime now) {
-  static const std::string sql =
-      R"(SELECT key, slice, name, version, type, length, closed, lifetime, expires, '', '', retention, forks
-         FROM ringside_streams WHERE key >= $1 AND (key > $1 OR name > $2) AND expires <> 1
-         ORDER BY key, slice, name LIMIT $3)";
-  const auto read = [&](int rows, const OnRow& on_row) {
-    return select(sql, {key_text(key), key_text(name), rows}, on_row);
-  };
-  return read_page(most, read, stream_of,
-                   [now](const ResultRow& row) { return row.number(8) == 0 || row.time(8) > now; });
-}
-
-Answer<Page<KeyedSocket>> SqlStore::list_sockets(const SocketScan& scan, int most) {
-  const std::string sql =
-      "SELECT " + (scan.only_ids ? "key, id" : socket_column_names) +
-      " FROM ringside_sockets WHERE (id, key) > ($1, $2) AND id <= $3 AND code = 0 ORDER BY id, key LIMIT $4";
-  const auto read = [&](int rows, const OnRow& on_row) {
-    return select(sql, {to_string(scan.first), key_text(scan.after), to_string(scan.last), rows}, on_row);
-  };
-  return read_page(most, read, scan.only_ids ? socket_id_of : socket_of,
-                   [](const ResultRow&) { return true; });
-}
-
 // The order of the conditions matters: SQLite 3.40 seeks to the first of two lower bounds and only filters by
 // the other. With `alarm > 0` first, each page would read the index from its start.
 Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, WallTime until, int most) {
@@ -178,30 +126,6 @@ Answer<std::vector<keys::Alarm>> SqlStore::alarms(const keys::Alarm& after, Wall
                      [&](const ResultRow& row) { found.push_back({key_of(row.text(0)), row.time(1)}); });
   if (!done) return std::move(done).error();
   return found;
-}
-
-// Reads only the start of `request`, which is enough for its first three lines. Listing a single key names
-// its slice, so that Citus needs only one worker.
-Answer<Page<KeyedMessage>> SqlStore::list_messages(const MessageScan& scan, int most) {
-  const bool is_of_key = !scan.key.empty();
-  const std::string sql =
-      "SELECT key, slice, number, id, name, receiver, due, every, failures, failing_since, cause, "
-      "substr(request, 1, 4096) FROM ringside_messages WHERE " +
-      std::string(is_of_key ? "key = $1 AND slice = $2 AND number > $3"
-                            : "(key, slice, number) > ($1, $2, $3)") +
-      " AND key < $4 " + (scan.only_failed ? "AND failures > 0 " : "") +
-      "ORDER BY key, slice, number LIMIT $5";
-  const std::string& first = is_of_key                             ? scan.key
-                             : scan.after.starts_with(scan.prefix) ? scan.after
-                                                                   : scan.prefix;
-  const auto read = [&](int rows, const OnRow& on_row) {
-    return select(
-        sql,
-        {key_text(first), ring::slice_of(first), scan.after_number, key_text(scan.prefix) + "\x7f", rows},
-        on_row);
-  };
-  return read_page(most, read, message_of,
-                   [&](const ResultRow& row) { return scan.has(*message_of(row).message); });
 }
 
 }  // namespace ringside::store

@@ -35,7 +35,7 @@ constexpr int few_alarms = 8;
 class Postgres final : public SqlStore {
  public:
   Postgres(std::shared_ptr<PgDatabase> database, keys::ServerId server)
-      : session_(std::move(database), server) {}
+      : SqlStore(*database->options.schema), session_(std::move(database), server) {}
 
   Answer<void> connect() override { return session_.connect(); }
   Answer<Status> status() override { return session_.status(); }
@@ -103,7 +103,7 @@ class Postgres final : public SqlStore {
   // Queries one shard at a time. Given a single statement, Citus would read a whole page from every shard.
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     if (auto there = connect(); !there) return std::move(there).error();
-    const std::string due = scan.of_messages ? "next_message" : "alarm";
+    const std::string due(scan.column);
     const auto slices = scan.after ? scan.slices : slices_with_alarms(scan, due);
     if (!slices) return slices.error();
     auto parts = by_shard(*slices);
@@ -230,12 +230,9 @@ class Postgres final : public SqlStore {
     return {};
   }
 
-  Answer<std::set<keys::RepeatId>> stored_messages(std::span<const keys::RepeatId> ids) override {
-    std::set<keys::RepeatId> found;
-    auto done = ask("SELECT id FROM ringside_messages WHERE " + session_.in_slices() + "id = ANY($2)",
-                    by_ids(ids), [&found](const ResultRow& row) { found.insert(id_in(row)); });
-    if (!done) return std::move(done).error();
-    return found;
+  Answer<void> select_of_ids(const std::string& sql, std::span<const keys::RepeatId> ids,
+                             const OnRow& on_row) override {
+    return ask(sql + session_.in_slices() + "id = ANY($2)", by_ids(ids), on_row);
   }
 
   Answer<void> select_in(const ring::Slices& slices, const ShardSql& sql, std::optional<WallTime> time,
@@ -287,20 +284,20 @@ class Postgres final : public SqlStore {
   }
 
   void send_read(const KeyArrays& wanted) {
-    connection().send_prepared("SELECT " + row_column_names() + ", was FROM ringside_state WHERE " +
+    connection().send_prepared("SELECT " + schema_.state.column_names + " FROM ringside_state WHERE " +
                                    session_.in_slices() + "key = ANY($2)",
                                PgParameters::of(wanted.slices, wanted.texts));
   }
   // The session learned its generation before the read, so no row is labelled with a generation newer than
   // its data.
-  std::vector<Row> rows_in(const PgRows& rows, const KeyArrays& wanted) const {
+  std::vector<FoundRow> rows_in(const PgRows& rows, const KeyArrays& wanted) const {
     std::unordered_map<std::string_view, int> places;
     for (int i = 0; i < rows.size(); ++i) places.emplace(rows.text(i, 0), i);
-    std::vector<Row> found;
+    std::vector<FoundRow> found;
     for (const auto& text : wanted.texts) {
       const auto place = places.find(text);
-      found.push_back(place == places.end() ? Row{} : row_of(PgRow(rows, place->second)));
-      found.back().generation = session_.identity().generation;
+      found.push_back(place == places.end() ? FoundRow{} : row_of(schema_, PgRow(rows, place->second)));
+      found.back().row.generation = session_.identity().generation;
     }
     return found;
   }
@@ -335,9 +332,9 @@ class Postgres final : public SqlStore {
     const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
     if (!results) return failure();
     const PgRows& rows = results->front();
-    std::set<std::string_view> inserted;  // see insert_state() in postgres_write.cpp
+    std::set<std::string_view> inserted;  // see the upsert in postgres_write.cpp
     for (int i = 0; i < rows.size(); ++i)
-      if (rows.number(i, row_columns) != 0) inserted.insert(rows.text(i, 0));
+      if (rows.number(i, state_column::was) != 0) inserted.insert(rows.text(i, 0));
     std::vector<Written> found;
     auto whole = add_parts(keys, rows_in(rows, wanted));
     if (!whole) return std::move(whole).error();

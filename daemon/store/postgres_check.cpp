@@ -72,7 +72,7 @@ void check_transactions(PgConnection& connection, Findings& found) {
 
 // Looks for settings that would affect a member, but that this command wouldn't hit by itself because it uses
 // one connection and writes nothing.
-void check_limits(PgConnection& connection, Findings& found) {
+void check_limits(PgConnection& connection, const Schema& schema, Findings& found) {
   const PgRows faults = connection.ask(
       R"(SELECT 'transactions are read-only for this user; turn default_transaction_read_only off'
            WHERE current_setting('transaction_read_only') = 'on'
@@ -82,7 +82,7 @@ void check_limits(PgConnection& connection, Findings& found) {
            WHERE most >= 0 AND most < $1 AND current_setting('is_superuser') = 'off'
          UNION ALL SELECT format('the table %s is unlogged, so a crash or failover empties it; ALTER TABLE ... SET LOGGED', relname)
            FROM pg_class WHERE relpersistence = 'u' AND relname ~ $2 AND pg_table_is_visible(oid))",
-      PgParameters::of(connection.is_pooled() ? 0 : connections_per_server, own_tables));
+      PgParameters::of(connection.is_pooled() ? 0 : connections_per_server, schema.table_pattern()));
   if (!faults)
     return found.push_back(
         {Level::warning, "the limits of this user are unknown: " + connection.failure().text});
@@ -91,7 +91,7 @@ void check_limits(PgConnection& connection, Findings& found) {
 
 // Returns the findings for one server. Connections are counted by `datid`, because pg_stat_activity hides the
 // backend type of other users' sessions.
-Findings check_server(PgConnection& connection) {
+Findings check_server(PgConnection& connection, const Schema& schema) {
   const auto before = std::chrono::system_clock::now();
   const PgRows row = connection.ask(
       R"(SELECT current_setting('server_version'), CAST(extract(epoch FROM clock_timestamp()) * 1000 AS bigint),
@@ -120,12 +120,12 @@ Findings check_server(PgConnection& connection) {
                          print_duration(std::chrono::round<std::chrono::seconds>(std::chrono::abs(offset))) +
                          "; the times of keys follow the store's clock, so synchronize both"});
   if (!connection.is_postgres()) return found;
-  check_limits(connection, found);
+  check_limits(connection, schema, found);
   check_transactions(connection, found);
   return found;
 }
 
-Finding privileges(PgConnection& connection, const PgContents& has, bool distributes) {
+Finding privileges(PgConnection& connection, const Schema& schema, const PgContents& has, bool distributes) {
   const bool changes = !has.missing.empty() || distributes;
   const PgRows lacking = connection.ask(
       R"(WITH ours AS (SELECT oid, relname, relowner FROM pg_class
@@ -135,7 +135,7 @@ Finding privileges(PgConnection& connection, const PgContents& has, bool distrib
          UNION ALL SELECT 'the ownership of ' || relname FROM ours WHERE $1 = 1 AND NOT pg_has_role(relowner, 'USAGE')
          UNION ALL SELECT what || ' on ' || relname FROM ours, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS what
            WHERE NOT has_table_privilege(oid, what))",
-      PgParameters::of(changes ? 1 : 0, own_tables));
+      PgParameters::of(changes ? 1 : 0, schema.table_pattern()));
   if (!lacking)
     return {Level::warning, "the privileges of this user are unknown: " + connection.failure().text};
   if (lacking.size() == 0) return {Level::ok, "this user has the privileges that a member needs"};
@@ -147,14 +147,14 @@ Finding privileges(PgConnection& connection, const PgContents& has, bool distrib
 
 // Tries a direct connection first. The route through the coordinator is only checked if that fails, because
 // members don't depend on it otherwise.
-Findings check_worker(PgConnection& coordinator, const CitusShards& shards, keys::ServerId server,
-                      const std::string& id) {
+Findings check_worker(PgConnection& coordinator, const Schema& schema, const CitusShards& shards,
+                      keys::ServerId server, const std::string& id) {
   const CitusWorker& worker = *shards.workers[server];
   PgConnection connection(worker.direct);
   const auto reached = connection.connect() ? read_marker_constraint(connection, id) : connection.failure();
   Findings found;
   if (reached)
-    found = check_server(connection);
+    found = check_server(connection, schema);
   else if (reach_through_coordinator(coordinator, shards, server))
     found = {{Level::warning,
               "it can only be reached through the coordinator, which is slower: " + reached.error().text}};
@@ -164,12 +164,12 @@ Findings check_worker(PgConnection& coordinator, const CitusShards& shards, keys
   return found;
 }
 
-Answer<void> check_all(PgConnection& connection, Findings& found) {
+Answer<void> check_all(PgConnection& connection, const Schema& schema, Findings& found) {
   if (!connection.connect()) return connection.failure();
-  found = check_server(connection);
+  found = check_server(connection, schema);
   if (!connection.is_open())
     return found.back().level == Level::error ? Answer<void>() : connection.failure();
-  const auto has = read_contents(connection, {});
+  const auto has = read_contents(connection, {schema});
   if (!has) return has.error();
   found.push_back(describe_tables(*has, has->missing));
   if (!has->filtered_tables.empty())
@@ -184,7 +184,7 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
   if (!workers) return workers.error();
   const auto distributed = has->has_citus ? is_distributed(connection) : Answer<bool>(false);
   if (!distributed) return distributed.error();
-  found.push_back(privileges(connection, *has, *workers > 0 && !*distributed));
+  found.push_back(privileges(connection, schema, *has, *workers > 0 && !*distributed));
   if (!has->has_citus) return {};
   found.push_back(
       {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +
@@ -203,7 +203,8 @@ Answer<void> check_all(PgConnection& connection, Findings& found) {
   if (!shards) return shards.error();
   for (keys::ServerId id = 0; *shards && id < keys::most_servers; ++id)
     if ((*shards)->workers[id])
-      std::ranges::move(check_worker(connection, **shards, id, has->identity->id), std::back_inserter(found));
+      std::ranges::move(check_worker(connection, schema, **shards, id, has->identity->id),
+                        std::back_inserter(found));
   return {};
 }
 
@@ -214,7 +215,7 @@ Findings check_postgres(const Options& options) {
   if (!settings) return {{Level::error, settings.error().text}};
   PgConnection connection(std::make_shared<PgEndpoint>(std::move(*settings), options.password));
   Findings found;
-  if (const auto checked = check_all(connection, found); !checked)
+  if (const auto checked = check_all(connection, *options.schema, found); !checked)
     found.push_back({Level::error, checked.error().text});
   return found;
 }

@@ -27,7 +27,7 @@ inline PgParameters parameters_of(std::span<const Parameter> values) {
   return parameters;
 }
 
-// Returns two array parameters: the slices of these messages, and their ids.
+// Returns two array parameters: the senders' slices of these deliveries, and their ids.
 inline PgParameters by_ids(std::span<const keys::RepeatId> ids) {
   Numbers slices;
   std::vector<std::string> texts;
@@ -36,10 +36,6 @@ inline PgParameters by_ids(std::span<const keys::RepeatId> ids) {
     texts.push_back(to_string(id));
   }
   return PgParameters::of(slices, texts);
-}
-
-inline keys::RepeatId id_in(const ResultRow& row) {
-  return keys::parse_repeat_id(row.text(0)).value_or(keys::RepeatId{});
 }
 
 class PgRow final : public ResultRow {

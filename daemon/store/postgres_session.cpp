@@ -64,7 +64,7 @@ Identity identity_in(const PgRows& rows, int first) {
 // Row-level security hides rows without an error, so a member would mistake existing keys for new ones. Fails
 // if no policy allows one of SELECT, INSERT, UPDATE and DELETE. Otherwise returns the tables whose policies
 // have conditions.
-Answer<std::vector<std::string>> check_row_security(PgConnection& connection) {
+Answer<std::vector<std::string>> check_row_security(PgConnection& connection, const Schema& schema) {
   std::vector<std::string> denied, filtered;
   if (connection.is_cockroach()) return filtered;
   const PgRows tables = connection.ask(
@@ -82,7 +82,7 @@ Answer<std::vector<std::string>> check_row_security(PgConnection& connection) {
            WHERE relrowsecurity AND relname ~ $1 AND pg_table_is_visible(pg_class.oid) AND row_security_active(pg_class.oid)
            GROUP BY relname, command) AS commands
          GROUP BY relname HAVING min(allows) < 2 ORDER BY relname)",
-      PgParameters::of(own_tables));
+      PgParameters::of(schema.table_pattern()));
   if (!tables) return connection.failure();
   for (int i = 0; i < tables.size(); ++i)
     (tables.number(i, 1) == 0 ? denied : filtered).emplace_back(tables.text(i, 0));
@@ -119,13 +119,13 @@ Answer<PgContents> read_contents(PgConnection& connection, const Expected& expec
                          "', so they may be another app's; set it to '" + schema +
                          "' alone to use them, or to '" + first + "' alone for a store of its own",
                      true};
-    has.parts.insert(name);
+    has.objects.insert(name);
     if (!parts.is_null(i, 3)) has.invalid_indexes.push_back(name);
   }
-  auto filtered = check_row_security(connection);
+  auto filtered = check_row_security(connection, expected.schema);
   if (!filtered) return std::move(filtered).error();
   has.filtered_tables = std::move(*filtered);
-  has.has_citus = has.parts.contains("pg_dist_local_group");
+  has.has_citus = has.objects.contains("pg_dist_local_group");
   if (has.has_citus && !has.identity) {
     const PgRows worker = connection.ask("SELECT 1 FROM pg_dist_local_group WHERE groupid <> 0");
     if (!worker) return connection.failure();
@@ -135,7 +135,7 @@ Answer<PgContents> read_contents(PgConnection& connection, const Expected& expec
   }
 
   const Dialect dialect = connection.is_cockroach() ? Dialect::cockroach : Dialect::postgres;
-  auto missing = missing_parts(has, dialect, connection.database(), expected);
+  auto missing = missing_objects(has, dialect, connection.database(), expected);
   if (!missing) return std::move(missing).error();
   has.missing = std::move(*missing);
   return has;
@@ -206,7 +206,7 @@ Answer<void> PgSession::check_worker(PgConnection& connection) {
 // coordinator is.
 Answer<void> PgSession::check_detour(PgConnection& connection) {
   ++detour_checks_;
-  if (auto has = read_contents(connection, {database_->options.app, identity().id}); !has)
+  if (auto has = read_contents(connection, {schema(), database_->options.app, identity().id}); !has)
     return std::move(has).error();
   return reach_through_coordinator(connection, *shards(), server_);
 }
@@ -223,7 +223,7 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
     return ++pauses < most_pauses;
   };
   for (int tries = 0; tries < most_races; ++tries) {
-    auto has = read_contents(connection, {app, identity().id});
+    auto has = read_contents(connection, {schema(), app, identity().id});
     if (!has) return std::move(has).error();
     if (prepares == Options::Prepares::nothing && !has->identity)
       return without_tables(connection.database());
@@ -238,7 +238,7 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
     // Only a starting member distributes the tables, because doing so blocks all other members until it is
     // done.
     if (prepares == Options::Prepares::distribution && has->has_citus && identity().id.empty())
-      if (auto done = distribute(connection, has->identity->id); !done || *done) {
+      if (auto done = distribute(connection, schema(), has->identity->id); !done || *done) {
         if (!done && !retries()) return std::move(done).error();
         continue;
       }

@@ -51,13 +51,9 @@ class PgDatabase {
   Known known_;
 };
 
-// A regular expression for the names of the store's tables.
-inline constexpr std::string_view own_tables =
-    "^ringside_(state|answers|messages|streams|chunks|sockets|members|store)$";
-
 // The store's contents according to the system catalog of server 0.
 struct PgContents : Contents {
-  std::vector<std::string> missing{};          // see missing_parts()
+  std::vector<std::string> missing{};          // see missing_objects()
   std::vector<std::string> invalid_indexes{};  // CREATE INDEX CONCURRENTLY is running, or has failed
   std::vector<std::string> filtered_tables{};  // a row-level security policy may hide rows from this user
   bool has_citus = false;
@@ -84,6 +80,7 @@ class PgSession {
   [[nodiscard]] Answer<void> learn_generation();
 
   [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
+  [[nodiscard]] const Schema& schema() const { return *database_->options.schema; }
   [[nodiscard]] const Identity& identity() const { return known_.identity; }
   [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // see PgDatabase::Known
   [[nodiscard]] bool is_distributed() const { return known_.is_distributed; }

@@ -20,14 +20,14 @@ constexpr Millis use_poll{50};
 
 class PgTables final : public Tables {
  public:
-  PgTables(std::shared_ptr<PgEndpoint> endpoint, Use use)
-      : connection_(std::move(endpoint), PgConnection::Client::copy), use_(use) {}
+  PgTables(std::shared_ptr<PgEndpoint> endpoint, const Schema& schema, Use use)
+      : connection_(std::move(endpoint), PgConnection::Client::copy), schema_(schema), use_(use) {}
 
   // Querying a missing table would abort the transaction, so the contents are first read outside of it.
   Answer<void> begin() {
     if (!connection_.connect()) return connection_.failure();
     where = connection_.database();
-    auto contents = read_contents(connection_, {.is_replaced = use_ == Use::replace});
+    auto contents = read_contents(connection_, {.schema = schema_, .is_replaced = use_ == Use::replace});
     if (!contents) return std::move(contents).error();
     has = *contents;
     const auto distributed = contents->has_citus ? is_distributed(connection_) : Answer<bool>(false);
@@ -38,7 +38,8 @@ class PgTables final : public Tables {
     connection_.set_timeout(longest_statement);
     if (auto begun = begin_transaction(use_watch); !begun) return begun;
 
-    if (has.identity) contents = read_contents(connection_, {.is_replaced = use_ == Use::replace});
+    if (has.identity)
+      contents = read_contents(connection_, {.schema = schema_, .is_replaced = use_ == Use::replace});
     if (!contents) return std::move(contents).error();
     has = *contents;
     missing = std::move(contents->missing);
@@ -116,9 +117,8 @@ class PgTables final : public Tables {
       if (auto taken = take_from_members(watch); !taken) return taken;
 
     // Lock ringside_state first, because members write to it first.
-    for (const std::string table : {"ringside_state", "ringside_answers", "ringside_messages",
-                                    "ringside_streams", "ringside_chunks", "ringside_sockets"})
-      if (has.parts.contains(table) && !connection_.is_cockroach())
+    for (const TableSchema* each : schema_.tables)
+      if (const std::string table(each->name); has.objects.contains(table) && !connection_.is_cockroach())
         if (auto locked =
                 run("LOCK TABLE " + table + (is_snapshot ? " IN ACCESS SHARE MODE" : " IN EXCLUSIVE MODE"));
             !locked)
@@ -160,6 +160,7 @@ class PgTables final : public Tables {
   }
 
   PgConnection connection_;
+  const Schema& schema_;
   const Use use_;
   bool is_distributed_ = false;
 };
@@ -169,8 +170,8 @@ class PgTables final : public Tables {
 Answer<std::unique_ptr<Tables>> postgres_tables(const Options& options, Tables::Use use) {
   auto settings = parse_url(options.where, use != Tables::Use::read);
   if (!settings) return std::move(settings).error();
-  auto tables =
-      std::make_unique<PgTables>(std::make_shared<PgEndpoint>(std::move(*settings), options.password), use);
+  auto tables = std::make_unique<PgTables>(
+      std::make_shared<PgEndpoint>(std::move(*settings), options.password), *options.schema, use);
   if (auto begun = tables->begin(); !begun) return std::move(begun).error();
   return std::unique_ptr<Tables>(std::move(tables));
 }

@@ -1,4 +1,4 @@
-// A key's responses, messages and streams must be stored only if its ringside_state row is. On plain
+// A key's responses and parts must be stored only if its ringside_state row is. On plain
 // PostgreSQL a single statement does both. Citus needs a second round trip, and so do the rare changes that
 // aren't an INSERT.
 #include "daemon/store/postgres_write.hpp"
@@ -24,13 +24,18 @@ bool omits_value(const keys::Write& write) {
 // Adds each column as an array parameter, and returns a SELECT that yields the rows. This keeps the
 // statement's text the same for any number of rows. unnest() goes in the select list, because in a FROM
 // clause it would first copy each array into a table.
-std::string select_arrays(const NewRows& rows, PgParameters& parameters) {
+std::string select_arrays(const TableChanges& rows, PgParameters& parameters) {
   std::string sql = "SELECT ";
-  for (std::size_t column = 0; column < rows.sql.width; ++column) {
-    parameters.add_column(std::span(rows.cells).subspan(column), rows.sql.width);
+  for (std::size_t column = 0; column < rows.table.insert.width; ++column) {
+    parameters.add_column(std::span(rows.cells).subspan(column), rows.table.insert.width);
     sql.append(column == 0 ? "unnest($" : "), unnest($").append(std::to_string(parameters.size()));
   }
   return sql + ")";
+}
+
+bool removes_rows(const PartRows& parts) {
+  return std::ranges::any_of(parts.tables,
+                             [](const TableChanges& each) { return !each.removed_ids.empty(); });
 }
 
 class BatchWrite {
@@ -40,24 +45,23 @@ class BatchWrite {
       : session_(session), writes_(writes), keys_(keys), results_(results) {}
 
   bool run(WallTime now) {
-    const InsertSql sql = insert_state();
-    NewRows state{sql};
-    state.cells.reserve(writes_.size() * sql.width);
+    TableChanges state{session_.schema().state};
+    const std::size_t width = state.table.insert.width;
+    state.cells.reserve(writes_.size() * width);
     bool fits_one = !session_.is_distributed() && !connection().is_cockroach();
     for (std::size_t i = 0; i < writes_.size(); ++i) {
-      StateCells row = state_cells(writes_[i], keys_.texts[i], now);
+      add_state_cells(session_.schema(), writes_[i], keys_.texts[i], now, state.cells);
       if (omits_value(writes_[i])) {
-        row[was_column] = -writes_[i].was.number;
-        row[value_column] = Bytes{};
+        state.cells[i * width + state_column::was] = -writes_[i].was.number;
+        state.cells[i * width + state_column::value] = Bytes{};
         omitted_.push_back(keys_.texts[i]);
       }
-      state.cells.insert(state.cells.end(), row.begin(), row.end());
       if (writes_[i].erases) fits_one = false;
     }
     if (!fits_one) return write_in_block(state);
-    PartRows parts;
+    PartRows parts(session_.schema());
     for (const keys::Write& write : writes_) parts.add(write);
-    if (!parts.removals.empty()) return write_in_block(state);
+    if (!parts.statements.empty()) return write_in_block(state);
     if (write_in_one_statement(state, parts)) return true;
     const auto error = connection().sqlstate();
     return (error == division_by_zero || error == unique_violation) && connection().is_open() &&
@@ -68,26 +72,24 @@ class BatchWrite {
   [[nodiscard]] PgConnection& connection() const { return session_.connection(); }
   [[nodiscard]] keys::Generation generation() const { return writes_.front().row.generation; }
 
-  // The upsert for ringside_state. An update resets `was` to 0, so a non-zero `was` in the result means that
+  // Returns the end of the upsert for ringside_state. An update resets `was` to 0, so a non-zero `was` in the result means that
   // a row we expected to exist had to be inserted. A negative `was` in the input signals omits_value().
   // PostgreSQL then reuses the stored value's TOAST rows without reading them.
-  [[nodiscard]] InsertSql insert_state() const {
-    return {
-        "ringside_state", state_column_names,
-        session_.on_conflict("key") +
-            R"(version = excluded.version, was = 0, type = excluded.type, streams_until = excluded.streams_until,
-              value = CASE WHEN excluded.was < 0 AND excluded.value_version = ringside_state.value_version
-                           THEN ringside_state.value ELSE excluded.value END,
-              expires = excluded.expires, changed = excluded.changed, alarm = excluded.alarm,
-              alarm_trace = excluded.alarm_trace, next_message = excluded.next_message,
-              value_version = excluded.value_version, calls = excluded.calls, sockets = excluded.sockets
-              WHERE ringside_state.version = abs(excluded.was) RETURNING key, was, octet_length(value))"};
+  [[nodiscard]] std::string on_state_conflict() const {
+    std::string sql = session_.on_conflict("key");
+    for (const Column& each : session_.schema().state.columns)
+      if (each.update != Column::Update::never && each.name != "value")
+        sql.append(each.name).append(" = excluded.").append(each.name).append(", ");
+    return sql.append(R"(was = 0,
+        value = CASE WHEN excluded.was < 0 AND excluded.value_version = ringside_state.value_version
+                     THEN ringside_state.value ELSE excluded.value END
+        WHERE ringside_state.version = abs(excluded.was) RETURNING key, was, octet_length(value))");
   }
 
-  [[nodiscard]] std::string insert_in_generation(const NewRows& state, PgParameters& parameters) const {
+  [[nodiscard]] std::string insert_in_generation(const TableChanges& state, PgParameters& parameters) const {
     parameters.add(generation());
-    return "INSERT " + state.sql.head + select_arrays(state, parameters) +
-           " WHERE (SELECT generation FROM ringside_store) = $1" + state.sql.tail;
+    return "INSERT " + state.table.insert.head + select_arrays(state, parameters) +
+           " WHERE (SELECT generation FROM ringside_store) = $1" + on_state_conflict();
   }
 
   // Fills in results_. If a write omitted its value and the store has lost it, queues an UPDATE that restores
@@ -112,15 +114,14 @@ class BatchWrite {
 
   // --- one round trip
 
-  bool write_in_one_statement(const NewRows& state, const PartRows& parts) {
+  bool write_in_one_statement(const TableChanges& state, const PartRows& parts) {
     // IS TRUE forces a hashed subplan. As a join, this would be planned for an estimated ten rows and run as
     // a nested loop.
     const std::string of_stored = " WHERE (key IN (SELECT key FROM stored)) IS TRUE";
-    const bool removes = !parts.removed_messages.empty();
-    // The three extra parameters are the generation, the keys with omitted values, and the ids of removed
-    // messages.
-    std::size_t most = state.sql.width + 3;
-    for (const NewRows* each : parts.inserts()) most += each->sql.width;
+    const bool removes = removes_rows(parts);
+    // The extra parameters are the generation, the keys with omitted values, and each table's removed ids.
+    std::size_t most = state.table.insert.width + 2;
+    for (const TableChanges& each : parts.tables) most += each.table.insert.width + 1;
     PgParameters parameters(most);
     std::string rows = insert_in_generation(state, parameters);
     // Fail with a division by zero if the store has lost an omitted value. run() then falls back to a
@@ -131,21 +132,23 @@ class BatchWrite {
               ") AS integer)";
     }
     std::string more;
-    if (removes) {
-      std::vector<std::string> ids;
-      for (const keys::RepeatId id : parts.removed_messages) ids.push_back(to_string(id));
-      parameters.add(ids);
-      more += ", removed AS (DELETE FROM ringside_messages" + of_stored + " AND id = ANY($" +
-              std::to_string(parameters.size()) + ") RETURNING 1)";
-    }
-    for (const NewRows* each : parts.inserts()) {
-      if (each->cells.empty()) continue;
-      more += ", added_" + std::to_string(parameters.size()) + " AS (INSERT " + each->sql.head;
-      more += "SELECT * FROM (" + select_arrays(*each, parameters) + ") AS new (key)" + of_stored;
-      // A new message may reuse the number of a removed one, so the DELETE must run first. The parts of a
-      // WITH run in no defined order unless one reads from the other.
-      if (removes && each == &parts.messages) more += " AND (SELECT count(*) FROM removed) >= 0";
-      more += each->sql.tail + ")";
+    for (const TableChanges& each : parts.tables) {
+      std::string after_removal;
+      if (!each.removed_ids.empty()) {
+        std::vector<std::string> ids;
+        for (const keys::RepeatId id : each.removed_ids) ids.push_back(to_string(id));
+        parameters.add(ids);
+        const std::string number = std::to_string(parameters.size());
+        more += ", removed_" + number + " AS (DELETE FROM " + std::string(each.table.name) + of_stored +
+                " AND id = ANY($" + number + ") RETURNING 1)";
+        // A new row may reuse the primary key of a removed one, so the DELETE must run first. The parts of a
+        // WITH run in no defined order unless one reads from the other.
+        after_removal = " AND (SELECT count(*) FROM removed_" + number + ") >= 0";
+      }
+      if (each.cells.empty()) continue;
+      more += ", added_" + std::to_string(parameters.size()) + " AS (INSERT " + each.table.insert.head;
+      more += "SELECT * FROM (" + select_arrays(each, parameters) + ") AS new (key)" + of_stored;
+      more += after_removal + each.table.insert.tail + ")";
     }
     session_.begin_statement(removes);
     connection().send_prepared(
@@ -157,16 +160,16 @@ class BatchWrite {
 
   // --- a transaction block
 
-  bool write_in_block(const NewRows& state) {
-    const bool continues = std::ranges::any_of(writes_, has_parts) || !omitted_.empty();
+  bool write_in_block(const TableChanges& state) {
+    const bool continues = std::ranges::any_of(writes_, changes_other_tables) || !omitted_.empty();
     const bool checks_mark = session_.shards() != nullptr;  // Citus workers have no ringside_store
     session_.begin_block(continues);
     std::size_t statements = 1;
     if (checks_mark) {
-      statements = send_values(state, state.sql.tail);
+      statements = send_values(state, on_state_conflict());
       send_marker_check(connection(), session_.identity().id, generation());
     } else {
-      PgParameters parameters(state.sql.width + 1);
+      PgParameters parameters(state.table.insert.width + 1);
       connection().send_prepared(insert_in_generation(state, parameters), parameters);
     }
     if (!continues) connection().send_prepared("COMMIT");
@@ -176,9 +179,9 @@ class BatchWrite {
     return !continues || finish_block();
   }
 
-  // Writes the responses, the messages and the streams of the stored rows, and commits.
+  // Writes the responses and the parts of the stored rows, and commits.
   bool finish_block() {
-    PartRows parts;
+    PartRows parts(session_.schema());
     for (std::size_t i = 0; i < writes_.size(); ++i) {
       if (!results_[i].stored) continue;
       if (writes_[i].erases && !erase_responses(keys_.texts[i], keys_.slices[i])) return false;
@@ -186,20 +189,22 @@ class BatchWrite {
     }
     // Forbid sequential scans. A table is often nearly empty when the statement is planned, and the cached
     // plan would still be used after the table has grown.
-    if (!(parts.removals.empty() && parts.removed_messages.empty()) && !connection().is_cockroach())
+    if ((!parts.statements.empty() || removes_rows(parts)) && !connection().is_cockroach())
       connection().send_prepared("SET LOCAL enable_seqscan = off");
-    for (const SqlCall& each : parts.removals)
+    for (const SqlCall& each : parts.statements)
       connection().send_prepared(each.sql, parameters_of(each.parameters));
-    send_removals(parts.removed_messages);
-    for (const NewRows* each : parts.inserts()) {
+    for (const TableChanges& each : parts.tables) {
+      send_removals(each);
       // With a tiny state.idempotency_ttl, a request and its retry can both run and store responses that
       // expire in the same millisecond, which would violate the primary key.
-      const std::string tail = each == &parts.answers ? " ON CONFLICT DO NOTHING" : each->sql.tail;
+      const InsertSql& insert = each.table.insert;
+      const std::string tail =
+          &each.table == &session_.schema().answers ? " ON CONFLICT DO NOTHING" : insert.tail;
       if (session_.shards() != nullptr) {
-        send_values(*each, tail);
-      } else if (!each->cells.empty()) {
-        PgParameters parameters(each->sql.width);
-        connection().send_prepared("INSERT " + each->sql.head + select_arrays(*each, parameters) + tail,
+        send_values(each, tail);
+      } else if (!each.cells.empty()) {
+        PgParameters parameters(insert.width);
+        connection().send_prepared("INSERT " + insert.head + select_arrays(each, parameters) + tail,
                                    parameters);
       }
     }
@@ -225,20 +230,20 @@ class BatchWrite {
 
   // Inserts the rows with VALUES lists, which Citus routes several times faster than arrays. Returns the
   // number of statements.
-  std::size_t send_values(const NewRows& all, const std::string& tail) {
+  std::size_t send_values(const TableChanges& all, const std::string& tail) {
     Numbers slices;
     for (std::size_t row = 0; row < all.size(); ++row)
       slices.push_back(std::get<std::int64_t>(all.row(row)[1]));
     const auto statements = statements_for(slices);
     for (const auto& rows : statements) {
-      PgParameters parameters(rows.size() * all.sql.width);
-      std::string sql = "INSERT " + all.sql.head + "VALUES (";
+      PgParameters parameters(rows.size() * all.table.insert.width);
+      std::string sql = "INSERT " + all.table.insert.head + "VALUES (";
       for (const std::size_t row : rows)
         for (const Parameter& cell : all.row(row)) {
           const std::size_t at = parameters.size();
-          sql.append(at == 0                   ? "$"
-                     : at % all.sql.width == 0 ? "), ($"
-                                               : ", $")
+          sql.append(at == 0                            ? "$"
+                     : at % all.table.insert.width == 0 ? "), ($"
+                                                        : ", $")
               .append(std::to_string(at + 1));
           parameters.add(cell);
         }
@@ -250,23 +255,20 @@ class BatchWrite {
     return statements.size();
   }
 
-  void send_removals(std::span<const keys::RepeatId> messages) {
+  void send_removals(const TableChanges& changes) {
     Numbers slices;
-    for (const keys::RepeatId id : messages) slices.push_back(keys::sender_slice(id));
+    for (const keys::RepeatId id : changes.removed_ids) slices.push_back(keys::sender_slice(id));
 
     for (const auto& rows : statements_for(slices)) {
       std::vector<keys::RepeatId> ids;
-      for (const std::size_t row : rows) ids.push_back(messages[row]);
-      connection().send_prepared(
-          "DELETE FROM ringside_messages WHERE " + session_.in_slices() + "id = ANY($2)", by_ids(ids));
+      for (const std::size_t row : rows) ids.push_back(changes.removed_ids[row]);
+      connection().send_prepared("DELETE FROM " + std::string(changes.table.name) + " WHERE " +
+                                     session_.in_slices() + "id = ANY($2)",
+                                 by_ids(ids));
     }
   }
 
-  // Erases the key's stored responses. Also deletes all its messages, including any that the key's row
-  // doesn't know about.
   bool erase_responses(const std::string& encoded, std::int64_t slice) {
-    connection().send("DELETE FROM ringside_messages WHERE " + session_.in_slices() + "key = $2",
-                      PgParameters::of(Numbers{slice}, encoded));
     const auto parameters = PgParameters::of(Numbers{slice}, encoded, Bytes{keys::erased_response});
     const std::string unerased = " WHERE " + session_.in_slices() + "key = $2 AND answer <> $3";
     connection().send("UPDATE ringside_answers SET answer = $3" + unerased, parameters);

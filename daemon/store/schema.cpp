@@ -5,119 +5,124 @@
 namespace ringside::store {
 namespace {
 
-struct Part {
+// One keys::Row for each key. The order of the columns is that of state_column.
+TableDeclaration state_table(std::span<const PartTables* const> parts) {
+  using enum Column::Type;
+  using enum Column::Update;
+  TableDeclaration table{
+      .name = "ringside_state",
+      .columns =
+          {
+              {"version", number, always},   // change count and random bits (keys::Version)
+              {"was", number},               // the version that a write expected; see postgres_write.cpp
+              {"value", bytes, always, ""},  // null: deleted
+              {"type", text, always},        // media type of the value; empty: not specified
+              {"expires", number, indexed},  // 0: never
+              {"changed", number, always},   // time of the last write
+              {"alarm", number, indexed, "NOT NULL DEFAULT 0"},  // when the key's alarm is due; 0: no alarm
+              {"alarm_trace", bytes, always, ""},
+              {"value_version", number, always, "NOT NULL DEFAULT 0"},
+              {"calls", bytes, always, ""},  // the records of recent calls (keys/calls.cpp); null: none
+          },
+      .primary_key = {"key"},
+      .indexes = {{"ringside_state_expires", "(expires) WHERE expires > 0"},
+                  {"ringside_state_alarm", "(alarm, key) WHERE alarm > 0"},
+                  {"ringside_state_due", "(slice, alarm, key) WHERE alarm > 0"}},
+      .is_updated_often = true};
+  for (const PartTables* each : parts) {
+    const Summary& summary = each->summary;
+    table.columns.push_back(
+        {summary.column, number, summary.indexes.empty() ? always : indexed, "NOT NULL DEFAULT 0"});
+    table.indexes.insert(table.indexes.end(), summary.indexes.begin(), summary.indexes.end());
+  }
+  return table;
+}
+
+// One keys::StoredResponse for each request with an Idempotency-Key, and for each receipt. A write never updates
+// a row: an expired response with the same id is left for the sweep to delete, because searching for it would make
+// the insert a third more expensive.
+TableDeclaration answers_table() {
+  using enum Column::Type;
+  return {.name = "ringside_answers",
+          .columns = {{"id", sorted_text}, {"answer", bytes}, {"expires", number}},
+          .primary_key = {"key", "id", "expires"},
+          .indexes = {{"ringside_answers_expires", "(expires, substr(id, 30))", Index::In::sqlite},
+                      {"ringside_answers_expires", "(expires)", Index::In::postgres}}};
+}
+
+// A table, an index or a trigger.
+struct SchemaObject {
   std::string name, sql;
 };
 
-Part table(const std::string& name, const std::string& columns, const std::string& options = {}) {
+SchemaObject table(const std::string& name, const std::string& columns, const std::string& options = {}) {
   return {name, "CREATE TABLE IF NOT EXISTS " + name + " (" + columns + ")" + options};
 }
-Part index(const std::string& name, const std::string& on) {
-  return {name, "CREATE INDEX IF NOT EXISTS " + name + " ON " + on};
+
+SchemaObject index(std::string_view name, std::string_view on_table, std::string_view definition) {
+  std::string sql = "CREATE INDEX IF NOT EXISTS ";
+  sql.append(name).append(" ON ").append(on_table).append(" ").append(definition);
+  return {std::string(name), std::move(sql)};
 }
 
 // sqlite_layout.hpp describes these tables.
-std::vector<Part> parts_of_file() {
+std::vector<SchemaObject> objects_of_file() {
   const auto trigger = [](const std::string& name, const std::string& event) {
-    return Part{name, "CREATE TRIGGER " + name + " AFTER " + event + R"( ON ringside_answers BEGIN
+    return SchemaObject{name, "CREATE TRIGGER " + name + " AFTER " + event + R"( ON ringside_answers BEGIN
         INSERT INTO ringside_answer_keys VALUES (new.key, substr(new.id, 30), new.expires) ON CONFLICT DO NOTHING; END)"};
   };
-  std::vector<Part> parts;
-  parts.push_back(
+  std::vector<SchemaObject> objects;
+  objects.push_back(
       table("ringside_values", "key text PRIMARY KEY, version bigint NOT NULL, value BLOB NOT NULL"));
   // ringside_answer_keys acts as an index, so refill it if the table or either trigger was dropped.
-  for (const Part& each :
+  for (const SchemaObject& each :
        {table("ringside_answer_keys", "key text, tag text, expires bigint, PRIMARY KEY (key, tag, expires)",
               " WITHOUT ROWID"),
         trigger("ringside_answer_added", "INSERT"),
         trigger("ringside_answer_renewed", "UPDATE OF expires")}) {
-    parts.push_back(each);
-    parts.push_back({each.name,
-                     "INSERT OR IGNORE INTO ringside_answer_keys SELECT key, substr(id, 30), expires FROM "
-                     "ringside_answers"});
+    objects.push_back(each);
+    objects.push_back({each.name,
+                       "INSERT OR IGNORE INTO ringside_answer_keys SELECT key, substr(id, 30), expires FROM "
+                       "ringside_answers"});
   }
-  return parts;
+  return objects;
 }
 
-std::vector<Part> all_parts(Dialect dialect) {
+std::vector<SchemaObject> all_objects(const Schema& schema, Dialect dialect) {
   const bool is_file = dialect == Dialect::sqlite;
-  // Keys sort bytewise. CockroachDB does so by default, and rejects COLLATE "C".
-  const std::string bytewise = dialect == Dialect::postgres ? "text COLLATE \"C\"" : "text";
-  const std::string bytes = is_file ? "BLOB" : "bytea";
-  // Leave free space in each page: PostgreSQL can skip index updates if a row's new version fits in the same
-  // page (a HOT update).
-  const std::string with_room = dialect == Dialect::postgres ? " WITH (fillfactor = 70)" : "";
-  const std::string of_key = "key " + bytewise + " NOT NULL, slice bigint NOT NULL, ";
-  std::vector<Part> parts{
-      table("ringside_state",
-            of_key + "version bigint NOT NULL, was bigint NOT NULL, value " + bytes +
-                ", type text NOT NULL, expires bigint NOT NULL, changed bigint NOT NULL, "
-                "alarm bigint NOT NULL DEFAULT 0, alarm_trace " +
-                bytes +
-                ", next_message bigint NOT NULL DEFAULT 0, streams_until bigint NOT NULL DEFAULT 0, "
-                "value_version bigint NOT NULL DEFAULT 0, calls " +
-                bytes + ", sockets bigint NOT NULL DEFAULT 0, PRIMARY KEY (key)",
-            with_room),
-      index("ringside_state_expires", "ringside_state (expires) WHERE expires > 0"),
-      index("ringside_state_alarm", "ringside_state (alarm, key) WHERE alarm > 0"),
-      index("ringside_state_due", "ringside_state (slice, alarm, key) WHERE alarm > 0"),
-      index("ringside_state_next", "ringside_state (next_message, key, slice) WHERE next_message > 0"),
-      table("ringside_answers", "id " + bytewise + " NOT NULL, key " + bytewise + " NOT NULL, answer " +
-                                    bytes + " NOT NULL, expires bigint NOT NULL, slice bigint NOT NULL" +
-                                    (is_file ? "" : ", PRIMARY KEY (key, id, expires)")),
-      index("ringside_answers_expires",
-            is_file ? "ringside_answers (expires, substr(id, 30))" : "ringside_answers (expires)"),
-      table("ringside_messages",
-            of_key + "number bigint NOT NULL, id " + bytewise + " NOT NULL, name text, receiver " + bytewise +
-                " NOT NULL, request " + bytes +
-                " NOT NULL, due bigint NOT NULL, every bigint NOT NULL, failures bigint NOT NULL, "
-                "failing_since bigint NOT NULL, cause text, PRIMARY KEY (key, slice, number)"),
-      index("ringside_messages_id", "ringside_messages (id)"),
-      index("ringside_messages_failing",
-            "ringside_messages (key, slice, number, due, failures) WHERE failures > 0"),
-      table("ringside_streams",
-            of_key + "name " + bytewise +
-                " NOT NULL, version bigint NOT NULL, type text NOT NULL, length bigint NOT NULL, "
-                "closed bigint NOT NULL, lifetime bigint NOT NULL, expires bigint NOT NULL, producers " +
-                bytes + ", tail " + bytes +
-                ", retention text NOT NULL DEFAULT '', forks text NOT NULL DEFAULT '', PRIMARY KEY (key, "
-                "slice, name)",
-            with_room),
-      table("ringside_chunks", of_key + "name " + bytewise + " NOT NULL, start bigint NOT NULL, bytes " +
-                                   bytes + " NOT NULL, PRIMARY KEY (key, slice, name, start)"),
-      index("ringside_streams_expires", "ringside_streams (expires) WHERE expires > 0"),
-      table("ringside_sockets",
-            of_key + "id " + bytewise + " NOT NULL, entry text NOT NULL, target " + bytes +
-                " NOT NULL, state text NOT NULL, opened bigint NOT NULL, handled bigint NOT NULL, "
-                "code bigint NOT NULL, client " +
-                bytes + " NOT NULL, reason " + bytes + " NOT NULL, PRIMARY KEY (key, slice, id)",
-            with_room),
-      index("ringside_sockets_id", "ringside_sockets (id, key) WHERE code = 0"),
+  std::vector<SchemaObject> objects;
+  for (const TableSchema* declared : schema.tables) {
+    TableSchema each = *declared;
+    if (is_file && declared == &schema.answers) each.primary_key.clear();  // ringside_answer_keys replaces it
+    objects.push_back({std::string(each.name), each.create_sql(dialect)});
+    for (const Index& own : each.indexes)
+      if (own.engines != (is_file ? Index::In::postgres : Index::In::sqlite))
+        objects.push_back(index(own.name, each.name, own.definition));
+  }
+  // One ownership::Presence for each running member (members.cpp). Copies omit this table.
+  objects.push_back(
       table("ringside_members",
             "id text PRIMARY KEY, cluster text NOT NULL, name text NOT NULL, address text NOT NULL, "
             "role bigint NOT NULL, ring bigint NOT NULL, settled bigint NOT NULL, doubts bigint NOT NULL, "
-            "beat bigint NOT NULL"),
-      index("ringside_members_doubts", "ringside_members (doubts) WHERE doubts > 0"),
-  };
-  if (is_file) {
-    for (Part& each : parts_of_file()) parts.push_back(std::move(each));
-  } else {
-    // SQLite doesn't need this index by slice. Only a few members share a file, so each can afford to scan
-    // the rows of all slices.
-    parts.push_back(
-        index("ringside_state_sends", "ringside_state (slice, next_message, key) WHERE next_message > 0"));
-  }
-  // If several members start at once, the primary key ensures that only one of them inserts the row.
-  parts.push_back(table("ringside_store",
-                        "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL, "
-                        "generation bigint NOT NULL DEFAULT 0, paused text NOT NULL DEFAULT ''"));
-  return parts;
+            "beat bigint NOT NULL"));
+  objects.push_back(index("ringside_members_doubts", "ringside_members", "(doubts) WHERE doubts > 0"));
+  if (is_file) std::ranges::move(objects_of_file(), std::back_inserter(objects));
+
+  // The store's Identity. If several members start at once, the primary key ensures that only one of them
+  // inserts the row.
+  std::string identity =
+      "id text NOT NULL, format bigint PRIMARY KEY, app text NOT NULL, generation bigint NOT NULL DEFAULT 0";
+  for (const PartTables* each : schema.parts)
+    if (!each->store_column.empty())
+      identity.append(", ").append(each->store_column).append(" text NOT NULL DEFAULT ''");
+  objects.push_back(table("ringside_store", identity));
+  return objects;
 }
 
 // Returns the reason why the store must not be used, or "" if it is usable. A dropped data table is an error,
 // because we must never silently replace it with an empty one.
 std::string validation_error(const Contents& has, Dialect dialect, const Expected& expected) {
-  const auto& [app, known_id, is_replaced] = expected;
+  const auto& [schema, app, known_id, is_replaced] = expected;
   const std::string restore =
       "; restore a backup, or drop all tables of ringside and restart all members to start with an empty "
       "store";
@@ -137,32 +142,47 @@ std::string validation_error(const Contents& has, Dialect dialect, const Expecte
   if (!app.empty() && !has.identity->app.empty() && has.identity->app != app)
     return "has the state of the app '" + has.identity->app + "', and this one is '" + app +
            "'; give each app a store of its own (state.store)";
-  if (!has.parts.contains("ringside_state"))
+  if (!has.objects.contains("ringside_state"))
     return "has lost its values: ringside_state was dropped" + restore;
-  if (dialect == Dialect::sqlite && !has.parts.contains("ringside_values"))
+  if (dialect == Dialect::sqlite && !has.objects.contains("ringside_values"))
     return "has lost its large values: ringside_values was dropped" + restore;
-  if (!has.parts.contains("ringside_answers"))
+  if (!has.objects.contains("ringside_answers"))
     return "has lost its stored responses: ringside_answers was dropped" + restore;
-  if (!has.parts.contains("ringside_messages"))
-    return "has lost its messages: ringside_messages was dropped" + restore;
-  for (const std::string table : {"ringside_streams", "ringside_chunks"})
-    if (!has.parts.contains(table)) return "has lost its streams: " + table + " was dropped" + restore;
-  if (!has.parts.contains("ringside_sockets"))
-    return "has lost its sockets: ringside_sockets was dropped" + restore;
+  for (const PartTables* feature : schema.parts)
+    for (const TableSchema* each : feature->tables)
+      if (const std::string name(each->name); !has.objects.contains(name))
+        return "has lost its " + std::string(feature->contents) + ": " + name + " was dropped" + restore;
   return {};
 }
 
 }  // namespace
 
-Answer<std::vector<std::string>> missing_parts(const Contents& has, Dialect dialect, const std::string& where,
-                                               const Expected& expected) {
+Schema::Schema(std::vector<const PartTables*> of_features)
+    : parts(std::move(of_features)),
+      state(state_table(parts)),
+      answers(answers_table()),
+      tables{&state, &answers} {
+  for (const PartTables* each : parts) {
+    tables.insert(tables.end(), each->tables.begin(), each->tables.end());
+    summary_columns.append(", ").append(each->summary.column);
+  }
+}
+
+std::string Schema::table_pattern() const {
+  std::string pattern = "^(";
+  for (const TableSchema* each : tables) pattern.append(each->name).append("|");
+  return pattern + "ringside_members|ringside_store)$";
+}
+
+Answer<std::vector<std::string>> missing_objects(const Contents& has, Dialect dialect,
+                                                 const std::string& where, const Expected& expected) {
   if (has.identity && has.identity->generation == unfinished && !expected.is_replaced)
     return unfinished_copy(where);
   if (const std::string why = validation_error(has, dialect, expected); !why.empty())
     return Failure{where + " " + why, true};
   std::vector<std::string> statements;
-  for (Part& part : all_parts(dialect))
-    if (!has.parts.contains(part.name)) statements.push_back(std::move(part.sql));
+  for (SchemaObject& each : all_objects(expected.schema, dialect))
+    if (!has.objects.contains(each.name)) statements.push_back(std::move(each.sql));
   return statements;
 }
 
@@ -184,7 +204,7 @@ Finding describe_tables(const Contents& has, const std::vector<std::string>& mis
     return {Finding::Level::ok,
             store + " has all its tables" +
                 (copied == 0 ? "" : "; it was copied or restored at " + rfc3339(WallTime(Millis(copied))))};
-  if (!has.parts.contains("ringside_members"))
+  if (!has.objects.contains("ringside_members"))
     return {Finding::Level::warning,
             store + " lacks ringside_members, which the next member that starts creates"};
   return {Finding::Level::warning,

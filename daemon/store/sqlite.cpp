@@ -17,6 +17,7 @@
 #include <tuple>
 #include <utility>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/store/file_system.hpp"
@@ -44,7 +45,13 @@ constexpr std::int64_t entry_page_rows = 10'000;  // entries examined per transa
 
 class File final : public SqlStore, SqliteWriter {
  public:
-  File(std::string path, Options options) : SqliteWriter(std::move(path)), options_(std::move(options)) {}
+  File(std::string path, Options options)
+      : SqlStore(*options.schema), SqliteWriter(std::move(path), schema_), options_(std::move(options)) {
+    std::vector<std::string> columns;
+    for (const Column& each : schema_.state.columns) columns.emplace_back(each.name);
+    columns[state_column::value] = of_value("value");
+    select_row_ = "SELECT " + joined(columns, ", ") + " FROM ringside_state WHERE key = ?1";
+  }
 
   Answer<void> open() {
     if (is_only_read()) return open_read_only();
@@ -56,7 +63,7 @@ class File final : public SqlStore, SqliteWriter {
     if (auto opened = open_for_writing(path_); !opened) return opened;
     // Validate the store before switching to WAL mode. The switch writes to the file, and a store that we
     // refuse must stay untouched.
-    if (const auto contents = read_contents({options_.app}); !contents) return contents.error();
+    if (const auto contents = read_contents({schema_, options_.app}); !contents) return contents.error();
     const char* const safety =
         options_.fsync == Millis::zero() ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
     for (const char* const each :
@@ -74,7 +81,7 @@ class File final : public SqlStore, SqliteWriter {
     const auto usable = check_access();
     if (inode_of(path_) == 0) return {usable ? describe_tables({}, {}) : Finding{error, usable.error().text}};
     const auto opened = open_for_reading();
-    const auto contents = opened ? read_contents({}) : opened.error();
+    const auto contents = opened ? read_contents({schema_}) : opened.error();
     if (!contents) return {{error, contents.error().text}};
     const auto& [has, missing] = *contents;
     if (usable) return {describe_tables(has, missing)};
@@ -118,18 +125,16 @@ class File final : public SqlStore, SqliteWriter {
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
-    static const std::string sql =
-        "SELECT " + row_column_names(of_value("value")) + " FROM ringside_state WHERE key = ?1";
-    const Statement& query = cached(sql);
+    const Statement& query = cached(select_row_);
     // Read the generation first, so that no row is labelled with a generation newer than its data.
     const auto generation = read_generation();
     if (!generation) return generation.error();
-    std::vector<Row> rows;
+    std::vector<FoundRow> rows;
     for (const auto key : keys) {
-      Row& found = rows.emplace_back();
-      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = row_of(row); }))
+      FoundRow& found = rows.emplace_back();
+      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = row_of(schema_, row); }))
         return failure();
-      found.generation = *generation;
+      found.row.generation = *generation;
     }
     return add_parts(keys, std::move(rows));
   }
@@ -163,7 +168,7 @@ class File final : public SqlStore, SqliteWriter {
   // Searching every slice takes milliseconds in total, so we first use the index by time to find the slices
   // that have alarms.
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
-    if (scan.of_messages) return scan_messages(scan, most);
+    if (scan.column != "alarm") return scan_summary(scan, most);
     keys::AlarmPage page;
     ring::Slices with_alarms;
     int found = 0;
@@ -275,22 +280,24 @@ class File final : public SqlStore, SqliteWriter {
     return {};
   }
 
-  Answer<std::set<keys::RepeatId>> stored_messages(std::span<const keys::RepeatId> ids) override {
-    const Statement& query = cached("SELECT 1 FROM ringside_messages WHERE id = ?1");
-    std::set<keys::RepeatId> found;
+  Answer<void> select_of_ids(const std::string& sql, std::span<const keys::RepeatId> ids,
+                             const OnRow& on_row) override {
+    const Statement& query = cached(sql + "id = ?1");
     for (const keys::RepeatId id : ids)
-      if (!execute(query, {to_string(id)}, [&](const ResultRow&) { found.insert(id); })) return failure();
-    return found;
+      if (!execute(query, {to_string(id)}, on_row)) return failure();
+    return {};
   }
 
-  Answer<keys::AlarmPage> scan_messages(const keys::AlarmScan& scan, int most) {
+  // Only a few members share a file, so each can afford to read the rows of all slices.
+  Answer<keys::AlarmPage> scan_summary(const keys::AlarmScan& scan, int most) {
     const keys::Alarm after = scan.after ? scan.after->alarm : keys::Alarm{{}, scan.from};
+    const std::string due(scan.column);
     keys::AlarmPage page;
-    auto done = select(R"(SELECT slice, key, next_message FROM ringside_state
-                          WHERE (next_message, key) > (?1, ?2) AND next_message > 0 AND next_message < ?3
-                          ORDER BY next_message, key LIMIT ?4)",
-                       {millis(after.due), key_text(after.key), millis(scan.until), most},
-                       [&](const ResultRow& row) { add_alarm(page, row, most); });
+    auto done =
+        select("SELECT slice, key, " + due + " FROM ringside_state WHERE (" + due + ", key) > (?1, ?2) AND " +
+                   due + " > 0 AND " + due + " < ?3 ORDER BY " + due + ", key LIMIT ?4",
+               {millis(after.due), key_text(after.key), millis(scan.until), most},
+               [&](const ResultRow& row) { add_alarm(page, row, most); });
     if (!done) return std::move(done).error();
     std::erase_if(page.alarms, [&scan](const keys::Alarm& each) {
       return !scan.slices[static_cast<std::size_t>(ring::slice_of(each.key))];
@@ -311,7 +318,7 @@ class File final : public SqlStore, SqliteWriter {
   // Opens the store read-only. The read transaction stays open, so that all reads see one snapshot.
   Answer<void> open_read_only() {
     if (auto opened = open_for_reading(); !opened) return opened;
-    const auto contents = read_contents({options_.app});
+    const auto contents = read_contents({schema_, options_.app});
     if (!contents) return contents.error();
     if (!contents->first.identity) return without_tables(path_);
     identity_ = *contents->first.identity;
@@ -372,7 +379,7 @@ class File final : public SqlStore, SqliteWriter {
     if (!begin_writing()) return failure();
     const auto generation = read_generation();
     if (!generation) return roll_back(generation.error());
-    PartRows parts;
+    PartRows parts(schema_);
     for (std::size_t i = 0; i < writes.size() && writes[i].row.generation == *generation; ++i) {
       const std::string key = key_text(writes[i].key);
       if (!write_row(writes[i], key, now, results[i])) return roll_back(failure_with_rows());
@@ -386,11 +393,7 @@ class File final : public SqlStore, SqliteWriter {
     return results;
   }
 
-  // Erases the key's stored responses. Also deletes all its messages, including any that the key's row
-  // doesn't know about.
   Answer<void> erase_responses(const std::string& encoded) {
-    if (!execute(cached("DELETE FROM ringside_messages WHERE key = ?1"), {encoded}))
-      return failure_with_rows();
     const Bytes erased{keys::erased_response};
     std::vector<std::int64_t> rows;
     const auto find_unerased = [&] {
@@ -463,7 +466,7 @@ class File final : public SqlStore, SqliteWriter {
   // Creates any missing tables and checks the store's identity. The caller must hold lock_.
   Answer<void> prepare_tables() {
     if (!begin_writing()) return failure();
-    const auto contents = read_contents({options_.app, identity_.id});
+    const auto contents = read_contents({schema_, options_.app, identity_.id});
     if (!contents) return roll_back(contents.error());
     const auto& [has, missing] = *contents;
     for (const std::string& sql : missing)
@@ -514,6 +517,7 @@ class File final : public SqlStore, SqliteWriter {
   }
 
   Options options_;
+  std::string select_row_;
   std::optional<LockFile> lock_;
   std::vector<std::pair<std::string, ino_t>> files_;  // path and inode of the database and its log at open()
   Identity identity_;
@@ -539,8 +543,8 @@ Connector file_connector(const std::string& path, const Options& options) {
   };
 }
 
-std::vector<Finding> check_file(const std::string& path) {
-  return File(path, {}).examine();
+std::vector<Finding> check_file(const std::string& path, const Schema& schema) {
+  return File(path, {&schema}).examine();
 }
 
 }  // namespace ringside::store

@@ -135,15 +135,15 @@ const Statement& SqliteConnection::cached(std::string_view sql) {
 
 Answer<SqliteConnection::ContentsAndMissing> SqliteConnection::read_contents(const Expected& expected) const {
   Contents has;
-  const auto add = [&](const ResultRow& row) { has.parts.emplace(row.text(0)); };
+  const auto add = [&](const ResultRow& row) { has.objects.emplace(row.text(0)); };
   if (!execute(compile("SELECT name FROM sqlite_master"), {}, add)) return failure();
   const auto identify = [&](const ResultRow& row) {
     has.identity = {std::string(row.text(0)), row.number(1), std::string(row.text(2)), row.number(3)};
   };
   // Other formats may lack the generation column.
   const char* const sql = "SELECT *, 0 FROM ringside_store LIMIT 1";
-  if (has.parts.contains("ringside_store") && !execute(compile(sql), {}, identify)) return failure();
-  auto missing = missing_parts(has, Dialect::sqlite, path_, expected);
+  if (has.objects.contains("ringside_store") && !execute(compile(sql), {}, identify)) return failure();
+  auto missing = missing_objects(has, Dialect::sqlite, path_, expected);
   // If we refuse the store, we must leave it untouched. By default, closing the last connection would
   // checkpoint a log that a crash left behind.
   std::error_code error;

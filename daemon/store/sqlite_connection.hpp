@@ -17,7 +17,7 @@ inline constexpr Millis lock_timeout{3000};
 
 class SqliteConnection {
  protected:
-  // The second element is the result of missing_parts().
+  // The second element is the result of missing_objects().
   using ContentsAndMissing = std::pair<Contents, std::vector<std::string>>;
 
   explicit SqliteConnection(std::string path) : path_(std::move(path)) {}

@@ -15,7 +15,8 @@ namespace {
 
 class FileTables final : public Tables, SqliteConnection {
  public:
-  FileTables(std::string path, Use use) : SqliteConnection(std::move(path)), use_(use) {}
+  FileTables(std::string path, const Schema& schema, Use use)
+      : SqliteConnection(std::move(path)), schema_(schema), use_(use) {}
   ~FileTables() override {
     close();
     if (!draft_.empty()) ::unlink(draft_.c_str());
@@ -27,7 +28,7 @@ class FileTables final : public Tables, SqliteConnection {
                  : use_ == Use::change ? begin_change()
                                        : begin_replacing();
     if (!begun) return begun;
-    auto contents = read_contents({.is_replaced = use_ == Use::replace});
+    auto contents = read_contents({.schema = schema_, .is_replaced = use_ == Use::replace});
     if (!contents) return std::move(contents).error();
     where = path_;
     value = of_value_in_file(value);
@@ -122,6 +123,7 @@ class FileTables final : public Tables, SqliteConnection {
     return {};
   }
 
+  const Schema& schema_;
   const Use use_;
   std::string draft_;  // temporary name of a new file, until its first commit
   std::optional<LockFile> lock_;
@@ -130,13 +132,13 @@ class FileTables final : public Tables, SqliteConnection {
 
 }  // namespace
 
-Answer<std::unique_ptr<Tables>> file_tables(const std::string& path, Tables::Use use) {
+Answer<std::unique_ptr<Tables>> file_tables(const std::string& path, const Schema& schema, Tables::Use use) {
   // If the path is a dangling symlink because its file was moved away, use the link's target.
   std::error_code no_link;
   const auto target = std::filesystem::read_symlink(path, no_link);
   const bool follows = !no_link && inode_of(path) == 0;
   auto tables = std::make_unique<FileTables>(
-      follows ? (std::filesystem::path(path).parent_path() / target).string() : path, use);
+      follows ? (std::filesystem::path(path).parent_path() / target).string() : path, schema, use);
   if (auto begun = tables->begin(); !begun) return std::move(begun).error();
   return std::unique_ptr<Tables>(std::move(tables));
 }

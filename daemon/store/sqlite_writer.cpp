@@ -2,32 +2,36 @@
 
 #include <algorithm>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/store/sqlite_layout.hpp"
 
 namespace ringside::store {
 namespace {
 
-// Setting an indexed column is costly even if its value doesn't change. So this fast path sets only the
-// columns that are likely to change, and matches the row only if the others are unchanged. OR FAIL saves
-// SQLite from keeping a statement journal.
-std::string update_sql(bool sets_next_message) {
-  return std::string("UPDATE OR FAIL ringside_state SET ") +
-         (sets_next_message ? "next_message = ?11," : "") +
-         R"( version = ?3, value = ?5, type = ?6, changed = ?8, alarm_trace = ?10, streams_until = ?12,
-               value_version = ?13, calls = ?14, sockets = ?15
-             WHERE key = ?1 AND version = ?4 AND expires = ?7 AND alarm = ?9 AND typeof(value) = typeof(?5))" +
-         (sets_next_message ? "" : " AND next_message = ?11");
+std::string equals_parameter(const TableSchema& table, std::size_t column) {
+  return std::string(table.columns[column].name) + " = ?" + std::to_string(column + 1);
 }
 
-// The same fast path for streams and sockets. These statements take the parameters of the corresponding
-// INSERT. The unary plus stops SQLite from recompiling the statement for each value to see whether a partial
-// index applies.
-constexpr std::string_view update_stream = R"(UPDATE OR FAIL ringside_streams
-    SET version = ?4, type = ?5, length = ?6, closed = ?7, lifetime = ?8, producers = ?10, tail = ?11, retention = ?12
-    WHERE key = ?1 AND slice = ?2 AND name = ?3 AND +expires = ?9)";
-constexpr std::string_view update_socket = R"(UPDATE OR FAIL ringside_sockets
-    SET state = ?6, handled = ?9, reason = ?11 WHERE key = ?1 AND slice = ?2 AND id = ?3 AND +code = ?10)";
+// The condition that fences off outdated writers.
+const std::string has_expected_version = "version = ?" + std::to_string(state_column::was + 1);
+
+// Like TableSchema::quick_update, but only for a row with the expected version. A value that moves to or from
+// ringside_values changes its type, and needs the upsert.
+std::string update_sql(const TableSchema& state, bool sets_summaries) {
+  std::vector<std::string> updates,
+      conditions{"key = ?1", has_expected_version,
+                 "typeof(value) = typeof(?" + std::to_string(state_column::value + 1) + ")"};
+  for (std::size_t at = 0; at < state.columns.size(); ++at) {
+    const Column::Update update = state.columns[at].update;
+    if (update == Column::Update::never) continue;
+    const bool is_set =
+        update == Column::Update::always || (sets_summaries && at >= state_column::first_summary);
+    (is_set ? updates : conditions).push_back(equals_parameter(state, at));
+  }
+  return "UPDATE OR FAIL ringside_state SET " + joined(updates, ", ") + " WHERE " +
+         joined(conditions, " AND ");
+}
 
 std::string insert_one(const InsertSql& insert) {
   std::string sql = "INSERT OR FAIL " + insert.head + "VALUES (?";
@@ -37,24 +41,32 @@ std::string insert_one(const InsertSql& insert) {
 
 }  // namespace
 
+SqliteWriter::SqliteWriter(std::string path, const Schema& schema)
+    : SqliteConnection(std::move(path)),
+      tables_(schema),
+      updates_{update_sql(schema.state, false), update_sql(schema.state, true)},
+      upsert_(insert_one(schema.state.insert) + " WHERE " + has_expected_version) {}
+
+bool SqliteWriter::changes_indexed_summary(const keys::Write& write) const {
+  return write.had != write.row.parts && std::ranges::any_of(tables_.parts, [&](const PartTables* each) {
+           return !each->summary.indexes.empty() &&
+                  write.had.find(each->part) != write.row.parts.find(each->part);
+         });
+}
+
 // We count changed rows instead of using RETURNING, for which SQLite creates a temporary table each time.
 bool SqliteWriter::write_row(const keys::Write& write, const std::string& key, WallTime now,
                              keys::Written& result) {
-  static const std::array updates{update_sql(false), update_sql(true)};
-  static const std::string insert =
-      insert_one({"ringside_state", state_column_names, R"( ON CONFLICT (key) DO UPDATE
-        SET version = ?3, value = ?5, type = ?6, expires = ?7, changed = ?8, alarm = ?9, alarm_trace = ?10,
-            next_message = ?11, streams_until = ?12, value_version = ?13, calls = ?14, sockets = ?15
-        WHERE version = ?4)"});
   const bool is_new = write.was == keys::Version{};
   const bool is_large = write.row.value && write.row.value->bytes().size() > limits::large_value_bytes;
-  StateCells cells = state_cells(write, key, now);
-  if (is_large) cells[value_column] = large_value_placeholder;
+  cells_.clear();
+  add_state_cells(tables_, write, key, now, cells_);
+  if (is_large) cells_[state_column::value] = large_value_placeholder;
 
-  if (!is_new && !execute(cached(updates[write.had != write.row.outbox]), cells)) return false;
+  if (!is_new && !execute(cached(updates_[changes_indexed_summary(write)]), cells_)) return false;
   if (is_new || sqlite()->sqlite3_changes(db()) == 0) {
     sqlite()->sqlite3_set_last_insert_rowid(db(), 0);  // an update leaves it at 0
-    if (!execute(cached(insert), cells)) return false;
+    if (!execute(cached(upsert_), cells_)) return false;
     if (sqlite()->sqlite3_changes(db()) == 0) return true;
     result.was_missing = !is_new && sqlite()->sqlite3_last_insert_rowid(db()) != 0;
     if (!is_large && !execute(cached("DELETE FROM ringside_values WHERE key = ?1"), {key})) return false;
@@ -75,23 +87,23 @@ bool SqliteWriter::write_large_value(const keys::Write& write, const std::string
 }
 
 bool SqliteWriter::write_parts(const PartRows& parts) {
-  if (!execute_all(parts.removals)) return false;
-  for (const keys::RepeatId id : parts.removed_messages)
-    if (!execute(cached("DELETE FROM ringside_messages WHERE id = ?1"), {to_string(id)})) return false;
-  return std::ranges::all_of(parts.inserts(), [&](const NewRows* rows) {
-    return write_rows(*rows, rows == &parts.streams   ? update_stream
-                             : rows == &parts.sockets ? update_socket
-                                                      : "");
-  });
+  return execute_all(parts.statements) &&
+         std::ranges::all_of(parts.tables, [this](const TableChanges& each) { return write_changes(each); });
 }
 
-bool SqliteWriter::write_rows(const NewRows& rows, std::string_view update) {
+bool SqliteWriter::write_changes(const TableChanges& changes) {
+  if (!changes.removed_ids.empty()) {
+    const Statement& remove = cached("DELETE FROM " + std::string(changes.table.name) + " WHERE id = ?1");
+    for (const keys::RepeatId id : changes.removed_ids)
+      if (!execute(remove, {to_string(id)})) return false;
+  }
+  const std::string& update = changes.table.quick_update;
   const Statement* insert = nullptr;
-  for (std::size_t row = 0; row < rows.size(); ++row) {
-    if (!update.empty() && !execute(cached(update), rows.row(row))) return false;
+  for (std::size_t row = 0; row < changes.size(); ++row) {
+    if (!update.empty() && !execute(cached(update), changes.row(row))) return false;
     if (!update.empty() && sqlite()->sqlite3_changes(db()) > 0) continue;
-    if (insert == nullptr) insert = &cached(insert_one(rows.sql));
-    if (!execute(*insert, rows.row(row))) return false;
+    if (insert == nullptr) insert = &cached(insert_one(changes.table.insert));
+    if (!execute(*insert, changes.row(row))) return false;
   }
   return true;
 }

@@ -10,7 +10,7 @@ namespace ringside::store {
 // roll back.
 class SqliteWriter : protected SqliteConnection {
  protected:
-  using SqliteConnection::SqliteConnection;
+  SqliteWriter(std::string path, const Schema&);
 
   // Writes the key's ringside_state row and its value, provided that the stored row has the expected version.
   // `key` must be encoded.
@@ -20,8 +20,15 @@ class SqliteWriter : protected SqliteConnection {
 
  private:
   [[nodiscard]] bool write_large_value(const keys::Write&, const std::string& key);
-  // For each row, tries the statement `update` (unless it is empty) before falling back to an INSERT.
-  [[nodiscard]] bool write_rows(const NewRows&, std::string_view update);
+  [[nodiscard]] bool write_changes(const TableChanges&);
+  [[nodiscard]] bool changes_indexed_summary(const keys::Write&) const;
+
+  const Schema& tables_;
+  // The statements for ringside_state, which all take the same parameters. The first update leaves the indexed
+  // summaries alone, and the second sets them.
+  const std::array<std::string, 2> updates_;
+  const std::string upsert_;
+  std::vector<Parameter> cells_;  // kept between calls for its capacity
 };
 
 }  // namespace ringside::store

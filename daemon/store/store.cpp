@@ -17,37 +17,22 @@ namespace ringside::store {
 using keys::Obstacle;
 using keys::Written;
 
-std::string row_column_names(const std::string& value) {
-  return "key, version, " + value +
-         ", type, expires, alarm, value_version, alarm_trace, next_message, streams_until, calls, sockets";
-}
-
-keys::Row row_of(const ResultRow& row) {
-  keys::Row found{.version = {row.number(1)}, .value = nullptr, .expires = row.time(4), .alarm = row.time(5)};
-  if (!row.is_null(2)) found.value = keys::Value::make(row.text(2), row.text(3));
+FoundRow row_of(const Schema& schema, const ResultRow& row) {
+  namespace at = state_column;
+  FoundRow found{{.version = {row.number(at::version)},
+                  .value = nullptr,
+                  .expires = row.time(at::expires),
+                  .alarm = row.time(at::alarm),
+                  .value_version = {row.number(at::value_version)}}};
+  keys::Row& own = found.row;
+  if (!row.is_null(at::value)) own.value = keys::Value::make(row.text(at::value), row.text(at::type));
   // Another program may have inserted a value without its version.
-  found.value_version = found.value && row.number(6) == 0 ? found.version : keys::Version{row.number(6)};
-  if (!row.is_null(7)) found.alarm_trace = keys::Value::make(row.text(7));
-  if (row.number(8) > 0) found.outbox = new keys::Outbox();
-  if (row.number(9) > 0) found.streams = new keys::Streams();
-  if (!row.is_null(10)) found.calls = keys::Value::make(row.text(10));
-  if (row.number(11) > 0) found.sockets = new keys::SocketRegistry();
+  if (own.value && own.value_version == keys::Version()) own.value_version = own.version;
+  if (!row.is_null(at::alarm_trace)) own.alarm_trace = keys::Value::make(row.text(at::alarm_trace));
+  if (!row.is_null(at::calls)) own.calls = keys::Value::make(row.text(at::calls));
+  for (int i = 0; i < std::ssize(schema.parts); ++i)
+    if (row.number(at::first_summary + i) > 0) found.has_parts |= std::uint64_t{1} << i;
   return found;
-}
-
-KeyedSocket socket_of(const ResultRow& row) {
-  keys::Socket socket{keys::parse_socket_id(row.text(2)).value_or(keys::SocketId()),
-                      key_of(row.text(3)),
-                      std::string(row.text(4)),
-                      std::string(row.text(5)),
-                      row.time(6),
-                      std::string(row.text(7)),
-                      row.number(8)};
-  if (const auto code = static_cast<std::uint16_t>(row.number(9)); code != 0)
-    socket.close = {keys::Payload::Kind::close, keys::Value::make(row.text(10)), code};
-  else if (!row.text(10).empty())
-    if (const auto expires = parse_integer(row.text(10))) socket.expires = WallTime(Millis(*expires));
-  return {key_of(row.text(0)), std::make_shared<const keys::Socket>(std::move(socket))};
 }
 
 void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
@@ -64,52 +49,42 @@ void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {
 }
 
 Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,
-                                                   std::vector<keys::Row> rows) {
-  const auto select_having = [&](auto part, const std::string& sql, const OnRow& on_row) {
-    std::vector<std::string_view> wanted;
-    for (std::size_t i = 0; i < rows.size(); ++i)
-      if (rows[i].*part) wanted.push_back(names[i]);
-    return wanted.empty() ? Answer<void>() : select_of_keys(sql, wanted, on_row);
-  };
-  const auto add = [&]<class Item>(auto part, const std::string& sql, auto parse, auto Item::* order,
-                                   auto make) {
-    std::map<std::string, std::vector<std::shared_ptr<const Item>>> found;
-    auto done = select_having(part, sql, [&](const ResultRow& row) {
-      auto [key, item] = parse(row);
-      found[std::move(key)].push_back(std::move(item));
-    });
-    for (auto& [key, items] : found) std::ranges::sort(items, {}, order);
-    for (std::size_t i = 0; i < rows.size(); ++i)
-      if (rows[i].*part) rows[i].*part = make(found[std::string(names[i])], i);
-    return done;
-  };
-  static const std::string
-      messages =
-          "SELECT " + message_column_names + " FROM ringside_messages WHERE " + is_living_sql + " AND ",
-      dead_messages =
-          "SELECT key, (SELECT count(*) FROM ringside_messages AS own WHERE own.key = ringside_state.key "
-          "AND own.slice = ringside_state.slice AND " +
-          is_dead_sql + ") FROM ringside_state WHERE ",
-      streams = "SELECT " + stream_column_names + ", forks FROM ringside_streams WHERE expires <> 1 AND ",
-      sockets = "SELECT " + socket_column_names + " FROM ringside_sockets WHERE ";
-  std::map<std::string, std::int64_t> dead;
-  auto added = select_having(&keys::Row::outbox, dead_messages,
-                             [&](const ResultRow& row) { dead[key_of(row.text(0))] = row.number(1); });
-  const auto make_outbox = [&](const auto& found, std::size_t i) {
-    return keys::Outbox::make(found, dead[std::string(names[i])], rows[i].version);
-  };
-  const auto make_streams = [](const auto& found, std::size_t) { return keys::Streams::make(found); };
-  const auto make_registry = [](const auto& found, std::size_t) { return keys::SocketRegistry::make(found); };
-  if (added) added = add(&keys::Row::outbox, messages, message_of, &keys::Message::number, make_outbox);
-  if (added) added = add(&keys::Row::streams, streams, stream_of, &keys::Stream::name, make_streams);
-  if (added) added = add(&keys::Row::sockets, sockets, socket_of, &keys::Socket::id, make_registry);
-  if (!added) return std::move(added).error();
+                                                   std::vector<FoundRow> found) {
+  for (std::size_t feature = 0; feature < schema_.parts.size(); ++feature) {
+    WantedParts wanted;
+    std::vector<keys::Row*> owners;
+    for (std::size_t i = 0; i < found.size(); ++i) {
+      if ((found[i].has_parts >> feature & 1) == 0) continue;
+      wanted.keys.push_back(names[i]);
+      wanted.versions.push_back(found[i].row.version);
+      owners.push_back(&found[i].row);
+    }
+    if (owners.empty()) continue;
+    const PartTables& tables = *schema_.parts[feature];
+    auto parts = tables.load(*this, wanted);
+    if (!parts) return std::move(parts).error();
+    for (std::size_t i = 0; i < owners.size(); ++i) owners[i]->parts.set(tables.part, std::move((*parts)[i]));
+  }
+  std::vector<keys::Row> rows;
+  rows.reserve(found.size());
+  for (FoundRow& each : found) rows.push_back(std::move(each.row));
   return rows;
 }
 
-// A receipt is only deleted after its message. So if we find no receipt and then find the message still
-// stored, it has not been delivered yet. If the message is gone too, this is a duplicate delivery by a former
-// owner of the sending key, and we make up a receipt for it.
+Answer<std::set<keys::RepeatId>> SqlStore::undelivered(std::span<const keys::RepeatId> ids) {
+  std::set<keys::RepeatId> all;
+  if (ids.empty()) return all;
+  for (const PartTables* tables : schema_.parts) {
+    auto its = tables->undelivered(*this, ids);
+    if (!its) return its;
+    all.merge(*its);
+  }
+  return all;
+}
+
+// A receipt is only deleted after its sender has dropped the delivery. So if we find no receipt and then find
+// that the sender still has it, it has not taken effect yet. If it is gone too, this is a duplicate delivery by a
+// former owner of the sending key, and we make up a receipt for it.
 Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const keys::WantedResponse> wanted,
                                                                WallTime now) {
   std::map<keys::RepeatId, keys::StoredResponsePtr> there;
@@ -124,7 +99,7 @@ Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const k
   std::vector<keys::RepeatId> late;
   for (const auto& each : wanted)
     if (each.is_receipt && !there[each.id] && keys::is_late(each.id, now)) late.push_back(each.id);
-  const auto stored = late.empty() ? std::set<keys::RepeatId>() : stored_messages(late);
+  const auto stored = undelivered(late);
   if (!stored) return stored.error();
   for (const keys::RepeatId id : late)
     if (!stored->contains(id)) there[id] = keys::receipt_of(id, now);
@@ -230,7 +205,7 @@ Answer<std::unique_ptr<Store>> open(const Options& options) {
 
 std::vector<Finding> check(const Options& options) {
   const auto path = path_of(options);
-  return path ? check_file(*path) : check_postgres(options);
+  return path ? check_file(*path, *options.schema) : check_postgres(options);
 }
 
 }  // namespace ringside::store

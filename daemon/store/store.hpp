@@ -15,35 +15,14 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/base/result.hpp"
 #include "daemon/base/time.hpp"
-#include "daemon/keys/outbox.hpp"
-#include "daemon/keys/socket_registry.hpp"
-#include "daemon/keys/stream.hpp"
+#include "daemon/keys/receipt.hpp"
 #include "daemon/ownership/presence.hpp"
+#include "daemon/store/part_tables.hpp"
 
 namespace ringside::store {
 
 inline constexpr int connections_per_server = 3;  // per member: reads, writes and maintenance
-
-// A store error. `text` is a sentence that names the cause and the remedy.
-struct Failure {
-  std::string text;
-  bool is_permanent = false;  // permanent: retrying won't help, as with a wrong password
-  // Anything but `none` means that the store works, and a locked or rejected row caused the failure.
-  keys::Obstacle obstacle = keys::Obstacle::none;
-  bool lacks_connections = false;  // the server is up, but has run out of connections
-};
-template <class T>
-using Answer = Result<T, Failure>;
-
-// One page of a listing. At most limits::state_list_rows rows are examined per page, so a page can be short
-// or even empty although more follow.
-template <class Item>
-struct Page {
-  std::vector<Item> items{};
-  std::optional<Item> last{};  // the next page begins after this; nullopt: the list is complete
-};
 
 // One key in a listing.
 struct ListedKey {
@@ -56,59 +35,6 @@ struct ListedKey {
   // --- the key's row
   WallTime alarm{}, changed{};
   keys::ValuePtr value{};  // only set by list_values(); null if there is no value or it has expired
-};
-
-struct KeyedMessage {
-  std::string key;  // the key whose outbox holds the message
-  keys::MessagePtr message;
-};
-
-// Selects the messages to list. The result is ordered by encoded key, then by message number.
-struct MessageScan {
-  std::string key{};  // the outbox's key; empty: all keys that begin with `prefix`
-  std::string prefix{};
-  std::string after{};  // the page starts after message `after_number` of this key
-  std::int64_t after_number = 0;
-  bool only_failed = false;  // only failing and dead-lettered messages; uses an index
-  std::function<bool(const keys::Message&)> has = [](const keys::Message&) { return true; };
-};
-
-// Selects the messages of one outbox that match this name or one of these handles.
-struct MessageChoice {
-  std::string name;  // not empty
-  std::vector<keys::RepeatId> handles{};
-  std::string receiver{};  // empty: any
-
-  [[nodiscard]] bool has(const keys::Message&) const;
-};
-
-struct DeadMessages {
-  std::vector<keys::MessagePtr> messages{};
-  keys::Version since{};  // the row version to pass as keys::MessageChange::dead_since
-};
-
-struct MessageCounts {
-  std::int64_t due = 0, failing = 0, dead = 0;
-  Millis oldest_due{};  // how long the oldest due message has been due
-};
-
-struct KeyedStream {
-  std::string key;
-  keys::StreamPtr stream;
-};
-
-struct KeyedSocket {
-  std::string key;
-  keys::SocketPtr socket;
-};
-
-// Selects the rows to list from the socket registries: open sockets and sender records. The result is ordered
-// by id, then by encoded key.
-struct SocketScan {
-  keys::SocketId first{};
-  std::string after{};  // for the id `first`, list only the keys after this one
-  keys::SocketId last{UINT64_MAX, UINT64_MAX};
-  bool only_ids = false;  // read only ids and keys, which an index covers
 };
 
 // Maps each slice to the server that stores it.
@@ -134,7 +60,7 @@ struct Status {
 
 // A connection to one server of the database. It can serve any key, but keys in the server's own slices are
 // fastest and don't depend on other servers. Each thread needs its own Store.
-class Store {
+class Store : public Sql {
  public:
   virtual ~Store() = default;
 
@@ -162,7 +88,7 @@ class Store {
   // rows are written in several transactions.
   virtual Answer<std::vector<keys::Written>> write(std::span<const keys::Write>, WallTime now) = 0;
   // Lists up to `most` keys that begin with `prefix` and come after `after`, ordered by encoded key. A key is
-  // listed if it has a value, an alarm, messages, streams or sockets. Expired streams count until they are
+  // listed if it has a value, an alarm or a part. Expired parts count until they are
   // deleted, so that an erasure by prefix finds them.
   virtual Answer<Page<ListedKey>> list(std::string_view prefix, std::string_view after, int most,
                                        WallTime now) = 0;
@@ -175,32 +101,13 @@ class Store {
                                                              int most) = 0;
   // Returns up to `most` alarms after `after` that are due before `until`, ordered by time and encoded key.
   virtual Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) = 0;
-  // Returns up to `most` messages. Their bodies and baggage may be truncated.
-  virtual Answer<Page<KeyedMessage>> list_messages(const MessageScan&, int most) = 0;
-  // Returns the key's matching dead letters, at most limits::chosen_messages + 1 of them.
-  virtual Answer<DeadMessages> find_dead(std::string_view key, const MessageChoice&) = 0;
-  // With several servers, only the shards of these slices are counted.
-  virtual Answer<MessageCounts> count_messages(const ring::Slices&, WallTime now) = 0;
-  // Read and change the paths to which deliveries are paused. Call both only on server 0.
-  virtual Answer<keys::PausedPaths> paused_paths() = 0;
-  virtual Answer<void> set_paused(std::string_view pattern, bool is_paused) = 0;
-  // Returns up to `most` streams that come after the stream `name` of `key`, ordered by encoded key and name.
-  // Their tails and producers are omitted.
-  virtual Answer<Page<KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
-                                                 WallTime now) = 0;
-  virtual Answer<Page<KeyedSocket>> list_sockets(const SocketScan&, int most) = 0;
-  // Returns consecutive chunks of a stored stream: the chunk that contains the offset `from`, and those that
-  // begin within limits::stream_page_bytes of that offset. The result is empty if the store doesn't have the
-  // offset.
-  virtual Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream&,
-                                                       std::int64_t from) = 0;
   // Returns the next page of a scan, with up to `most` alarms. Only the scan's slices are read.
   virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
   // Runs periodic maintenance, and returns the delay until the next call. It syncs earlier writes to disk,
   // and deletes:
-  // - expired responses, except the receipts of messages that are still stored
-  // - what remains of deleted streams
-  // - rows, values and streams that have been empty or expired for a day
+  // - expired responses, except the receipts of deliveries that are still stored
+  // - rows and values that have been empty or expired for a day
+  // - whatever PartTables::sweep() deletes
   //
   // Locked rows are left for the next sweep. If the database refuses to delete a row, the result is a Failure
   // with an obstacle. With several servers, only the shards of these slices are cleaned.
@@ -236,9 +143,10 @@ class Password {
 };
 
 struct Options {
-  std::string where{};  // file:/path or postgres://...
-  std::string app{};    // id of the app that owns the state; another app's store is refused. Empty: no check
-  Millis fsync{1000};   // SQLite: time between syncs; a power cut may lose unsynced writes. 0: each commit
+  const Schema* schema;  // never null; must outlive all stores that are opened with it
+  std::string where{};   // file:/path or postgres://...
+  std::string app{};     // id of the app that owns the state; another app's store is refused. Empty: no check
+  Millis fsync{1000};    // SQLite: time between syncs; a power cut may lose unsynced writes. 0: each commit
   // PostgreSQL: how long a write waits for a locked row. All other writes are delayed meanwhile.
   Millis lock_wait{10};
   // How far opening the store may go in setting up PostgreSQL: nothing, creating the tables, or also

@@ -6,8 +6,8 @@ namespace ringside::store {
 namespace {
 
 constexpr Millis sweep_step_time{50};
-constexpr std::size_t swept_streams = 100;   // per page; each stream needs its own statements
-constexpr std::size_t swept_answers = 4000;  // per page; the rows are stored contiguously
+constexpr std::size_t swept_of_feature = 100;  // per page; each row may need its own statements
+constexpr std::size_t swept_answers = 4000;    // per page; the rows are stored contiguously
 
 // Rechecks the expiry, because another transaction may have renewed a row since its page was read. The `+ 0`
 // stops the planner from using the index on `expires`, which would make it read all expired rows.
@@ -17,8 +17,8 @@ std::string expires_after(Millis time) {
   return "expires = $2 + " + std::to_string(time.count());
 }
 
-// Downgrades a failure so that this server isn't considered down. That suits queries of messages, which may
-// be on another Citus worker that is down, and statements on streams, which most requests don't need.
+// Downgrades a failure so that this server isn't considered down. That suits the tables of features, which
+// most requests don't need, and whose rows may be on another Citus worker that is down.
 Failure as_obstacle(const Failure& failure) {
   return {failure.text, false, keys::Obstacle::rejected};
 }
@@ -28,8 +28,10 @@ Failure as_obstacle(const Failure& failure) {
 void Sweep::begin(WallTime now, const std::vector<SqlStore::Shard>& shards) {
   began_ = now;
   cursors_.clear();
-  for (const Table table : {Table::state, Table::answers, Table::streams})
+  for (const Table table : {Table::state, Table::answers})
     for (const SqlStore::Shard& shard : shards) cursors_.push_back({table, shard});
+  for (const PartTables* feature : store_.schema_.parts)
+    for (const SqlStore::Shard& shard : shards) cursors_.push_back({Table::of_feature, shard, feature});
 }
 
 Answer<void> Sweep::step(WallTime now) {
@@ -39,7 +41,7 @@ Answer<void> Sweep::step(WallTime now) {
     cursors_.pop_front();
     const auto swept = cursor.table == Table::state     ? sweep_state(cursor, now)
                        : cursor.table == Table::answers ? sweep_answers(cursor, now)
-                                                        : sweep_streams(cursor, now);
+                                                        : sweep_feature(cursor, now);
     if (!swept && swept.error().obstacle == keys::Obstacle::none) {
       cursors_.push_back(std::move(cursor));
       return swept;
@@ -58,9 +60,9 @@ Answer<void> Sweep::step(WallTime now) {
 // time. If the same page comes back twice, the database isn't letting us remove its rows, so we skip that
 // time.
 Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime before, const OnRow& on_row) {
-  const std::size_t rows = cursor.table == Table::streams   ? swept_streams
-                           : cursor.table == Table::answers ? swept_answers
-                                                            : page_rows_;
+  const std::size_t rows = cursor.table == Table::of_feature ? swept_of_feature
+                           : cursor.table == Table::answers  ? swept_answers
+                                                             : page_rows_;
   const std::string page =
       "expires >= $2 AND expires < $3 AND expires > 0 ORDER BY expires LIMIT " + std::to_string(rows);
   std::size_t count = 0;
@@ -76,27 +78,34 @@ Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime bef
   return done;
 }
 
-Answer<void> Sweep::modify(const Cursor& cursor, const SqlStore::ShardSql& sql, WallTime before,
-                           const RowNames& rows) {
+Answer<void> Sweep::modify(const Cursor& cursor, const ShardSql& sql, WallTime before, const RowNames& rows) {
   if (rows.empty()) return {};
   return store_.modify_each(cursor.shard, {sql.head, still_expired + sql.rest}, before, rows);
 }
 
-// A row that still has an alarm, messages, streams or sockets only loses its value, and is revisited after a
+// A row that still has an alarm or parts only loses its value, and is revisited after a
 // day.
 Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
   const WallTime before = now - keys::tombstone_time;
   RowNames kept, removed;
-  auto done =
-      read(cursor, "SELECT expires, key, alarm, next_message, streams_until, sockets FROM ringside_state",
-           before, [&](const ResultRow& row) {
-             const bool has_parts =
-                 row.number(2) != 0 || row.number(3) != 0 || row.time(4) >= before || row.number(5) != 0;
-             (has_parts ? kept : removed).push_back({std::string(row.text(1))});
-           });
+  const Schema& schema = store_.schema_;
+  const auto sort_row = [&](const ResultRow& row) {
+    bool is_needed = row.number(2) != 0;
+    int column = 3;
+    for (const PartTables* each : schema.parts) {
+      is_needed =
+          is_needed || (each->summary.is_expiry ? row.time(column) >= before : row.number(column) != 0);
+      ++column;
+    }
+    (is_needed ? kept : removed).push_back({std::string(row.text(1))});
+  };
+  auto done = read(cursor, "SELECT expires, key, alarm" + schema.summary_columns + " FROM ringside_state",
+                   before, sort_row);
   if (!done) return done;
-  const std::string without_parts =
-      "alarm = 0 AND next_message = 0 AND streams_until < $2 AND sockets = 0 AND ";
+
+  std::string without_parts = "alarm = 0 AND ";
+  for (const PartTables* each : schema.parts)
+    without_parts.append(each->summary.column).append(each->summary.is_expiry ? " < $2 AND " : " = 0 AND ");
   done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
   if (!done && done.error().obstacle == keys::Obstacle::none) return done;
   // If the delete was rejected, for example by a foreign key, clear the values instead.
@@ -107,7 +116,7 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
   return cleared ? done : cleared;
 }
 
-// A receipt must be kept for as long as its message is stored. That takes a separate query: Citus cannot join
+// A receipt must be kept for as long as its sender has the delivery. That takes a separate query: Citus cannot join
 // the two tables, because a receipt is in the receiver's slice.
 Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
   RowNames expired, kept, removed;
@@ -124,7 +133,7 @@ Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
                  .push_back({std::string(row.text(2)), std::string(row.text(1)), std::string(row.text(4))});
            });
   if (!done) return done;
-  const auto stored = receipts.empty() ? std::set<keys::RepeatId>() : store_.stored_messages(receipts);
+  const auto stored = store_.undelivered(receipts);
   for (std::size_t i = 0; stored && i < receipts.size(); ++i)
     (stored->contains(receipts[i]) ? kept : removed).push_back(std::move(expired[i]));
   done = modify(cursor, {"DELETE FROM ringside_answers", ""}, now, removed);
@@ -133,20 +142,13 @@ Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
   return done && !stored ? as_obstacle(stored.error()) : done;
 }
 
-Answer<void> Sweep::sweep_streams(Cursor& cursor, WallTime now) {
+Answer<void> Sweep::sweep_feature(Cursor& cursor, WallTime now) {
   const WallTime from = cursor.from;
-  std::vector<ExpiredStream> expired;
-  const std::string select =
-      "SELECT expires, key || ' ' || name, key, name, slice, version, length - coalesce(length(tail), 0) "
-      "FROM ringside_streams";
-  const auto done = read(cursor, select, now - keys::tombstone_time, [&](const ResultRow& row) {
-    expired.push_back(
-        {std::string(row.text(2)), std::string(row.text(3)), row.number(4), row.number(5), row.number(6)});
+  const auto is_done = cursor.feature->sweep(store_, [&](const std::string& select, const OnRow& on_row) {
+    return read(cursor, select, now - keys::tombstone_time, on_row);
   });
-  const auto has_all = done ? store_.delete_streams(expired) : done.error();
-  if (!has_all) return as_obstacle(has_all.error());
-  if (!*has_all)
-    cursor = {.table = cursor.table, .shard = cursor.shard, .from = from, .limit = Cursor::Limit::bytes};
+  if (!is_done) return as_obstacle(is_done.error());
+  if (!*is_done) cursor = {cursor.table, cursor.shard, cursor.feature, from, {}, Cursor::Limit::bytes};
   return {};
 }
 

@@ -24,22 +24,22 @@ class Sweep {
   [[nodiscard]] bool has_more() const { return !cursors_.empty(); }
 
  private:
-  enum class Table : std::uint8_t { state, answers, streams };
+  enum class Table : std::uint8_t { state, answers, of_feature };
   struct Cursor {
     Table table;
     SqlStore::Shard shard;
+    const PartTables* feature = nullptr;  // for Table::of_feature
     WallTime from{};
     std::string first_id{};  // id of the previous page's first row
-    // The limit that cut the last page short, so that another page is needed: its number of rows, or the size
-    // of its streams.
+    // The limit that cut the last page short, so that another page is needed: its number of rows, or their size.
     enum class Limit : std::uint8_t { none, rows, bytes } limit = Limit::none;
   };
 
   Answer<void> read(Cursor&, const std::string& select, WallTime before, const OnRow&);
-  Answer<void> modify(const Cursor&, const SqlStore::ShardSql&, WallTime before, const RowNames&);
+  Answer<void> modify(const Cursor&, const ShardSql&, WallTime before, const RowNames&);
   Answer<void> sweep_state(Cursor&, WallTime now);
   Answer<void> sweep_answers(Cursor&, WallTime now);
-  Answer<void> sweep_streams(Cursor&, WallTime now);
+  Answer<void> sweep_feature(Cursor&, WallTime now);
 
   SqlStore& store_;
   const std::size_t page_rows_;

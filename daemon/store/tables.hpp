@@ -31,12 +31,12 @@ class Tables {
   std::string where;            // names the store in error messages
   std::string value = "value";  // SQL expression that reads ringside_state.value
   Contents has;
-  std::vector<std::string> missing;  // see missing_parts()
+  std::vector<std::string> missing;  // see missing_objects()
   WallTime now{};                    // by the store's clock
 };
 
 // Both functions connect to the store and begin the transaction.
-Answer<std::unique_ptr<Tables>> file_tables(const std::string& path, Tables::Use);
+Answer<std::unique_ptr<Tables>> file_tables(const std::string& path, const Schema&, Tables::Use);
 Answer<std::unique_ptr<Tables>> postgres_tables(const Options&, Tables::Use);
 
 }  // namespace ringside::store

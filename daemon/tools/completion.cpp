@@ -43,19 +43,18 @@ std::vector<std::string> values_of(const Flag& flag) {
   return choices(flag.value);
 }
 
-std::vector<Completions> gather() {
+std::vector<Completions> gather(const cli::Context& cli) {
   std::vector<Completions> all;
   Completions help{"help", "describe a command", {}, {}};
-  for (const std::span<const Command> table : {cli::commands(), commands()})
-    for (const Command& command : table) {
-      help.words.emplace_back(command.name());
-      Completions one{
-          std::string(command.name()), std::string(command.summary()), choices(command.words()), {}};
-      for (const Flag& flag : command.flags())
-        if (command.run != nullptr || flag.name == "--help") one.flags.push_back(flag);
-      if (command.settings) std::ranges::copy(config::setting_flags(), std::back_inserter(one.flags));
-      all.push_back(std::move(one));
-    }
+  for (const Command& command : cli::commands(*cli.handlers)) {
+    help.words.emplace_back(command.name());
+    Completions one{
+        std::string(command.name()), std::string(command.summary()), choices(command.words()), {}};
+    for (const Flag& flag : command.flags())
+      if (command.run != nullptr || flag.name == "--help") one.flags.push_back(flag);
+    if (command.settings) std::ranges::copy(config::setting_flags(), std::back_inserter(one.flags));
+    all.push_back(std::move(one));
+  }
   all.push_back(std::move(help));
   return all;
 }
@@ -211,7 +210,7 @@ void completion(const Context& cli) {
   const std::string& shell = cli.words[0];
   if (shell != "bash" && shell != "zsh" && shell != "fish")
     throw Stop(usage, "no completion for '" + shell + "'; use bash, zsh or fish");
-  const auto all = gather();
+  const auto all = gather(cli);
   cli.out << (shell == "bash" ? bash(all) : shell == "zsh" ? zsh(all) : fish(all));
 }
 

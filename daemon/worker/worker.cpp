@@ -20,12 +20,11 @@
 #include "daemon/worker/exchange/restart_queue.hpp"
 #include "daemon/worker/request/route.hpp"
 #include "daemon/worker/ringpop/proxy_req.hpp"
-#include "daemon/worker/sockets/held_sockets.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/pipeline.hpp"
 #include "daemon/worker/state/adapter.hpp"
 #include "daemon/worker/state/placement.hpp"
-#include "daemon/worker/state/scheduler.hpp"
+#include "daemon/worker/state/state_call.hpp"
 #include "daemon/worker/tchannel/relay.hpp"
 #include "daemon/worker/upstream/app_queue.hpp"
 #include "daemon/worker/upstream/connections.hpp"
@@ -52,11 +51,20 @@ keys::KeyService::Options key_options(const config::Config& config, std::size_t 
 
 }  // namespace
 
-Shared::Shared(const config::Config& config, obs::Metrics& metrics, std::uint64_t seed)
+Shared::Shared(const config::Config& config, obs::Metrics& metrics, std::span<const Feature* const> listed,
+               std::uint64_t seed)
     : room(std::make_shared<AppCapacity>(config.app.max_concurrency, metrics.workers.size())),
       key_service(key_options(config, metrics.workers.size()), metrics.state, metrics.workers.size(), seed) {
   if (config.app.max_concurrency > 0)
     slots = std::make_shared<AppSlots>(config.app.max_concurrency, metrics.workers.size());
+  declarations.endpoints.add(core_endpoints());
+  NodeSetup setup{config, metrics, key_service, features};
+  for (const Feature* each : listed) {
+    declarations.add(*each);
+    std::unique_ptr<FeatureNode> node = each->start(setup);
+    key_service.add_part_type(node->part_type());
+    features.add(std::move(node));
+  }
 }
 
 struct Worker::State {
@@ -87,7 +95,8 @@ struct Worker::State {
                                     .restart_queue = &restart_queue,
                                     .watches = &watches,
                                     .detached = &detached,
-                                    .readers = &readers,
+                                    .declarations = &shared.declarations,
+                                    .features = &features,
                                     .upstream_heads = &upstream_heads,
                                     .load = &load,
                                     .key_service = &shared.key_service,
@@ -95,10 +104,11 @@ struct Worker::State {
                                     .store = shared.store ? &*shared.store : nullptr,
                                     .spans = shared.spans,
                                     .make_pipeline = make_pipeline};
+    for (const auto& node : shared.features)
+      if (auto feature = node->make_worker({context, index, [this] { finish_draining(); }}))
+        features.add(std::move(feature));
     if (shared.make_adapter) adapter = shared.make_adapter(context, index == 0);
     context.adapter = adapter.get();
-    if (index == 0) scheduler.emplace(context);
-    if (shared.store) context.sockets = &sockets.emplace(context, index, [this] { finish_draining(); });
   }
 
   void accept(net::Socket socket, Client client) {
@@ -153,18 +163,15 @@ struct Worker::State {
     // A draining node that loses its app or store stops serving its keys, although the ring is unchanged.
     const bool keys_moved = ring_moved || api::can_pin_keys(*context.view) != api::can_pin_keys(*view);
     const bool holders_known = view->awaited != context.view->awaited;
-    const bool members_changed =
-        sockets && (keys_moved || holders_known || view->drain != context.view->drain ||
-                    view->members != context.view->members);
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
     // A node that has lost a network partition or the store refuses requests immediately, so that their
     // senders can try the members that are still serving.
     if (view->gives_way && !view->has_joined) context.owner_until = {};
+    const api::ViewPtr before = context.view;
     take_view(std::move(view));
     upstream_heads.release_views();
-    if (scheduler && ring_moved) scheduler->on_ring();
     if (new_routes) context.take_routes();
     if (app_moved) relay.leave_app();  // requests in flight finish at the app's old address
     // If this node's address has changed, HTTP connections to a remote app are replaced, because they are
@@ -177,6 +184,7 @@ struct Worker::State {
     load.forget_absent(*context.view);
     if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
     if (keys_moved || holders_known) access_guards.ring_changed();
+    for (const auto& feature : features) feature->on_view({*before, ring_moved, keys_moved || holders_known});
     // A leaving node delays end_moved(), so that clients that reconnect are not routed back to this node.
     if (keys_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
@@ -185,19 +193,17 @@ struct Worker::State {
     restart_queue.on_view(keys_moved || holders_known);
     if (keys_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
     if (adapter) adapter->on_view();
-    if (sockets) sockets->on_view(members_changed);
     watches.on_view();
   }
 
   void drain(std::function<void()> done) {
     context.draining = true;
     on_drained = std::move(done);
-    if (scheduler) scheduler->drain([this] { finish_draining(); });
     for (const auto& acceptor : acceptors) acceptor->drain_accept_queue();
     acceptors.clear();
     connections.app.close_idle();
     watches.end_all();
-    readers.drain();
+    for (const auto& feature : features) feature->drain();
     for (ClientSession* session : clients.snapshot()) session->drain();
     for (const auto& server : http2_clients) server->drain();
     for (const auto& server : peers) server->drain();
@@ -235,16 +241,14 @@ struct Worker::State {
     for (const auto* servers : {&http2_clients, &peers})
       for (const auto& server : *servers) server->cut(what);
     detached.cut(what);
-    if (scheduler) scheduler->cut(what);
-    if (sockets) sockets->cut(what);
+    for (const auto& feature : features) feature->cut(what);
   }
 
   // Calls on_drained once no connection or request is left. The drain also waits for the links from peers,
   // because a peer needs the last responses and the GOAWAY to know which of its requests were executed.
   void finish_draining() {
     if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
-        detached.idle() && (!scheduler || scheduler->idle()) && (!sockets || sockets->idle()) &&
-        relay.drained())
+        detached.idle() && std::ranges::all_of(features, &FeatureWorker::is_idle) && relay.drained())
       std::exchange(on_drained, nullptr)();
   }
 
@@ -259,9 +263,7 @@ struct Worker::State {
   Watches watches;
   Load load;
   std::unique_ptr<Adapter> adapter;
-  std::optional<Scheduler> scheduler;  // on the first worker only
-  StreamReaders readers;
-  std::optional<HeldSockets> sockets;  // only if a store is configured
+  ByType<FeatureWorker> features;  // after `adapter`, because their requests may have the adapter's stages
   TlsAcceptor peer_acceptor;
   std::vector<std::unique_ptr<const WebGuard>> guards;  // for the API's and the adapter's listeners
   std::vector<std::unique_ptr<ApiAccess>> accesses;     // one for each API listener
@@ -333,8 +335,7 @@ void Worker::start(const Listeners& listeners, std::unique_ptr<net::Uring> uring
               .listener = Listener::adapter, .address = std::move(remote), .secured = tls, .guard = guard});
     });
   }
-  if (state_->scheduler) state_->scheduler->start();
-  if (state_->sockets) state_->sockets->on_view(true);
+  for (const auto& feature : state_->features) feature->start();
   state_->thread.start(std::move(uring));
 }
 

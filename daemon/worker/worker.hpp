@@ -22,6 +22,7 @@
 #include "daemon/security/tls.hpp"
 #include "daemon/security/tokens.hpp"
 #include "daemon/worker/exchange/control.hpp"
+#include "daemon/worker/exchange/feature.hpp"
 #include "daemon/worker/request/client.hpp"
 #include "daemon/worker/upstream/app_pool.hpp"
 #include "daemon/worker/upstream/app_queue.hpp"
@@ -38,11 +39,13 @@ struct Context;
 // What all workers of a node share. It must outlive them.
 struct Shared {
   // `metrics.workers` must already contain an entry for each worker.
-  Shared(const config::Config&, obs::Metrics& metrics, std::uint64_t seed);
+  Shared(const config::Config&, obs::Metrics& metrics, std::span<const Feature* const>, std::uint64_t seed);
 
   std::shared_ptr<AppSlots> slots;  // null without app.max_concurrency
   std::shared_ptr<AppCapacity> room;
   keys::KeyService key_service;
+  Declarations declarations;
+  ByType<FeatureNode> features;
   std::optional<keys::StoreThreads> store;  // nullopt without state.store
   trace::SpanQueue* spans = nullptr;        // null: no traces are sent
   // Creates one worker's Adapter, or is null if there is no adapter. Only the worker for which `is_first` is

@@ -56,4 +56,11 @@ std::string_view next_element(std::string_view& list) noexcept {
   return trim(element);
 }
 
+std::string media_type(std::string_view content_type) {
+  std::string type(content_type.substr(0, content_type.find_first_of("; \t")));
+  for (char& c : type)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return type;
+}
+
 }  // namespace ringside::http

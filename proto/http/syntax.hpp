@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <string>
 #include <string_view>
 
 namespace ringside::http {
@@ -94,5 +95,8 @@ inline constexpr std::array<std::uint8_t, 256> byte_classes = [] {
 
 // Removes the first element from a comma-separated list and returns it, trimmed. The element may be empty.
 [[nodiscard]] std::string_view next_element(std::string_view& list) noexcept;
+
+// Returns the media type of a Content-Type in lower case, without its parameters (RFC 9110 8.3.1).
+[[nodiscard]] std::string media_type(std::string_view content_type);
 
 }  // namespace ringside::http

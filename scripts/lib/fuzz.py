@@ -22,7 +22,14 @@ ENVIRONMENT = {**os.environ, "UBSAN_OPTIONS": "print_stacktrace=1", "ASAN_OPTION
 
 
 def all_targets():
-    return re.findall(r'Target\{"(\w+)"', (SOURCES / "targets.hpp").read_text(encoding="utf-8"))
+    """Those that targets.hpp lists, and one for each source file in a feature's folder."""
+    listed = re.findall(r'Target\{"(\w+)"', (SOURCES / "targets.hpp").read_text(encoding="utf-8"))
+    return listed + sorted(source.stem for source in SOURCES.glob("*/*.cpp"))
+
+
+def corpora(target):
+    """The folders with the target's checked-in inputs. A feature may also have inputs for a target of the core."""
+    return [*SOURCES.glob(f"corpus/{target}"), *sorted(SOURCES.glob(f"*/corpus/{target}"))]
 
 
 def command(target, seconds, seed):
@@ -32,9 +39,7 @@ def command(target, seconds, seed):
     for folder in (kept, findings):
         folder.mkdir(parents=True, exist_ok=True)
     words = [BUILD / f"fuzz_{target}", f"-max_total_time={seconds}", "-max_len=4096", "-timeout=20", "-rss_limit_mb=2048",
-             "-print_final_stats=1", f"-artifact_prefix={findings}/", f"-seed={seed}", kept]
-    if (SOURCES / "corpus" / target).is_dir():
-        words.append(SOURCES / "corpus" / target)
+             "-print_final_stats=1", f"-artifact_prefix={findings}/", f"-seed={seed}", kept, *corpora(target)]
     dictionary = SOURCES / f"{target.split('_')[0]}.dict"
     if dictionary.is_file():
         words.insert(1, f"-dict={dictionary}")
@@ -71,9 +76,10 @@ def report(target, output, code, seconds):
     print("\n".join("   | " + line for line in output.splitlines()[-60:]))
     written = re.search(r"Test unit written to (\S+)", output)
     if written:
+        corpus = (corpora(target) or [SOURCES / "corpus" / target])[0].relative_to(ROOT)
         print(f"   {target}: the input is in {written[1]}; again with\n"
               f"     {BUILD}/fuzz_{target} {written[1]}\n"
-              f"   smaller: the same with -minimize_crash=1 -runs=100000; then put it into tests/fuzz/corpus/{target}/")
+              f"   smaller: the same with -minimize_crash=1 -runs=100000; then put it into {corpus}/")
     sys.stdout.flush()
     return False
 

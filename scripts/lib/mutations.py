@@ -96,7 +96,7 @@ REQUEST_MUTATIONS = [
      "return give_up(Failure::limit);"),
 ]
 
-# The same in daemon/keys. tests/simulator/planted.py plants the faults of the next three lists.
+# The same in daemon/keys. tests/simulator/planted.py plants the faults of this list and the following ones.
 STATE_MUTATIONS = [
     ("a value counts for every owner", "key.cpp", "access.ownership != 0 && ownership == access.ownership &&", "access.ownership != 0 &&"),
     ("a change that was replaced counts", "key.cpp", "has_unstored() && !activity->writes.has_tried(row.version)", "has_unstored()"),
@@ -118,7 +118,7 @@ STATE_MUTATIONS = [
      "changed != Changed::no && saw != latest;", "changed != Changed::no && saw > latest;"),
     ("a call is not recorded with its change", "key.cpp", "if (change.call) row.calls =", "if (false) row.calls ="),
     ("each change gives the value a new version", "key.cpp",
-     "  row.version = row.version.next(", "  row.value_version = row.version = row.version.next("),
+     "  row.version = draft.version;", "  row.value_version = row.version = draft.version;"),
     ("answers leave before what they have seen is stored", "key.cpp", "has_unstored() && run.saw.count() > stored.count()", "false"),
     ("who gives up keeps others waiting", "key.cpp", "remove(id);\n  give_turns(", "remove(id);\n  if (false) give_turns("),
     ("requests that wait for a failed read hear nothing", "key.cpp",
@@ -135,14 +135,14 @@ STATE_MUTATIONS = [
     ("what a former owner has changed is not read", "key.cpp",
      "for (auto& next : activity->queue.waiting) want_read(", "for (auto next : activity->queue.waiting) want_read("),
     ("a former owner does not name keys that requests wait for", "key.cpp",
-     "!queue.waiting.empty() || queue.has_own_message", "queue.has_own_message"),
+     "!queue.waiting.empty() || queue.has_own_delivery", "queue.has_own_delivery"),
     ("a former owner does not name keys that reads run for", "key.cpp", "!run.reads_only || run.takes_turn", "!run.reads_only"),
     ("memory is never free again", "table.cpp", "bytes_ -= std::exchange(key.bytes, 0);", "key.bytes = 0;"),
     ("a key that returns to a member with a slow clock has its old row", "../control/view_maker.cpp",
      "<= latest_since_) cache_valid_since_ = ++latest_since_;", "<= latest_since_) cache_valid_since_ = latest_since_;"),
 ]
 
-# Faults in the verdict on silence, also in daemon/keys.
+# Faults in the verdict on silence. The paths of this list and the following ones also begin at daemon/keys.
 SILENCE_MUTATIONS = [
     ("a member trusts its cache while another one doubts", "../ownership/lease_arbiter.cpp",
      "if (doubt_ || renewal_ == Renewal::in_doubt) return permit;", "if (doubt_) return permit;"),
@@ -152,7 +152,7 @@ SILENCE_MUTATIONS = [
     ("a member that alone lacks the store keeps its keys", "../ownership/lease_arbiter.cpp", "if (!asks_peers(now)) return;", "if (asks_peers(now)) return;"),
 ]
 
-# Faults in the placement of keys, also in daemon/keys.
+# Faults in the placement of keys.
 PLACEMENT_MUTATIONS = [
     ("the holder is ignored", "../ownership/placement.cpp", "if (!known.holder.address.empty())", "if (false)"),
     ("a new owner does not wait for the handover", "../ownership/placement.cpp",
@@ -179,7 +179,7 @@ PLACEMENT_MUTATIONS = [
      "use == PinUse::request && basis_ != Basis::here", "use != PinUse::visit && basis_ != Basis::here"),
 ]
 
-# Faults in messages, also in daemon/keys.
+# Faults in the handover of keys.
 HANDOVER_MUTATIONS = [
     ("a report with another layout counts", "../ownership/takeover.cpp", "answer && answer->ring == cluster_.layout.digest()", "answer.has_value()"),
     ("a report names no further members", "../ownership/takeover.cpp", "return {others.begin(), others.end()};", "return {};"),
@@ -192,50 +192,60 @@ HANDOVER_MUTATIONS = [
     ("a drain keeps stays until its deadline", "../control/drain.cpp", "now.steady + timeout / 2", "now.steady + 2 * timeout"),
 ]
 
+# Faults in messages.
 MESSAGE_MUTATIONS = [
-    ("a message is sent before it is stored", "timers.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
-    ("a message is sent before it is due", "timers.cpp", "first.at > now.steady ? nullptr", "first.at == never ? nullptr"),
-    ("a key has any number of deliveries in flight", "timers.cpp", "std::cmp_less(to_others, limits::outbox_in_flight)", "to_others >= 0"),
-    ("a poll does not correct a stale row", "timers.cpp", "  record.invalidate_cache();\n", ""),
-    ("a receiver gets one delivery too many", "timers.cpp",
+    ("a message is sent before it is stored", "../messages/model/outbox_timer.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
+    ("a message is sent before it is due", "../messages/model/outbox_timer.cpp", "first.at > now.steady ? nullptr", "first.at == never ? nullptr"),
+    ("a key has any number of deliveries in flight", "../messages/model/outbox_timer.cpp",
+     "std::cmp_less(to_others, limits::outbox_in_flight)", "to_others >= 0"),
+    ("a poll does not correct a stale row", "../messages/model/outbox_timer.cpp", "  record.invalidate_cache();\n", ""),
+    ("a receiver gets one delivery too many", "../messages/model/send_limits.cpp",
      "destination.in_flight == destination.most", "destination.in_flight > destination.most"),
-    ("a message overtakes one that has failed", "outbox.cpp", "(!message->keeps_order || ", "(!message->keeps_order || message->failures > 0 || "),
-    ("a dead message is sent", "outbox.cpp", "if (!message.is_dead()) return void(", "if (true) return void("),
-    ("a repeating message drifts", "message.cpp", "const WallTime last = time_of(id),", "const WallTime last = now,"),
-    ("every missed time is made up", "message.cpp", "((from - last) / every + 1) * every", "every"),
-    ("a name replaces nothing", "outbox.cpp", "added->replaces(*each)", "false"),
-    ("a cancel misses the next repetition", "outbox.cpp", "each->has_handle(change.id)", "each->id == change.id"),
-    ("a message is late only after its receipt has expired", "message.cpp", "limits::receipt_time / 2", "limits::receipt_time * 2"),
-    ("a late message is not looked up", "table.cpp", "lookup.key->name, lookup.is_message}", "lookup.key->name, false}"),
+    ("a message overtakes one that has failed", "../messages/model/outbox.cpp",
+     "(!message->keeps_order || ", "(!message->keeps_order || message->failures > 0 || "),
+    ("a dead message is sent", "../messages/model/outbox.cpp", "if (!message.is_dead()) return void(", "if (true) return void("),
+    ("a repeating message drifts", "../messages/model/message.cpp", "const WallTime last = keys::time_of(id),", "const WallTime last = now,"),
+    ("every missed time is made up", "../messages/model/message.cpp", "((from - last) / every + 1) * every", "every"),
+    ("a name replaces nothing", "../messages/model/outbox.cpp", "added->replaces(*each)", "false"),
+    ("a cancel misses the next repetition", "../messages/model/outbox.cpp", "each->has_handle(change.id)", "each->id == change.id"),
+    ("a message is late only after its receipt has expired", "receipt.cpp", "limits::receipt_time / 2", "limits::receipt_time * 2"),
+    ("a late message is not looked up", "table.cpp", "lookup.key->name, lookup.is_delivery}", "lookup.key->name, false}"),
     ("a key forgets the receipts that it has stored", "key.cpp",
      "responses->add({kept.id, kept.expires, kept.response.size()}, now.wall);", "static_cast<void>(kept);"),
-    ("a write is compared with messages that are not stored", "key.cpp",
-     "if (!has_unstored()) {\n    activity->writes.stored_outbox = row.outbox;", "activity->writes.stored_outbox = row.outbox;\n  if (!has_unstored()) {"),
-    ("an alarm stays after its delivery", "key.cpp", "if (change.delivered == alarm_id(row.alarm)) row.alarm = {};", ""),
-    ("the messages of a turn are not committed with it", "transaction.cpp", "response.messages = std::move(calls.messages);", ""),
+    ("a write is compared with messages that are not stored", "../messages/model/outboxes.cpp", "keys::Commit* const commit = draft.commit;",
+     "keys::Commit* const commit = draft.commit;\n"
+     "if (commit != nullptr) const_cast<keys::Key&>(commit->key).activity->writes.stored_parts.set(outbox_of(draft.before));"),
+    ("an alarm stays after its delivery", "../messages/model/outboxes.cpp", "if (id == alarm_id(commit.alarm)) commit.alarm = {};", ""),
+    ("the messages of a turn are not committed with it", "../messages/model/outboxes.cpp", "if (!changes.empty()) draft.set(",
+     "if (!changes.empty() && !(commit != nullptr && commit->request.takes_turn)) draft.set("),
     ("an aborted turn counts as committed", "transaction.cpp", "aborted_.contains(transaction_id) ? aborted : committed", "committed"),
 ]
 
-# Faults in held sockets. Their paths begin at daemon/keys too.
+# Faults in held sockets.
 SOCKET_MUTATIONS = [
-    ("the roster forgets which message it has handled", "socket_registry.cpp", "handled->handled = message->number;", ""),
-    ("output leaves before its commit", "key.cpp", "activity->outputs.waiting.push_back(std::move(output));",
-     "activity->outputs.in_flight += output.process != edit.self;\ncontext.outputs.push_back(std::move(output));"),
-    ("a key moves while its output is in flight", "key.cpp", " activity->outputs.in_flight > 0 ||", ""),
-    ("the mark of a dead owner causes no resume", "socket_registry.cpp", "if (find_socket(registry, {dead.process})) take(ReportLoss());", ""),
-    ("a mark stays after a planned move", "../worker/sockets/sweeps.cpp", "reports_.add(key, \"moved=\" + to_string(record));", "--left;"),
-    ("a queue does not report what it has given up", "output_queue.cpp", "lost_.insert(output.sockets.begin(), output.sockets.end());", ""),
-    ("an entry delivers a repeated push again", "../key_service/output_router.cpp", "if (serial != 0 && serial <= sender.serial) continue;", ""),
-    ("the sockets of a dead entry stay listed", "socket_registry.cpp", "socket->id.process == dead.process", "socket->id.number == dead.process"),
-    ("an entry that renews its lease counts as dead", "process_watch.cpp", "each.beat_since = now;", "each.heard_at = now;"),
-    ("the audit leaves a socket open that is not listed", "../worker/sockets/held_sockets.cpp", "socket.core_.missing(Clock::now(), unlisted());", ""),
-    ("the audit leaves a socket listed that is gone", "../worker/sockets/held_sockets.cpp", "if (!sockets_.contains(id.number))", "if (false)"),
-    ("an open does not wait for earlier closes", "key.cpp", "if (!access.opens_socket) return false;", "return false;"),
-    ("an open does not wait for an announced close", "socket_registry.cpp", "if (!announced_.empty()) return true;", ""),
-    ("an open waits for a close that has failed", "socket_registry.cpp", " message.attempts.runs > 0 ||", ""),
-    ("waiting messages are dropped when the connection ends", "../forward/socket.cpp", "client_ = Gone{now, messages_};",
+    ("the roster forgets which message it has handled", "../sockets/model/registry.cpp", "handled->handled = message->number;", ""),
+    ("output leaves before its commit", "../sockets/model/registries.cpp",
+     "commit.actions.push_back(std::make_unique<SendOutput>(send_, std::move(edit.outputs)));",
+     "SendOutput(send_, std::move(edit.outputs)).run(const_cast<keys::Key&>(commit.key), draft.writes ? draft.version : commit.key.row.version);"),
+    ("a key moves while its output is in flight", "key.cpp", " activity->holds > 0 ||", ""),
+    ("the mark of a dead owner causes no resume", "../sockets/model/registry.cpp",
+     "if (find_socket(registry, {dead.process})) take(ReportLoss());", ""),
+    ("a mark stays after a planned move", "../sockets/sweeps.cpp", "reports_.add(key, \"moved=\" + to_string(record));", "--left;"),
+    ("a queue does not report what it has given up", "../sockets/model/output_queue.cpp",
+     "lost_.insert(output.sockets.begin(), output.sockets.end());", ""),
+    ("an entry delivers a repeated push again", "../sockets/output_router.cpp", "if (serial != 0 && serial <= sender.serial) continue;", ""),
+    ("the sockets of a dead entry stay listed", "../sockets/model/registry.cpp",
+     "socket->id.process == dead.process", "socket->id.number == dead.process"),
+    ("an entry that renews its lease counts as dead", "../sockets/model/process_watch.cpp", "each.beat_since = now;", "each.heard_at = now;"),
+    ("the audit leaves a socket open that is not listed", "../sockets/held_sockets.cpp", "socket.core_.missing(Clock::now(), unlisted());", ""),
+    ("the audit leaves a socket listed that is gone", "../sockets/held_sockets.cpp", "if (!sockets_.contains(id.number))", "if (false)"),
+    ("an open does not wait for earlier closes", "../sockets/model/registries.cpp",
+     "return std::make_shared<AfterEarlierCloses>(outboxes_);", "return nullptr;"),
+    ("an open does not wait for an announced close", "../sockets/model/registry.cpp", "if (!announced_.empty()) return true;", ""),
+    ("an open waits for a close that has failed", "../sockets/model/registry.cpp", " message.attempts.runs > 0 ||", ""),
+    ("waiting messages are dropped when the connection ends", "../sockets/model/connection.cpp", "client_ = Gone{now, messages_};",
      "client_ = Gone{now, messages_};\ndrop_messages();"),
-    ("a message that kills its host is retried without limit", "../forward/socket.cpp",
+    ("a message that kills its host is retried without limit", "../sockets/model/connection.cpp",
      "(attempt == app_lost || attempt == member_lost)", "attempt == app_lost"),
 ]
 
@@ -314,7 +324,7 @@ def main():
     for folder, mutations, *_ in SUITES.values():
         for mutation in mutations:
             planted_in(folder, mutation)
-    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS + SOCKET_MUTATIONS:
+    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + HANDOVER_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS + SOCKET_MUTATIONS:
         planted_in("daemon/keys", mutation)
     if options.fit:
         return

@@ -37,8 +37,9 @@ def of_pytest(where, junit):
     """One result for each test, even if the file has a second entry for its clean-up."""
     parts = collections.defaultdict(list)
     for case in junit_cases(junit):
-        folder, file, *names = f"{case.get('classname')}.{case.get('name')}".strip(".").split(".")
-        parts["::".join([f"tests/{folder}/{file}.py", *names])] += case
+        words = f"{case.get('classname')}.{case.get('name')}".strip(".").split(".")
+        end = next((at for at, word in enumerate(words, 1) if word.startswith("test_")), len(words))  # folders, and then the file
+        parts["::".join([f"tests/{'/'.join(words[:end])}.py", *words[end:]])] += case
     for test, children in parts.items():
         # An error while a file is imported has its cause in the text.
         problems = [cause(child.text) if child.get("message") == "collection failure" else child.get("message")

@@ -198,7 +198,8 @@ def ctest_steps(options, groups):
 
     # Unit tests are compiled in one build only. Under a sanitizer, those with real clocks fill both cores.
     units, lane = ("asan", CLOCKS) if options.sanitized else ("release", BESIDE)
-    yield build(units, "clocks", ["test_net", "test_state", "test_service"])
+    features = sorted(f"test_{file.parent.name}" for file in ROOT.glob("daemon/*/feature.cpp"))
+    yield build(units, "clocks", ["test_net", "test_state", "test_service", *features])
     yield ctest(units, "clocks", lane, *([] if "epoll" in groups else ["-E", "_on_epoll$"]))
     if "gossip" in groups:
         yield build("release", "gossip", ["test_core", "ringside_sim_tool"])

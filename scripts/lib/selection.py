@@ -11,6 +11,8 @@ from typing import NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 NIGHTLY_PARTS = 12
 BUILD = "CMake scripts/cmake/ tests/CMakeLists.txt "  # for the groups that have programs of their own
+# Each of these modules reaches from the API through the workers and the threads of the keys to the store.
+FEATURES = "daemon/ownership/ daemon/messages/ daemon/streams/ daemon/sockets/ "
 
 
 class Group(NamedTuple):
@@ -23,13 +25,19 @@ class Group(NamedTuple):
 
 GROUPS = {
     "slow": Group("*", rotates=False, files="""
-        cluster/test_app_health cluster/test_backups cluster/test_dapr_* cluster/test_dev cluster/test_faults cluster/test_hostile_peers
-        cluster/test_dead_messages cluster/test_job_tools cluster/test_poison cluster/test_sockets_faults cluster/test_sockets_surroundings
-        cluster/test_sockets_closes cluster/test_sockets_keepalive cluster/test_sockets_recovery cluster/test_sockets_retries
-        cluster/test_moves* cluster/test_remembered_members cluster/test_replacement cluster/test_rolling* cluster/test_run cluster/test_sessions
-        cluster/test_slow_* cluster/test_state_* cluster/test_stay cluster/test_store_* cluster/test_stream_faults
-        cluster/test_stream_stores cluster/test_traces cluster/test_transfers interop/test_balancers interop/test_grpc
-        interop/test_linearizable monkey/test_monkey packaging/test_package scenarios/test_*"""),
+        cluster/app/test_rolling cluster/control/test_app_health cluster/control/test_remembered_members cluster/dapr/test_faults
+        cluster/dapr/test_import cluster/dapr/test_moves cluster/keys/test_slow_keys cluster/keys/test_state_* cluster/messages/test_dead_messages
+        cluster/messages/test_job_tools cluster/messages/test_poison cluster/messages/test_transfers cluster/obs/test_traces
+        cluster/ownership/test_moves* cluster/ownership/test_stay cluster/routes/test_*sessions cluster/run/test_run
+        cluster/sockets/test_closes cluster/sockets/test_faults cluster/sockets/test_keepalive cluster/sockets/test_recovery
+        cluster/sockets/test_retries cluster/sockets/test_surroundings
+        cluster/store/test_backups cluster/store/test_cache cluster/store/test_check cluster/store/test_clock cluster/store/test_failover
+        cluster/store/test_growth cluster/store/test_load cluster/store/test_pools cluster/store/test_power cluster/store/test_proxies
+        cluster/store/test_queries cluster/store/test_rows cluster/store/test_servers cluster/store/test_setup
+        cluster/streams/test_backups cluster/streams/test_cache cluster/streams/test_faults cluster/streams/test_growth cluster/streams/test_moves
+        cluster/streams/test_slow_clients cluster/streams/test_stores cluster/streams/test_vanished_host
+        cluster/swim/test_faults cluster/swim/test_hostile_peers cluster/swim/test_replacement cluster/tools/test_dev cluster/worker/test_slow_*
+        interop/test_balancers interop/test_grpc interop/test_linearizable monkey/test_monkey packaging/test_package scenarios/test_*"""),
     "containers": Group("Dockerfile .dockerignore config/compose/ config/guide/operations/containers.md daemon/run/ daemon/app/cpu_limit "
                         "scripts/bootstrap scripts/lib/image_files tests/packaging/engine", "packaging/test_engine", heavy=True),
     "kubernetes": Group("config/kubernetes/ config/guide/operations/kubernetes scripts/lib/kubernetes_node scripts/lib/image_files tests/kubernetes/",
@@ -39,30 +47,30 @@ GROUPS = {
                         heavy=True),
     "production": Group("proto/http/origin daemon/worker/request/handshake daemon/worker/exchange/upstream_head config/guide/how-to/host-and-csrf "
                         "tests/interop/production/", "interop/test_production"),
-    "nemesis": Group("daemon/store/ daemon/key_service/ scripts/lib/postgres tests/interop/nemesis_", "interop/test_nemesis", heavy=True),
-    "backup faults": Group("daemon/store/ daemon/cli/", "cluster/test_backup_faults"),
-    "browser": Group("daemon/api/ config/examples/ scripts/cmake/embed_page tests/browser/", "browser/test_*"),
+    "nemesis": Group(FEATURES + "daemon/store/ daemon/key_service/ scripts/lib/postgres tests/interop/nemesis_", "interop/test_nemesis", heavy=True),
+    "backup faults": Group(FEATURES + "daemon/store/ daemon/cli/", "cluster/*/test_backup_faults"),
+    "browser": Group(FEATURES + "daemon/api/ config/examples/ scripts/cmake/embed_page tests/browser/", "browser/test_*"),
     "site": Group("config/guide/ config/mkdocs.yml config/CHANGELOG.md README.md proto/spec/ proto/clients/*/README.md "
                   "scripts/lib/docs_site scripts/lib/site_", "docs/test_site"),
     "Dapr's SDKs": Group("daemon/dapr/ tests/interop/dapr/", "interop/test_dapr_apps"),
-    "stream clients": Group("daemon/keys/stream daemon/worker/state/stream tests/interop/streams/", "interop/test_stream_*"),
-    "socket clients": Group("proto/websocket/ daemon/forward/socket daemon/worker/sockets/ config/balancers/haproxy "
+    "stream clients": Group("daemon/streams/ tests/interop/streams/", "interop/test_stream_*"),
+    "socket clients": Group("proto/websocket/ daemon/sockets/ config/balancers/haproxy "
                             "config/guide/how-to/socket-clients tests/interop/sockets/", "interop/test_socket_clients interop/test_socket_matrix"),
-    "libraries": Group("proto/clients/ proto/vectors/clients/ config/examples/ daemon/worker/state/ tests/interop/libraries/ "
+    "libraries": Group(FEATURES + "proto/clients/ proto/vectors/clients/ config/examples/ daemon/worker/state/ tests/interop/libraries/ "
                        "tests/interop/example_apps", "interop/test_libraries* interop/test_example_apps"),
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),
     "cron": Group("daemon/calendar/ tests/interop/cron_ tests/interop/frameworks/packages/cronsim", "interop/test_cron"),
-    "stopped agent": Group("daemon/key_service/delivery_ daemon/worker/stages/delivery daemon/worker/exchange/http_exchange "
+    "stopped agent": Group("daemon/messages/ daemon/worker/exchange/http_exchange "
                            "tests/apps/pydantic_ tests/interop/frameworks/packages/pydantic_", "interop/test_stopped_agent"),
-    "benchmarks": Group(BUILD + "tests/bench/ scripts/lib/pgo daemon/forward/ daemon/net/"),
+    "benchmarks": Group(BUILD + FEATURES + "tests/bench/ scripts/lib/pgo daemon/forward/ daemon/net/"),
     "epoll": Group("daemon/net/ daemon/worker/downstream/ daemon/worker/upstream/ tests/unit/net/"),
-    "both builds": Group(BUILD + "proto/ daemon/net/ daemon/worker/ tests/cluster/ tests/monkey/"),
-    "fuzzing": Group(BUILD + "proto/ daemon/api/ daemon/config/ daemon/routes/ daemon/worker/request/ scripts/lib/fuzz tests/fuzz/"),
+    "both builds": Group(BUILD + FEATURES + "proto/ daemon/net/ daemon/worker/ tests/cluster/ tests/monkey/"),
+    "fuzzing": Group(BUILD + FEATURES + "proto/ daemon/api/ daemon/config/ daemon/routes/ daemon/worker/request/ scripts/lib/fuzz tests/fuzz/"),
     "gossip": Group(BUILD + "daemon/swim/ daemon/ring/ daemon/sim/ proto/ringpop/ scripts/lib/budgets tests/sim/ tests/unit/sim/"),
     "slow simulations": Group("tests/unit/sim/ tests/unit/rooms/", heavy=True),
     "brief races": Group("daemon/keys/commit_queue daemon/keys/row.hpp daemon/obs/ daemon/trace/span_queue daemon/dapr/actors "
                          "daemon/forward/write_reuse daemon/worker/upstream/app_ tests/monkey/", heavy=True),
-    "races": Group("daemon/key_service/ daemon/store/ daemon/net/io_thread", heavy=True, rotates=False),
+    "races": Group(FEATURES + "daemon/key_service/ daemon/store/ daemon/net/io_thread", heavy=True, rotates=False),
 }
 
 

@@ -24,7 +24,7 @@ import tempfile
 import time
 from dataclasses import dataclass, field
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 from placed import LOOP, App, complete, lines, read_body, read_head  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from support import Cluster, free_port  # noqa: E402

@@ -20,7 +20,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 from placed import WAIT_SECONDS, App, Client, complete, for_each, lines, read_head  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from support import Cluster, free_port, metric, wait_until  # noqa: E402

@@ -117,7 +117,7 @@ void add_actors(Node& node) {
 void release_actors(Node& node, const ring::Snapshot& ring) {
   const Instant now = Clock::now();
   node.service.scan(keys::Table::List::resident, [&](keys::Table&, keys::Key& key) {
-    if (!key.attachment) return;
+    if (!dapr::Actors::has_record(key)) return;
     const ownership::Place place = ownership::place(
         key.name, ring::fingerprint32(key.name),
         {.ring = ring, .self = self, .can_host = [](std::string_view, const ownership::Layout*) {

@@ -1,4 +1,4 @@
-// A bank and its clients, for the benchmark of messages and for tests/cluster/test_transfers.py. transfers.js is the same app.
+// A bank and its clients, for the benchmark of messages and for tests/cluster/messages/test_transfers.py. transfers.js is the same app.
 //
 // usage: transfers app API_PORT NAME PORT
 //

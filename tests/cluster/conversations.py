@@ -1,6 +1,6 @@
 """Ten conversations with a language model, and the share of their prompt tokens that comes from the servers' caches.
 
-test_model_servers.py plays them against an imitation, and interop/long_llama.py with the `openai` client against llama-server.
+ownership/test_model_servers.py plays them against an imitation, and interop/long_llama.py with the `openai` client against llama-server.
 """
 import concurrent.futures
 import itertools

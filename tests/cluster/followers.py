@@ -1,4 +1,4 @@
-"""Shared by the tests of the streams of keys (test_stream_*.py): the calls of /v1/stream, and a reader of server-sent events."""
+"""Shared by the tests of streams and of held sockets: the calls of /v1/stream, and a reader of server-sent events."""
 import contextlib
 import http.client
 import random

@@ -2,9 +2,13 @@
 import collections
 import concurrent.futures
 import contextlib
+import fcntl
 import http.server
 import itertools
+import json
+import os
 import select
+import signal
 import sqlite3
 import threading
 from urllib.parse import quote, unquote
@@ -45,6 +49,20 @@ def outcome(answer):
 def append(request):
     """The default handler. The key's value shows each effect of a POST, in their order."""
     return 200, {"Ringside-State": request.value + request.body.decode()} if request.body else {}
+
+
+def respond(*effects, status=200, body=b"", **headers):
+    """Returns a handler that gives this response."""
+    fields = {name.replace("_", "-"): value for name, value in headers.items()}
+    return lambda _: (status, fields | ({"Ringside-Effects": json.dumps(effects)} if effects else {}), body)
+
+
+def stop_daemon(host):
+    """Sends SIGSTOP between two writes. During a write it would lock the store's file for all members."""
+    with open(host.folder / "state.db-lock", "ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        host.daemon.kill(signal.SIGSTOP)
+        os.waitid(os.P_PID, host.daemon.pid, os.WSTOPPED)
 
 
 class Request:
@@ -265,6 +283,19 @@ class SharedMembers(Steps, SharedClusterTest):
         with contextlib.closing(sqlite3.connect(self.shared_folder / "state.db", timeout=WAIT_SECONDS)) as file:
             file.execute(LOCK.format(key))
             yield
+
+
+class SharedMembersWithGateway(SharedMembers):
+    """The tests of a class share the members a and b and a gateway, which have several workers."""
+
+    @classmethod
+    def make_cluster(cls, cluster):
+        class Cleaner:
+            addCleanup = cls.addClassCleanup
+
+        cls.apps, flags = Apps(), ["--state-store", cls.store(), "--workers", "2", *PATIENT, *cls.flags]
+        cls.a, cls.b = (cls.apps.add(Cleaner, cluster, name, *flags) for name in "ab")
+        cls.gateway = cluster.add("gateway", flags=flags)
 
 
 @needs_postgres

@@ -1,19 +1,15 @@
-"""Shared by the tests of held sockets (test_sockets*.py): a client of raw frames, a reader of events, and members with a gateway."""
+"""Shared by the tests of held sockets, also outside cluster/: a client of raw frames, a reader of events, and members with a gateway."""
 import collections
 import contextlib
-import fcntl
 import http.client
 import io
-import json
-import os
-import signal
 import socket
 import struct
 import time
 
 from followers import StreamSteps
 from keyed import WAIT_SECONDS
-from senders import PATIENT, Apps, Hold, OwnMembers, SharedMembers, call, send
+from senders import Hold, OwnMembers, SharedMembersWithGateway, call, respond, send
 from stores import store_of
 from support import free_port, wait_until
 
@@ -163,12 +159,6 @@ def read_events(file):
     return list(iter(lambda: read_event(file), None))
 
 
-def respond(*effects, status=200, body=b"", **headers):
-    """Returns a handler that gives this response."""
-    fields = {name.replace("_", "-"): value for name, value in headers.items()}
-    return lambda _: (status, fields | ({"Ringside-Effects": json.dumps(effects)} if effects else {}), body)
-
-
 def echo(request):
     return 200, {"Content-Type": request.headers["Content-Type"]}, request.body
 
@@ -194,14 +184,6 @@ def with_ingress(host, routes=ROUTES):
     host.ingress = free_port()
     host.flags += ["-c", file, "--listen-ingress", f"127.0.0.1:{host.ingress}"]
     return host
-
-
-def stop_daemon(host):
-    """Sends SIGSTOP between two writes. During a write it would lock the store's file for all members."""
-    with open(host.folder / "state.db-lock", "ab") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        host.daemon.kill(signal.SIGSTOP)
-        os.waitid(os.P_PID, host.daemon.pid, os.WSTOPPED)
 
 
 class SocketSteps(StreamSteps):
@@ -306,17 +288,15 @@ class SocketSteps(StreamSteps):
         return response.headers["Ringside-Error"]
 
 
-class SharedRooms(SocketSteps, SharedMembers):
-    """The tests of a class share the members a and b and a gateway, which have several workers."""
+class SharedRooms(SocketSteps, SharedMembersWithGateway):
+    """All members have the routes. self.entry is the gateway."""
 
     @classmethod
     def make_cluster(cls, cluster):
-        class Cleaner:
-            addCleanup = cls.addClassCleanup
-
-        cls.apps, flags = Apps(), ["--state-store", cls.store(), "--workers", "2", *PATIENT, *cls.flags]
-        cls.a, cls.b = (with_ingress(cls.apps.add(Cleaner, cluster, name, *flags), cls.routes) for name in "ab")
-        cls.entry = cls.gateway = with_ingress(cluster.add("gateway", flags=flags), cls.routes)
+        super().make_cluster(cluster)
+        for host in cluster.hosts:
+            with_ingress(host, cls.routes)
+        cls.entry = cls.gateway
 
 
 class OwnRooms(SocketSteps, OwnMembers):

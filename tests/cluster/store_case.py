@@ -1,4 +1,4 @@
-"""Shared by the tests of a store in production (test_store_*.py): members that count, and an operator's access to their store."""
+"""Shared by the tests of a store in production: members that count, and an operator's access to their store."""
 import contextlib
 import itertools
 import sqlite3
@@ -7,7 +7,7 @@ import unittest
 from keyed import WAIT_SECONDS
 from support import ClusterTest, route, wait_until
 from postgres import PgBouncer, Postgres, programs
-from test_state import COUNTER, count
+from keys.test_state import COUNTER, count
 
 needs_postgres = unittest.skipUnless(programs(), "PostgreSQL is not installed")
 needs_pgbouncer = unittest.skipUnless(PgBouncer.PROGRAM.exists(), "PgBouncer is not installed")

@@ -7,7 +7,7 @@ The word behind the fence gives the kind of a block:
   python, js, go, ruby   a program, run as it is; skipped, visibly, where the language is not installed. With a name behind it
             (```python app.py) it is only saved as that file, for the commands that follow
   yaml      settings; `ringside validate` must accept them. With a name behind it (```yaml shop.yaml) it is also that file
-  dockerfile, text, json, http, mermaid   a sample or a diagram; not run
+  dockerfile, text, json, http, cpp, mermaid   a sample or a diagram; not run
 
 `not-run: REASON` behind the word leaves a block out; the reason is for readers of the source. Each document starts in a new
 shell, and the comment `<!-- a new shell -->` ends all processes and starts another one.
@@ -23,7 +23,7 @@ import threading
 from dataclasses import dataclass
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-SAMPLES = {"dockerfile", "text", "mermaid", "json", "http"}
+SAMPLES = {"dockerfile", "text", "mermaid", "json", "http", "cpp"}
 KINDS = {"sh", "console", "python", "js", "go", "ruby", "yaml", *SAMPLES}
 PROGRAMS = {"python": ["python3", "program.py"], "js": ["node", "program.mjs"], "ruby": ["ruby", "program.rb"],
             "go": ["go", "run", "program.go"]}

@@ -89,7 +89,7 @@ class Documents(unittest.TestCase):
         sections = re.findall(r"^\[(.*)\]\n([^[]*)", text_of("tests/docs/limits.txt"), re.MULTILINE)
         table = text_of("config/guide/reference/client-limits.md").partition("\n| Resource | Limit |")[2]
         self.assertEqual([row for row, _ in sections], [*re.findall(r"^\| (.*?) \|", table, re.MULTILINE), "out of reach"])
-        code = re.sub(r"//.*|static_assert.*", "", text_of("daemon/base/limits.hpp"))
+        code = re.sub(r"//.*|static_assert.*", "", "".join(file.read_text() for file in ROOT.glob("daemon/*/limits.hpp")))
         self.assertCountEqual(re.findall(r"(?<![:\w])(\w+)(?: =|\{)", code), [name for _, names in sections for name in names.split()],
                               "each limit of limits.hpp needs one place in tests/docs/limits.txt")
 

@@ -1,15 +1,16 @@
 # Fuzzing. The targets are plain functions: in the `asan` preset each becomes a program of libFuzzer (fuzz_<target>), in
 # all others one test binary plays the checked-in corpora through them.
+file(GLOB of_features CONFIGURE_DEPENDS */*.cpp) # each is one target, named like the file
 ringside_join(
   sources fuzz_targets
-  api.cpp canary.cpp carried.cpp config.cpp effects.cpp gossip.cpp held_socket.cpp http1.cpp http1_agree.cpp http2.cpp proxy_protocol.cpp routes.cpp
-  second_reader.cpp tchannel.cpp templates.cpp websocket.cpp)
-add_library(fuzz_targets STATIC ${sources})
+  api.cpp canary.cpp carried.cpp config.cpp effects.cpp gossip.cpp http1.cpp http1_agree.cpp http2.cpp proxy_protocol.cpp routes.cpp
+  second_reader.cpp tchannel.cpp templates.cpp websocket.cpp ${of_features})
+add_library(fuzz_targets OBJECT ${sources}) # from an archive, the linker would leave out the features' targets
 target_include_directories(fuzz_targets PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(
   fuzz_targets
   PUBLIC proto_http1 proto_http2 proto_proxy_protocol proto_websocket proto_tchannel proto_ringpop ringside_api ringside_config ringside_routes ringside_security
-         ringside_worker
+         ringside_app
   PRIVATE llhttp nlohmann_json::nlohmann_json ringside_warnings)
 
 if(RINGSIDE_FUZZ)
@@ -23,6 +24,10 @@ if(RINGSIDE_FUZZ)
   file(READ targets.hpp text)
   string(REGEX MATCHALL "Target{\"[a-z0-9_]+" names "${text}")
   list(TRANSFORM names REPLACE "Target{\"" "")
+  foreach(source ${of_features})
+    cmake_path(GET source STEM name)
+    list(APPEND names ${name})
+  endforeach()
   foreach(name canary ${names})
     add_executable(fuzz_${name} libfuzzer.cpp)
     target_compile_definitions(fuzz_${name} PRIVATE RINGSIDE_FUZZ_TARGET=${name})

@@ -1,5 +1,4 @@
-// Every file of tests/fuzz/corpus through its target, in the ordinary builds: what a fuzzer once found stays
-// found.
+// Every file of the corpora through its target, in the ordinary builds: what a fuzzer once found stays found.
 #include <algorithm>
 #include <catch2/catch.hpp>
 #include <filesystem>
@@ -12,10 +11,21 @@
 namespace ringside::fuzz::corpora_test {
 namespace {
 
+// tests/fuzz/corpus and tests/fuzz/FEATURE/corpus. Each has a folder for every target that it has inputs for.
+std::vector<std::filesystem::path> corpora() {
+  const auto root = std::filesystem::path(RINGSIDE_SOURCE_DIR) / "tests/fuzz";
+  std::vector<std::filesystem::path> all{root / "corpus"};
+  for (const auto& entry : std::filesystem::directory_iterator(root))
+    if (std::filesystem::is_directory(entry.path() / "corpus")) all.push_back(entry.path() / "corpus");
+  return all;
+}
+
 std::vector<std::filesystem::path> files_of(std::string_view target) {
   std::vector<std::filesystem::path> files;
-  const auto folder = std::filesystem::path(RINGSIDE_SOURCE_DIR) / "tests/fuzz/corpus" / target;
-  for (const auto& entry : std::filesystem::directory_iterator(folder)) files.push_back(entry.path());
+  for (const auto& corpus : corpora())
+    if (std::filesystem::is_directory(corpus / target))
+      for (const auto& entry : std::filesystem::directory_iterator(corpus / target))
+        files.push_back(entry.path());
   std::sort(files.begin(), files.end());
   return files;
 }
@@ -39,6 +49,15 @@ TEST_CASE("every input of the corpora is handled alike whole and in pieces") {
       CHECK_NOTHROW(target.run(Input(bytes)));
     }
   }
+}
+
+TEST_CASE("every folder of the corpora has a target") {
+  for (const auto& corpus : corpora())
+    for (const auto& entry : std::filesystem::directory_iterator(corpus)) {
+      const std::string name = entry.path().filename().string();
+      INFO(name);
+      CHECK(std::ranges::count(targets, name, &Target::name) == 1);
+    }
 }
 
 TEST_CASE("inputs of no bytes, one byte and nothing but piece sizes are inputs like any other") {

@@ -11,6 +11,7 @@
 #include "proto/http1/parser.hpp"
 #include "tests/fuzz/carried.hpp"
 #include "tests/fuzz/targets.hpp"
+#include "tests/support/declarations.hpp"
 
 namespace ringside::fuzz {
 namespace {
@@ -205,7 +206,7 @@ void routes(const Input& input) {
   if (!table) check_faults(table.error(), rules, head);
   if (head == nullptr) return;
   worker::Route route;
-  worker::api_route(*head, route);
+  worker::api_route(*head, test::declarations().endpoints, route);
   check_target(*head, route);
   if (!table) return;
   config::Config config;

@@ -2,8 +2,8 @@
 // crashes or is stopped by a sanitizer when the code does what it must not.
 #pragma once
 
-#include <array>
 #include <string_view>
+#include <vector>
 
 #include "tests/fuzz/input.hpp"
 
@@ -24,7 +24,6 @@ void gossip(const Input&);
 void proxy(const Input&);
 void proxy_protocol(const Input&);
 void websocket(const Input&);
-void held_socket(const Input&);
 void api(const Input&);
 void effects(const Input&);
 void config(const Input&);
@@ -36,7 +35,7 @@ struct Target {
   void (*run)(const Input&);
 };
 
-inline constexpr std::array targets{
+inline std::vector<Target> targets{
     Target{"http1_request", http1_request},
     Target{"http1_response", http1_response},
     Target{"http1_body", http1_body},
@@ -50,11 +49,16 @@ inline constexpr std::array targets{
     Target{"proxy", proxy},
     Target{"proxy_protocol", proxy_protocol},
     Target{"websocket", websocket},
-    Target{"held_socket", held_socket},
     Target{"api", api},
     Target{"effects", effects},
     Target{"config", config},
     Target{"routes", routes},
+};
+
+// A feature's target is in a file tests/fuzz/FEATURE/NAME.cpp, so that it can be deleted with the feature. That file
+// defines the function NAME, and adds it to `targets` with a global of this type.
+struct FeatureTarget {
+  FeatureTarget(std::string_view name, void (*run)(const Input&)) { targets.push_back({name, run}); }
 };
 
 }  // namespace ringside::fuzz

@@ -9,7 +9,7 @@ import threading
 from mixed import ClusterTest, free_port, wait_until
 from processes import Process, accepts
 from support import ROOT, fetch
-from test_upgrade import WebSocket, accept_of, frame
+from worker.test_upgrade import WebSocket, accept_of, frame
 
 ROUTES = """
 routes:

@@ -23,7 +23,7 @@ import mixed  # noqa: F401 (finds `support`)
 import peers
 from support import ROOT, ClusterTest, clean_environment, fetch, free_port, route, serve, wait_until
 from processes import Process, accepts
-from test_upgrade import WebSocket
+from worker.test_upgrade import WebSocket
 
 WAIT_SECONDS = 60  # a bound, not an expectation
 APPS, CLIENTS = peers.HERE / "libraries", ROOT / "proto" / "clients"

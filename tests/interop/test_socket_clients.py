@@ -9,7 +9,8 @@ sys.path.append(str(peers.ROOT / "tests" / "cluster"))
 from followers import JSON  # noqa: E402
 from keyed import WAIT_SECONDS  # noqa: E402
 from processes import Process, wait_until  # noqa: E402
-from socket_case import OwnRooms, echo, respond  # noqa: E402
+from senders import respond  # noqa: E402
+from socket_case import OwnRooms, echo  # noqa: E402
 
 
 class Clients(OwnRooms):

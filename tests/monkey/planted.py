@@ -67,13 +67,16 @@ FAULTS = {
     "a late call of an aborted turn is stored": [
         ("keys/transaction.cpp", "return aborted_.contains(transaction_id) ?", "return !PLANTED && aborted_.contains(transaction_id) ?")],
     "a message overtakes an earlier one that waits for its next attempt": [
-        ("keys/outbox.cpp", "(!message->keeps_order || is_first", "(PLANTED || !message->keeps_order || is_first")],
+        ("messages/model/outbox.cpp", "(!message->keeps_order || is_first", "(PLANTED || !message->keeps_order || is_first")],
     "a producer's last append is stored again when it is repeated": [
-        ("keys/stream.cpp", "  return sent.seq <= known.seq ?", "  if (PLANTED && sent.seq == known.seq) return applies;\n  return sent.seq <= known.seq ?")],
+        ("streams/model/stream.cpp", "  return sent.seq <= known.seq ?", "  if (PLANTED && sent.seq == known.seq) return applies;\n  return sent.seq <= known.seq ?")],
     "a turn that sends a message loses its appends": [
-        ("keys/transaction.cpp", "  response.streams = ", "  if (!PLANTED || response.messages.empty()) response.streams = ")],
+        ("streams/model/stream.cpp", "namespace ringside::streams {\n", '#include "daemon/messages/model/outbox.hpp"\nnamespace ringside::streams {\n'),
+        ("streams/model/stream.cpp", "  draft.set(*after);\n",
+         "  if (PLANTED && draft.commit != nullptr && !draft.operations.of<ringside::messages::MessageChange>().empty()) return true;\n"
+         "  draft.set(*after);\n")],
     "a reader that is slow loses the rest of its page": [
-        ("worker/state/stream_reader.cpp", "    if (piece.empty()) return;\n",
+        ("streams/reader.cpp", "    if (piece.empty()) return;\n",
          "    if (PLANTED && piece.empty()) break;\n    if (piece.empty()) return;\n")],
 }
 

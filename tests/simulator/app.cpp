@@ -3,141 +3,107 @@
 #include <array>
 
 namespace ringside::simulator {
-namespace {
 
 using std::to_string;
 
-// One run of the handler.
-class Handler {
- public:
-  Handler(History& history, Operation& operation, const HttpMessage& request)
-      : history_(history),
-        operation_(operation),
-        chain_(request.field("ringside-call-chain")),
-        run_(history.add(Run{operation.id, process_.host.name, id_in(request.field("ringside-state")),
-                             request.field("ringside-message-id"), request.field("ringside-attempt")})) {}
+Handler::Handler(History& history, Operation& operation, const HttpMessage& request)
+    : history_(history),
+      operation_(operation),
+      chain_(request.field("ringside-call-chain")),
+      run_(history.add(Run{operation.id, process_.host.name, id_in(request.field("ringside-state")),
+                           request.field("ringside-message-id"), request.field("ringside-attempt")})) {}
 
-  HttpMessage respond() {
-    Script& script = operation_.script;
-    const Duration before_calls = between(process_.chance, 0s, script.takes);
-    sleep(before_calls);
-    const bool calls_worked = make_calls();
-    sleep(script.takes - before_calls);
+HttpMessage Handler::respond() {
+  Script& script = operation_.script;
+  const Duration before_calls = between(process_.chance, 0s, script.takes);
+  sleep(before_calls);
+  const bool calls_worked = make_calls();
+  sleep(script.takes - before_calls);
 
-    // A failure names a value and an alarm too, which ringside must not store.
-    HttpMessage response{
-        .body = to_string(script.writes == Script::Writes::nothing ? run_.saw : run_.id),
-        .status = !calls_worked || script.failing_runs-- > 0 ? script.failure : script.status};
-    if (script.writes == Script::Writes::by_header) response.fields["ringside-state"] = to_string(run_.id);
-    if (script.alarm > 0s) response.fields["ringside-alarm"] = to_string(script.alarm / 1ms) + "ms";
-    if (script.retry_after > 0s) response.fields["retry-after"] = to_string(script.retry_after / 1s);
-    if (!effects_.empty()) response.fields["ringside-effects"] = "[" + effects_.substr(1) + "]";
-    if (!script.streams_to.empty())
-      spawn([self = *this]() mutable {
-        sleep(5s);
-        self.append_live("late", true);
-      });
-    if (script.sends_late)
-      spawn([self = *this]() mutable {
-        Rng& rng = self.process_.chance;
-        sleep(
-            between(rng, 1us, rng.chance(1, 2) ? 100us : 50ms));  // it races with the response or the commit
-        self.send_to(self.operation_.key);
-      });
-    run_.status = response.status;
-    if (script.is_invalid) {
-      response.fields["ringside-alarm"] = "tomorrow";
-      response.body.clear();
-      run_.status = 502;
-    }
-    run_.span.end = now();
-    return response;
+  // A failure names a value and an alarm too, which ringside must not store.
+  HttpMessage response{.body = to_string(script.writes == Script::Writes::nothing ? run_.saw : run_.id),
+                       .status = !calls_worked || script.failing_runs-- > 0 ? script.failure : script.status};
+  if (script.writes == Script::Writes::by_header) response.fields["ringside-state"] = to_string(run_.id);
+  if (script.alarm > 0s) response.fields["ringside-alarm"] = to_string(script.alarm / 1ms) + "ms";
+  if (script.retry_after > 0s) response.fields["retry-after"] = to_string(script.retry_after / 1s);
+  if (!effects_.empty()) response.fields["ringside-effects"] = "[" + effects_.substr(1) + "]";
+  if (script.after_response) spawn([self = *this]() mutable { self.operation_.script.after_response(self); });
+  if (script.sends_late)
+    spawn([self = *this]() mutable {
+      Rng& rng = self.process_.chance;
+      sleep(between(rng, 1us, rng.chance(1, 2) ? 100us : 50ms));  // it races with the response or the commit
+      self.send_to(self.operation_.key);
+    });
+  run_.status = response.status;
+  if (script.is_invalid) {
+    response.fields["ringside-alarm"] = "tomorrow";
+    response.body.clear();
+    run_.status = 502;
   }
+  run_.span.end = now();
+  return response;
+}
 
- private:
-  // Returns whether all calls that are part of the turn have joined it.
-  bool make_calls() {
-    const Script& script = operation_.script;
-    const std::string &key = operation_.key, id = to_string(run_.id);
-    if (!script.calls.empty()) call_key(script.calls);
-    for (const std::string& receiver : script.sends_to)
-      if (!send_to(receiver, script.uses_effects)) return false;
-    for (const HttpMessage& request : script.joined_calls)
-      if (!joins(request)) return false;
-    for (int i = 0; i < Script::tokens && !script.streams_to.empty();
-         sleep(between(process_.chance, 0s, 1500ms)))
-      if (!append_live(id + "." + to_string(i++), false)) return false;
-    if (script.appends && script.uses_effects)
-      effects_ += R"(,{"append":"","text":"r)" + id + R"(;"})";
-    else if (script.appends &&
-             !joins({"POST", "/v1/stream/" + key, {{"content-type", "text/plain"}}, "r" + id + ";"}))
-      return false;
-    return script.writes != Script::Writes::by_call || joins({"PUT", "/v1/state/" + key, {}, id});
+// Returns whether all calls that are part of the turn have joined it.
+bool Handler::make_calls() {
+  const Script& script = operation_.script;
+  const std::string &key = operation_.key, id = to_string(run_.id);
+  if (!script.calls.empty()) call_key(script.calls);
+  for (const std::string& receiver : script.sends_to)
+    if (!send_to(receiver, script.uses_effects)) return false;
+  for (const HttpMessage& request : script.joined_calls)
+    if (!joins(request)) return false;
+  if (script.further_calls && !script.further_calls(*this)) return false;
+  return script.writes != Script::Writes::by_call || joins({"PUT", "/v1/state/" + key, {}, id});
+}
+
+// A call changes another key, which may read its caller's key in turn.
+void Handler::call_key(const std::string& key) {
+  const bool comes_back = key == operation_.key || operation_.parent != 0;
+  const bool reads = comes_back && !operation_.script.call_writes;
+  Operation& called = history_.add({.kind = reads ? Operation::Kind::get : Operation::Kind::post,
+                                    .key = key,
+                                    .parent = run_.id,
+                                    .has_turn = !comes_back,
+                                    .may_fail = may_be_outdated()});
+  if (reads)
+    called.script.writes = Script::Writes::nothing;
+  else if (!comes_back && process_.chance.chance(1, 2))
+    called.script.calls = operation_.key;
+  else if (!comes_back)
+    called.script.sends_to = operation_.script.sends_to;  // these belong to the inner turn
+  call({key, called.id}, {reads ? "GET" : "POST", "/v1/route/" + key + "/" + to_string(called.id)});
+}
+
+bool Handler::send_to(const std::string& receiver, bool by_effect) {
+  const Script script{.takes = operation_.script.deliveries_take + between(process_.chance, 0s, 10ms),
+                      .failing_runs = process_.chance.chance(1, 10) ? 1 : 0,
+                      .failure = std::array{404, 408, 429, 500}[process_.chance.below(4)]};
+  Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
+  if (by_effect) {
+    effects_ += R"(,{"send":")" + receiver + R"(","path":"/)" + to_string(message.id) + R"("})";
+    message.promise = Operation::Promise::arrives;
+    return true;
   }
+  const Call& sent = call({operation_.key}, {"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
+  message.promise = sent.promise();
+  return sent.response.is_success();
+}
 
-  // A call changes another key, which may read its caller's key in turn.
-  void call_key(const std::string& key) {
-    const bool comes_back = key == operation_.key || operation_.parent != 0;
-    const bool reads = comes_back && !operation_.script.call_writes;
-    Operation& called = history_.add({.kind = reads ? Operation::Kind::get : Operation::Kind::post,
-                                      .key = key,
-                                      .parent = run_.id,
-                                      .has_turn = !comes_back,
-                                      .may_fail = may_be_outdated()});
-    if (reads)
-      called.script.writes = Script::Writes::nothing;
-    else if (!comes_back && process_.chance.chance(1, 2))
-      called.script.calls = operation_.key;
-    else if (!comes_back)
-      called.script.sends_to = operation_.script.sends_to;  // these belong to the inner turn
-    call({key, called.id}, {reads ? "GET" : "POST", "/v1/route/" + key + "/" + to_string(called.id)});
-  }
+bool Handler::joins(HttpMessage request) {
+  return call({.key = operation_.key, .may_fail = may_be_outdated() || operation_.script.may_be_aborted},
+              std::move(request))
+             .response.status == 202;
+}
 
-  bool append_live(const std::string& token, bool may_fail) {
-    const HttpMessage request{"POST",
-                              "/v1/stream/" + operation_.script.streams_to + "/tokens",
-                              {{"content-type", "text/plain"}, {"ringside-live", "true"}},
-                              token + ";"};
-    return call({.key = operation_.key, .may_fail = may_fail}, request).response.is_success();
-  }
+const Call& Handler::call(Call about, HttpMessage request) {
+  about.entry = run_.host;
+  about.caller = run_.id;
+  request.fields["ringside-call-chain"] = chain_;
+  return history_.call(std::move(about), {loopback_ip, api_port}, request);
+}
 
-  bool send_to(const std::string& receiver, bool by_effect = false) {
-    const Script script{.takes = operation_.script.deliveries_take + between(process_.chance, 0s, 10ms),
-                        .failing_runs = process_.chance.chance(1, 10) ? 1 : 0,
-                        .failure = std::array{404, 408, 429, 500}[process_.chance.below(4)]};
-    Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
-    if (by_effect) {
-      effects_ += R"(,{"send":")" + receiver + R"(","path":"/)" + to_string(message.id) + R"("})";
-      message.promise = Operation::Promise::arrives;
-      return true;
-    }
-    const Call& sent = call({operation_.key}, {"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
-    message.promise = sent.promise();
-    return sent.response.is_success();
-  }
-
-  bool joins(HttpMessage request) {
-    return call({.key = operation_.key, .may_fail = may_be_outdated() || operation_.script.may_be_aborted},
-                std::move(request))
-               .response.status == 202;
-  }
-
-  // The changes of a read are refused if another read has changed the value before.
-  [[nodiscard]] bool may_be_outdated() const { return operation_.kind == Operation::Kind::get; }
-
-  const Call& call(Call about, HttpMessage request) {
-    about.entry = run_.host;
-    about.caller = run_.id;
-    request.fields["ringside-call-chain"] = chain_;
-    return history_.call(std::move(about), {loopback_ip, api_port}, request);
-  }
-
-  Process& process_ = Scheduler::current()->process;
-  History& history_;
-  Operation& operation_;
-  std::string chain_, effects_ = operation_.script.effects;
-  Run& run_;
-};
+namespace {
 
 // The name of a method is the id of its operation. Other requests activate or deactivate an actor.
 HttpMessage handle_actors(History& history, const HttpMessage& request, Id id) {
@@ -170,8 +136,8 @@ HttpMessage handle(History& history, Cluster& cluster, const HttpMessage& reques
   if (target == "/") return {.status = 200};
   if (target == "/dapr/config" || target.starts_with("/actors/"))
     return handle_actors(history, request, id_in(last));
-  if (target.starts_with("/rooms/") || target.starts_with("/heartbeat/"))
-    return handle_room(history, cluster, request);
+  for (const auto& feature : cluster.feature_work())
+    if (auto response = feature->handle(request)) return std::move(*response);
   if (target.starts_with("/learn/new/"))
     return {.fields = {{"location", "/learn/keys/" + last}},
             .body = Scheduler::current()->process.host.name,

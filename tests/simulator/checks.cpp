@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "daemon/base/text.hpp"
-
 namespace ringside::simulator {
 namespace {
 
@@ -30,8 +28,6 @@ class Judge {
     }
     for (const Operation& operation : history_.operations)
       if (operation.kind == Operation::Kind::message) check_message(operation);
-    for (const auto& [name, stream] : history_.streams)
-      if (stream.contents) check_stream(name, stream);
     for (const Call& call : history_.calls) {
       check_served(call);
       check_error(call);
@@ -222,38 +218,6 @@ class Judge {
       setter = nullptr;
     }
     if (setter != nullptr && has_settled_) report("lost_alarm", *setter, " has set an alarm that never came");
-  }
-
-  // A record is "r" and a run, "a" and the number of a plain append, or "p" and the producer's number.
-  void check_stream(const std::string& name, const History::Stream& stream) {
-    const auto broken = [&](const char* check, const std::string& text) {
-      history_.violations.push_back({check, name, Plan::load_ends, text});
-    };
-    std::vector<Id> appended, committed;
-    std::size_t produced = 0;
-    std::multiset<Id> plain;
-    for (std::string_view rest = *stream.contents; !rest.empty();) {
-      std::string_view record = take_until(rest, ';');
-      if (take_prefix(record, "r"))
-        appended.push_back(id_in(record));
-      else if (take_prefix(record, "a"))
-        plain.insert(id_in(record));
-      else if (!take_prefix(record, "p") || id_in(record) != produced++)
-        return broken("wrong_stream", "the producer's records are not 0, 1, 2 and so on");
-    }
-    if (!stream.contents->ends_with(';')) broken("reader_missed_data", "the last record is cut off");
-    if (produced < stream.produced) broken("wrong_stream", "a confirmed append is missing");
-    for (Id number = 0; const Call* append : stream.plain) {
-      const std::size_t count = plain.count(number++);
-      if (count > 1 || (count == 0 ? append->response.is_success() : append->had_no_effect()))
-        report("wrong_stream", *append, " is stored " + std::to_string(count) + " times");
-    }
-    for (const Run* run : keys_[name].commits)
-      if (operation_of(*run).script.appends) committed.push_back(run->id);
-    if (appended != committed)
-      broken("wrong_stream", "the appends of turns are not those of the committed turns");
-    for (const std::string& read : stream.read)
-      if (read != *stream.contents) broken("reader_missed_data", "a reader's text differs from the stream");
   }
 
   // A call that ringside answers itself needs no app, and survives the kill of any member but its entry.

@@ -1,6 +1,5 @@
 #include "tests/simulator/clients.hpp"
 
-#include "daemon/base/text.hpp"
 #include "tests/simulator/app.hpp"
 
 namespace ringside::simulator {
@@ -11,25 +10,7 @@ using std::to_string;
 
 // No queue gets long enough to excuse a failure. Reads have more room, so that they go on during a long turn.
 constexpr int tasks_per_key = 3, reads_per_key = 20;
-constexpr std::size_t keys_with_stream = 3;
 constexpr Time last_try = Plan::load_ends + 4 * healing_time;
-
-// Adds the data of each complete pair of events to `text`. Returns whether the stream is closed.
-bool take_events(std::string_view events, std::string& text, std::string& offset) {
-  bool is_closed = false;
-  std::string data;
-  for (events = events.substr(0, events.rfind('\n') + 1); !events.empty();) {
-    std::string_view line = take_until(events, '\n');
-    if (take_prefix(line, R"(data:{"streamNextOffset":")")) {
-      offset = take_until(line, '"');
-      text += std::exchange(data, {});
-      is_closed = line.find(R"("streamClosed":true)") != line.npos;
-    } else if (take_prefix(line, "data:")) {
-      data += line;
-    }
-  }
-  return is_closed;
-}
 
 }  // namespace
 
@@ -37,17 +18,19 @@ Clients::Clients(const Plan& plan, History& history, Cluster& cluster)
     : plan_(plan), history_(history), cluster_(cluster) {
   for (std::size_t i = 0; i < plan.keys; ++i)
     keys_.push_back("key" + to_string(i) + "-" + to_string(rng_.below(100)));
+  for (const auto& [kind, feature] : features()) cluster.feature_work().push_back(feature.start(*this));
+}
+
+void Clients::begin_at(Time at, int count, const Task& story) {
+  for (int i = 0; i < count; ++i)
+    start([this, at, story, key = "story" + to_string(tasks_.size())] {
+      sleep(at - now());
+      story(*this, key);
+    });
 }
 
 // A handover takes milliseconds, and some faults are short. So work that begins at random times seldom meets one.
 void Clients::meet_faults() {
-  const auto begin_at = [this](Time at, int count, Task story) {
-    for (int i = 0; i < count; ++i)
-      start([=, this, key = "story" + to_string(tasks_.size())] {
-        sleep(at - now());
-        (this->*story)(key);
-      });
-  };
   bool follows_failure = false;
   for (const Fault& fault : plan_.faults) {
     if (fault.is_of_store()) begin_at(fault.at, 3, &Clients::contend);
@@ -62,14 +45,11 @@ void Clients::meet_faults() {
       if (fault.lasts < Plan::load_ends - fault.at) begin_at(fault.at + fault.lasts, 4, &Clients::span_move);
     }
     if (plan_.has(Work::state_calls)) begin_at(fault.at - calls_lead(), 3, &Clients::keep_calling);
-    if (plan_.has(Work::streams)) {
-      begin_at(fault.at - 1s, 3, &Clients::stream_tokens);
-      begin_at(fault.at - 2s, 1, &Clients::outgrow_retention);
-    }
+    for (const auto& feature : cluster_.feature_work()) feature->meet(fault);
     follows_failure |= !fault.is_planned();
     if (follows_failure) continue;  // the remaining stories check only what a planned change promises
     if (plan_.has(Work::jobs))
-      for (const Task story : {&Clients::stop_job, &Clients::watch_and_leave})
+      for (const auto story : {&Clients::stop_job, &Clients::watch_and_leave})
         begin_at(fault.at - 500ms, 3, story);
     if (plan_.has(Work::queues)) begin_at(fault.at - 1s, 2, &Clients::queue_across_move);
     if (plan_.has(Work::pin) || plan_.has(Work::learn)) begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
@@ -80,37 +60,33 @@ void Clients::meet_faults() {
 }
 
 void Clients::make_load() {
-  if (plan_.has(Work::sockets)) fill_rooms();
+  for (const auto& feature : cluster_.feature_work()) feature->begin_load();
   if (plan_.has_only_sockets) return sleep(Plan::load_ends - now());
   meet_faults();
-  for (const std::string& key : std::span(keys_).first(plan_.has(Work::streams) ? keys_with_stream : 0)) {
-    call({key}, {"PUT", "/v1/stream/" + key, {{"content-type", "text/plain"}}});
-    history_.streams[key];
-    start([this, key] { produce(key); });
-    start([this, key] { append_plainly(key); });
-    for (int i = 0; i < 2; ++i) readers_.push_back(&spawn([this, key] { follow(key); }));
-  }
+  for (const auto& feature : cluster_.feature_work()) feature->prepare_plan_keys();
 
   struct Choice {
     Task task;
     bool is_story;
+    int most_per_key = tasks_per_key;
   };
   std::vector<Choice> choices;
-  const auto offer = [&](bool is_planned, std::size_t weight, Choice choice) {
+  const auto offer = [&](bool is_planned, std::size_t weight, const Choice& choice) {
     if (is_planned) choices.insert(choices.end(), weight, choice);
   };
   offer(true, 40, {&Clients::post, false});
-  offer(true, plan_.has(Work::few_writes) ? 200 : 40, {&Clients::get, false});
+  offer(true, plan_.has(Work::few_writes) ? 200 : 40, {&Clients::get, false, reads_per_key});
   offer(plan_.has(Work::long_turns), plan_.has(Work::few_writes) ? 20 : 4, {&Clients::watch_job, true});
   offer(plan_.has(Work::queues), 2, {&Clients::queue_up, true});
-  for (const Task task : {&Clients::write_in_reads, &Clients::overwrite_unseen,
+  for (const auto task : {&Clients::write_in_reads, &Clients::overwrite_unseen,
                           &Clients::repeat_with_other_body, &Clients::upgrade})
     offer(plan_.has(Work::odd_turns), 1, {task, true});
   offer(plan_.has(Work::obstructed_rows), 2, {&Clients::obstruct_row, true});
-  for (const Task task : {&Clients::contend, &Clients::repeat_after_rival})
+  for (const auto task : {&Clients::contend, &Clients::repeat_after_rival})
     offer(plan_.has(Work::rivals), 3, {task, true});
   offer(plan_.has(Work::little_memory), 1, {&Clients::fill_memory, true});
-  offer(plan_.has(Work::streams), 2, {&Clients::await_append, true});
+  for (const auto& feature : cluster_.feature_work())
+    for (const Task& task : feature->stories()) offer(true, 1, {task, true});
   offer(plan_.has(Work::repeats), 15, {&Clients::repeat, false});
   offer(plan_.has(Work::state_calls), 15, {&Clients::read_and_put, false});
   offer(plan_.has(Work::messages), 10, {&Clients::send_message, false});
@@ -119,22 +95,22 @@ void Clients::make_load() {
   offer(plan_.has(Work::pin), 4, {&Clients::pin, true});
   offer(plan_.has(Work::pin), 8, {&Clients::crowd, true});
   offer(plan_.has(Work::learn), 4, {&Clients::learn, true});
-  for (const Task task : {&Clients::withdraw_message, &Clients::repeat_message, &Clients::cancel_in_turn,
+  for (const auto task : {&Clients::withdraw_message, &Clients::repeat_message, &Clients::cancel_in_turn,
                           &Clients::refuse_message, &Clients::inherit_messages})
     offer(plan_.has(Work::timed_messages), 1, {task, true});
-  for (const Task task : {&Clients::fan_out, &Clients::fan_in})
+  for (const auto task : {&Clients::fan_out, &Clients::fan_in})
     offer(plan_.has(Work::messages), 1, {task, true});
-  for (const Task task : {&Clients::stop_job, &Clients::exhaust_job, &Clients::compensate_job,
+  for (const auto task : {&Clients::stop_job, &Clients::exhaust_job, &Clients::compensate_job,
                           &Clients::limit_job, &Clients::pause_path, &Clients::watch_and_leave})
     offer(plan_.has(Work::jobs), 1, {task, true});
 
   for (; now() < Plan::load_ends; sleep(between(rng_, 0s, Duration(2s) / plan_.tasks_a_second))) {
     const Choice choice = choices[rng_.below(choices.size())];
     const std::string key = choice.is_story ? "story" + to_string(tasks_.size()) : any_key();
-    if (busy_[key] >= (choice.task == &Clients::get ? reads_per_key : tasks_per_key)) continue;
+    if (busy_[key] >= choice.most_per_key) continue;
     ++busy_[key];
     start([this, choice, key] {
-      (this->*choice.task)(key);
+      choice.task(*this, key);
       --busy_[key];
     });
   }
@@ -158,24 +134,6 @@ const Call* Clients::try_all_keys() {
         return &tried;
     }
   return nullptr;
-}
-
-// The last record of one stream exceeds a member's buffer for a reader, who is slow if the network's window is small.
-// During the load it would delay the other requests between two members by seconds.
-void Clients::finish_streams() {
-  for (auto& [key, stream] : history_.streams) {
-    if (key == keys_.front()) append_record(key, 400'000);
-    insist({key}, {"POST", "/v1/stream/" + key, {{"stream-closed", "true"}}});
-    const HttpMessage& read = insist({key}, {"GET", "/v1/stream/" + key}).response;
-    if (read.is_success())
-      stream.contents = read.body;
-    else
-      report("not_healed", key, "its stream gives " + read.outcome());
-  }
-  const Time deadline = now() + 30s;
-  for (Thread* reader : readers_)
-    if (!Scheduler::get().join(*reader, deadline))
-      report("reader_stuck", "", "a reader has not seen its stream's end");
 }
 
 void Clients::report(std::string check, const std::string& key, std::string text) {
@@ -236,7 +194,7 @@ Script Clients::draw_script() {
 
 void Clients::post(const std::string& key) {
   Operation& operation = history_.add({Kind::post, key, draw_script()});
-  operation.script.appends = history_.streams.contains(key) && rng_.chance(1, 2);
+  for (const auto& feature : cluster_.feature_work()) feature->extend_post(operation);
   route_or_leave(operation);
 }
 
@@ -299,55 +257,6 @@ void Clients::send_message(const std::string& key) {
   Operation& message = history_.add({Kind::message, key, {between(rng_, 0s, 20ms)}});
   if (sometimes(Work::timed_messages, 3)) message.delay = Millis(1 + rng_.below(5000));
   send(message, sometimes(Work::repeats, 2) ? Fields{{"idempotency-key", to_string(message.id)}} : Fields{});
-}
-
-// Some records are longer than the window of a connection.
-void Clients::produce(const std::string& key) {
-  while (now() < Plan::load_ends && append_record(key, rng_.chance(1, 20) ? 20'000 : 0))
-    sleep(between(rng_, 0s, 1500ms));
-}
-
-bool Clients::append_record(const std::string& key, std::size_t padding) {
-  std::size_t& confirmed = history_.streams[key].produced;
-  const std::string number = to_string(confirmed);
-  const HttpMessage append{"POST",
-                           "/v1/stream/" + key,
-                           {{"content-type", "text/plain"},
-                            {"producer-id", "p"},
-                            {"producer-epoch", "0"},
-                            {"producer-seq", number}},
-                           "p" + number + std::string(padding, '.') + ";"};
-  if (!insist({key}, append).response.is_success()) return false;
-  ++confirmed;
-  if (rng_.chance(1, 5)) call({key}, append);
-  return true;
-}
-
-// These appends have no producer, and the client repeats none.
-void Clients::append_plainly(const std::string& key) {
-  for (auto& appends = history_.streams[key].plain; now() < Plan::load_ends; sleep(between(rng_, 0s, 2s))) {
-    const std::string record = "a" + to_string(appends.size()) + ";";
-    appends.push_back(&call({key}, {"POST", "/v1/stream/" + key, {{"content-type", "text/plain"}}, record}));
-  }
-}
-
-void Clients::follow(const std::string& key) {
-  std::string &text = history_.streams[key].read.emplace_back(), offset = "-1";
-  sleep(between(rng_, 0s, 20s));
-  for (bool is_closed = false; !is_closed; sleep(between(rng_, 0s, 500ms))) {
-    const bool by_events = rng_.chance(1, 3);
-    const HttpMessage request{
-        "GET", "/v1/stream/" + key + "?offset=" + offset + (by_events ? "&live=sse" : "&live=long-poll")};
-    Call& read =
-        call({.key = key, .client_left = by_events}, request, by_events ? between(rng_, 1s, 15s) : 20s);
-    if (by_events && read.response.status == 200) {
-      is_closed = take_events(read.response.body, text, offset);
-    } else if (read.response.is_success()) {
-      text += read.response.body;
-      offset = read.response.field("stream-next-offset");
-      is_closed = read.response.field("stream-closed") == "true";
-    }
-  }
 }
 
 }  // namespace ringside::simulator

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "tests/simulator/cluster.hpp"
-#include "tests/simulator/websocket.hpp"
 
 namespace ringside::simulator {
 
@@ -17,20 +16,14 @@ class Clients {
   void cancel_schedules();
   // Reads each key, changes it, and reads it again. Returns the first call that has failed, or null.
   const Call* try_all_keys();
-  // Closes the streams, waits for their readers, and records what each stream contains.
-  void finish_streams();
-  // Sockets stay open after the load, until this call. It waits until their clients have left.
-  void leave_rooms();
-  // A room whose list differs from its open sockets.
-  std::optional<Violation> wrong_presence();
-  // These stories play faults of their own (stories_of_jobs.cpp, stories_of_sockets.cpp).
+  // These stories play faults of their own (stories_of_jobs.cpp).
   void poison(const std::string& key);
-  void poison_room();
   void live_a_year(const std::string& key);
 
- private:
-  using Task = void (Clients::*)(const std::string& key);
-  void meet_faults();
+  // --- for the work of features too
+
+  // Starts the story for `count` new keys at that time.
+  void begin_at(Time, int count, const Task& story);
   void start(std::function<void()>);
   Call& call(Call, const HttpMessage&, Duration max_wait = 70s);
   // Repeats the request until the response is no failure of the cluster, or until that should have healed.
@@ -38,10 +31,16 @@ class Clients {
   // Sends the operation to the app, by the API or by one of the ingress's routes.
   Call& route(const Operation&, std::string prefix = "", Fields = {}, Duration max_wait = 70s);
   Call& send(Operation& message, Fields = {});
+  void report(std::string check, const std::string& key, std::string text);
+  [[nodiscard]] std::span<const std::string> plan_keys() const { return keys_; }
+
+ private:
+  friend class FeatureWork;
+
+  void meet_faults();
   Script draw_script();
   const std::string& any_key() { return keys_[rng_.below(keys_.size())]; }
   bool sometimes(Work work, std::uint64_t one_in) { return plan_.has(work) && rng_.chance(1, one_in); }
-  void report(std::string check, const std::string& key, std::string text);
 
   // Stories of turns and rows, each for a new key (stories_of_turns.cpp).
   void erase(const std::string& key);
@@ -58,7 +57,6 @@ class Clients {
   void watch_job(const std::string& key);
   void keep_busy(const std::string& key);
   void begin_keys(const std::string& prefix);
-  void await_append(const std::string& key);
 
   // Work for one of the plan's keys (clients.cpp).
   void post(const std::string& key);
@@ -69,10 +67,6 @@ class Clients {
   void read_and_put(const std::string& key);
   void put_after_read(const std::string& key);
   void send_message(const std::string& key);
-  void produce(const std::string& key);
-  bool append_record(const std::string& key, std::size_t padding);  // false: it is not confirmed
-  void append_plainly(const std::string& key);
-  void follow(const std::string& key);
 
   // Stories about where a key is served (stories_of_placement.cpp).
   void pin(const std::string& key);
@@ -104,27 +98,6 @@ class Clients {
   void fan_out(const std::string& key);
   void fan_in(const std::string& key);
 
-  // --- stories_of_streams.cpp
-  void stream_tokens(const std::string& key);
-  void outgrow_retention(const std::string& key);
-
-  // --- stories_of_sockets.cpp
-  void fill_rooms();
-  Duration pause_in_room(Duration longest);
-  Script script_in_room(std::uint64_t fails_one_in);
-  void announce(const std::string& key);
-  void visit_room(const std::string& key);
-  void reload_page(const std::string& key);
-  void leave_busy_room(const std::string& key);
-  void occupy_room(const std::string& key, Duration);  // starts a turn that takes so long
-  // Adds the visit to its room, and makes the handshake, at Visit::entry if that is ready.
-  Visit& enter_room(const std::string& key, WebSocket&, Visit);
-  // Returns the code with which ringside has closed the socket. Nothing: the client wants to leave.
-  std::optional<int> converse(const std::string& key, WebSocket&, Visit&);
-  Script script_of_message();
-  void say(const std::string& key, WebSocket&, Visit&, const Script&);
-  void probe(WebSocket&, Visit&);  // sends a ping or a heartbeat
-
   // Stories about jobs (stories_of_jobs.cpp).
   Operation* send_job(const std::string& key, Script, Fields = {});
   void stop_job(const std::string& key);
@@ -140,8 +113,7 @@ class Clients {
   Rng rng_ = Scheduler::current()->process.chance.fork();
   std::vector<std::string> keys_;
   std::map<std::string, int> busy_;  // tasks of each key
-  std::vector<Thread*> tasks_, readers_, visitors_;
-  bool leaves_rooms_ = false;
+  std::vector<Thread*> tasks_;
 };
 
 }  // namespace ringside::simulator

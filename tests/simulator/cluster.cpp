@@ -4,11 +4,10 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <csignal>
-#include <iomanip>
-#include <sstream>
 #include <stdexcept>
 
 #include "daemon/app/daemon.hpp"
+#include "daemon/app/features.hpp"
 #include "daemon/config/show.hpp"
 #include "tests/simulator/app.hpp"
 
@@ -36,21 +35,6 @@ constexpr std::string_view pinning_routes = R"(
     learn: "{header:Location ~ /learn/keys/([^/]+)}"
     pin: 3s
 )";
-
-// The timer of a heartbeat could hide a missed wakeup, so only some sockets have one.
-std::string routes_with_sockets() {
-  std::ostringstream routes;
-  routes << R"(
-  - {match: "/rooms/{key}/**", key: "{key}", socket: true}
-  - match: "/heartbeat/{key}/**"
-    key: "{key}"
-    socket: true
-    heartbeat: {send: )"
-         << std::quoted(Heartbeat::send) << ", every: " << Heartbeat::every / 1s
-         << "s, receive: " << std::quoted(Heartbeat::receive) << ", reply: " << std::quoted(Heartbeat::reply)
-         << "}\n";
-  return routes.str();
-}
 
 std::string peer_address(std::size_t member) {
   return "10.0.0." + std::to_string(member + 1) + ":" + std::to_string(peer_port);
@@ -91,7 +75,7 @@ Cluster::Cluster(const Plan& plan, History& history, const std::string& folder)
     : plan_(plan),
       history_(history),
       store_file_("file:" + folder + "/state.db"),
-      store_(checked(store::open({.where = store_file_}))) {
+      store_(checked(store::open({.schema = &app::schema(), .where = store_file_}))) {
   for (std::uint32_t i = 0; i < most_members; ++i) {
     Host& host = Network::get().add_host({member_name(i), first_ip + i, between(rng_, 1h, 1000h),
                                           server_.host.wall_offset + between(rng_, 0s, plan.clock_error)});
@@ -123,7 +107,8 @@ void Cluster::start_daemon(Member& member) {
 void Cluster::run_daemon(Member& member) {
   std::string file(configuration);
   if (plan_.has(Work::pin) || plan_.has(Work::learn)) file += pinning_routes;
-  if (plan_.has(Work::sockets)) file += routes_with_sockets();
+  for (const auto& [kind, feature] : features())
+    if (plan_.has(kind)) file += feature.routes;
   if (member.host.name != plan_.gateway)
     file += "app: {address: '127.0.0.1:" + std::to_string(app_port) + "'}\n";
   if (plan_.has(Work::little_memory))
@@ -302,8 +287,8 @@ void Cluster::begin(Member& member, const Fault& fault) {
     case lost_replies: ++member.store.loses_replies; return;
     case no_store: ++member.store.cut; return;
     case renewal:
-      if (const auto done =
-              scheduler_.at_host(server_.host, [&] { return store::renew({.where = store_file_}); });
+      if (const auto done = scheduler_.at_host(
+              server_.host, [&] { return store::renew({.schema = &app::schema(), .where = store_file_}); });
           !done)
         throw std::runtime_error(done.error().text);
   }
@@ -377,8 +362,7 @@ keys::Row Cluster::stored_row(std::string_view key) {
 
 void Cluster::change_row(std::string_view key, const std::function<void(keys::Write&)>& change) {
   const keys::Row row = stored_row(key);
-  keys::Write write{
-      .key = key, .row = row, .was = row.version, .had = row.outbox, .had_streams = row.streams};
+  keys::Write write{.key = key, .row = row, .was = row.version, .had = row.parts};
   write.row.version = row.version.next(rng_);
   change(write);
   const auto written = checked(scheduler_.at_host(server_.host, [&] {
@@ -401,8 +385,9 @@ std::string Cluster::key_with_delivery() {
   });
 }
 
-std::vector<store::KeyedMessage> Cluster::stored_messages() {
-  return checked(scheduler_.at_host(server_.host, [this] { return store_->list_messages({}, 100'000); }))
+std::vector<messages::KeyedMessage> Cluster::stored_messages() {
+  return checked(scheduler_.at_host(server_.host,
+                                    [this] { return messages::list_messages(*store_, {}, 100'000); }))
       .items;
 }
 

@@ -1,9 +1,9 @@
 // The hosts of a run, each with a daemon and an app, their store, and a load balancer. It plays the faults.
 #pragma once
 
-#include "tests/simulator/history.hpp"
+#include "daemon/messages/tables.hpp"
+#include "tests/simulator/feature.hpp"
 #include "tests/simulator/remote_store.hpp"
-#include "tests/simulator/room.hpp"
 
 namespace ringside::simulator {
 
@@ -31,7 +31,9 @@ class Cluster {
   // A host that the load balancer takes for ready, or any if it has none. It is `wanted` if that is ready.
   [[nodiscard]] const Host& entry(std::string_view wanted = {});
   [[nodiscard]] std::vector<const Host*> running() const;
-  [[nodiscard]] Rooms& rooms() { return rooms_; }  // apps and clients share them
+  [[nodiscard]] std::vector<std::unique_ptr<FeatureWork>>& feature_work() {
+    return feature_work_;
+  }  // apps and clients share them
 
   // These reach the store directly.
   [[nodiscard]] StoreServer& server() { return server_; }
@@ -40,7 +42,7 @@ class Cluster {
   [[nodiscard]] std::string stored_value(std::string_view key);
   [[nodiscard]] std::string
   key_with_delivery();  // one that has an alarm or a message that is not dead; empty: none
-  [[nodiscard]] std::vector<store::KeyedMessage> stored_messages();
+  [[nodiscard]] std::vector<messages::KeyedMessage> stored_messages();
 
  private:
   struct Member;
@@ -67,7 +69,7 @@ class Cluster {
   std::string store_file_;
   std::unique_ptr<store::Store> store_;
   std::vector<Member> members_;  // never resized
-  Rooms rooms_;
+  std::vector<std::unique_ptr<FeatureWork>> feature_work_;
 };
 
 }  // namespace ringside::simulator

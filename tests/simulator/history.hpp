@@ -18,6 +18,8 @@ struct Span {
   [[nodiscard]] bool overlaps(Span other) const { return begin < other.end && other.begin < end; }
 };
 
+class Handler;
+
 // What the app's handler does for an operation.
 struct Script {
   Duration takes{};
@@ -29,18 +31,18 @@ struct Script {
   Duration deliveries_take{};               // at least, for each of those messages
   std::vector<HttpMessage> joined_calls{};  // further calls that must join the turn
   std::string calls{};                      // a key; empty: none
-  bool appends = false;
-  bool sends_late = false;      // it sends a message after its response
-  Duration alarm{};             // zero: sets none
-  bool call_writes = false;     // even if it is for the handler's own key
-  bool is_invalid = false;      // ringside must refuse the response, which has no body
-  Duration retry_after{};       // zero: the response has no such field
-  bool may_be_aborted = false;  // its calls then fail
+  bool sends_late = false;                  // it sends a message after its response
+  Duration alarm{};                         // zero: sets none
+  bool call_writes = false;                 // even if it is for the handler's own key
+  bool is_invalid = false;                  // ringside must refuse the response, which has no body
+  Duration retry_after{};                   // zero: the response has no such field
+  bool may_be_aborted = false;              // its calls then fail
   enum class Ends : std::uint8_t { nothing, app, app_and_daemon } ends = Ends::nothing;
-  bool uses_effects = false;  // for `sends_to` and `appends`, in place of calls
+  bool uses_effects = false;  // for `sends_to` and `further_calls`, in place of calls
   std::string effects{};      // further ones, each with a comma before it
-  std::string streams_to{};   // the key that gets `tokens` live appends; empty: none
-  static constexpr int tokens = 12;
+  // For features. The first returns whether its calls have worked. The second runs on a thread of its own.
+  std::function<bool(Handler&)> further_calls{};
+  std::function<void(Handler&)> after_response{};
   static constexpr int refusal = 403;  // the status that closes a socket; its turn is stored
   static bool means_not_now(int status) { return status == 429 || status == 503; }
   static bool is_of_proxy(int status) { return status == 502 || status == 504; }  // in front of the app
@@ -120,13 +122,6 @@ struct History {
     Span span;
   };
 
-  struct Stream {
-    std::size_t produced = 0;             // confirmed appends of its producer
-    std::vector<const Call*> plain;       // the appends without a producer, by their number
-    std::deque<std::string> read;         // what each reader has got
-    std::optional<std::string> contents;  // at the end; missing if the cluster has not healed
-  };
-
   Operation& add(Operation);
   Run& add(Run);
   [[nodiscard]] Operation& operation(Id id) { return operations.at(id - 1); }
@@ -150,7 +145,6 @@ struct History {
   std::deque<Operation> operations;
   std::deque<Call> calls;
   std::deque<Run> runs;
-  std::map<std::string, Stream> streams;  // by key
   std::deque<Played> faults;
   std::vector<std::pair<Time, std::string>> ring_changes;  // with the member's name
   std::vector<std::pair<Time, std::string>> outvoted;      // likewise, when a member logs that

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <stdexcept>
 
 #include "daemon/base/text.hpp"
+#include "tests/simulator/feature.hpp"
 
 namespace ringside::simulator {
 namespace {
@@ -197,6 +199,10 @@ Plan draw_plan(std::uint64_t seed) {
             .clock_error = one_of<Duration>(rng, {0s, 200ms, 10min, 10min}),
             .work = rng.next()};
 
+  // An absent feature keeps its bit, so that the rest of a seed's plan doesn't depend on the build.
+  for (const Work kind : {Work::streams, Work::sockets})
+    if (!features().contains(kind)) plan.work.reset(static_cast<std::size_t>(kind));
+
   if (rng.chance(1, 3))
     for (const Work kind : {Work::pin, Work::learn}) plan.work.reset(static_cast<std::size_t>(kind));
 
@@ -218,6 +224,7 @@ Plan draw_plan(std::uint64_t seed) {
 }
 
 Plan draw_sockets(std::uint64_t seed) {
+  if (!features().contains(Work::sockets)) throw std::runtime_error("this build has no sockets");
   Plan plan = draw_plan(seed);
   Rng rng = Rng(seed).fork();
   plan.has_only_sockets = true;

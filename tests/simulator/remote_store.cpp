@@ -104,34 +104,9 @@ class RemoteStore final : public store::Store {
   Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm& after, WallTime until, int most) override {
     return ask(&Store::alarms, after, until, most);
   }
-  Answer<store::Page<store::KeyedMessage>> list_messages(const store::MessageScan& scan, int most) override {
-    return ask(&Store::list_messages, scan, most);
-  }
-  Answer<store::DeadMessages> find_dead(std::string_view key, const store::MessageChoice& choice) override {
-    return sometimes_late(ask(&Store::find_dead, key, choice));
-  }
-  // SQLite has no shards, so the server of the first slice counts all.
-  Answer<store::MessageCounts> count_messages(const ring::Slices& slices, WallTime time) override {
-    return slices[0] ? ask(&Store::count_messages, slices, time) : store::MessageCounts();
-  }
-  Answer<keys::PausedPaths> paused_paths() override { return ask(&Store::paused_paths); }
-  Answer<void> set_paused(std::string_view pattern, bool is_paused) override {
-    return ask(&Store::set_paused, pattern, is_paused);
-  }
   Answer<store::Page<store::ListedKey>> list_values(std::string_view prefix, std::string_view after, int most,
                                                     WallTime time) override {
     return ask(&Store::list_values, prefix, after, most, time);
-  }
-  Answer<store::Page<store::KeyedStream>> list_streams(std::string_view key, std::string_view name, int most,
-                                                       WallTime time) override {
-    return ask(&Store::list_streams, key, name, most, time);
-  }
-  Answer<store::Page<store::KeyedSocket>> list_sockets(const store::SocketScan& scan, int most) override {
-    return ask(&Store::list_sockets, scan, most);
-  }
-  Answer<std::vector<keys::Chunk>> read_chunks(std::string_view key, const keys::Stream& stream,
-                                               std::int64_t from) override {
-    return ask(&Store::read_chunks, key, stream, from);
   }
   Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan& scan, int most) override {
     return ask(&Store::scan_alarms, scan, most);
@@ -147,6 +122,26 @@ class RemoteStore final : public store::Store {
   }
   Answer<std::vector<ownership::Presence>> members() override { return ask(&Store::members); }
   [[nodiscard]] const std::string& id() const override { return engine_->id(); }
+
+  // The features' statements. As with PostgreSQL, each is a round trip, and may fail after it has yielded rows.
+  Answer<void> select(const std::string& sql, std::initializer_list<store::Parameter> parameters,
+                      const store::OnRow& on_row) override {
+    return sometimes_late(ask(&Store::select, sql, parameters, on_row));
+  }
+  Answer<void> modify(std::span<const store::SqlCall> calls) override { return ask(&Store::modify, calls); }
+  Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
+                              const store::OnRow& on_row) override {
+    return ask(&Store::select_of_keys, sql, keys, on_row);
+  }
+  Answer<void> select_of_ids(const std::string& sql, std::span<const keys::RepeatId> ids,
+                             const store::OnRow& on_row) override {
+    return ask(&Store::select_of_ids, sql, ids, on_row);
+  }
+  // SQLite has no shards, so the server of the first slice answers for all.
+  Answer<void> select_in(const ring::Slices& slices, const store::ShardSql& sql, std::optional<WallTime> time,
+                         const store::OnRow& on_row) override {
+    return slices[0] ? ask(&Store::select_in, slices, sql, time, on_row) : Answer<void>();
+  }
 
  private:
   const StoreLink& link_;

@@ -13,7 +13,6 @@
 
 #include "daemon/obs/log_tap.hpp"
 #include "tests/simulator/checks.hpp"
-#include "tests/simulator/checks_of_rooms.hpp"
 #include "tests/simulator/clients.hpp"
 #include "tests/simulator/kernel/sanitizer.hpp"
 #include "tests/simulator/silence.hpp"
@@ -26,11 +25,15 @@ constexpr Duration idle_time = 150s;       // an owner learns within a minute th
 constexpr rlim_t processor_seconds = 300;  // a run that needs more is in an endless loop
 
 // These gauges are 0 in an idle member.
-constexpr std::array idle_gauges = {
-    "requests_in_flight", "request_streams", "app_requests_open", "app_streams",      "app_queue",
-    "app_waiting",        "turn_waiting",    "owner_waiting",     "state_unstored",   "stream_readers",
-    "keys_pinned",        "keys_placed",     "messages_due",      "messages_failing", "sockets_open",
-    "sockets_bytes",      "breakers_open"};
+std::vector<std::string> idle_gauges() {
+  std::vector<std::string> all{"requests_in_flight", "request_streams", "app_requests_open", "app_streams",
+                               "app_queue",          "app_waiting",     "turn_waiting",      "owner_waiting",
+                               "state_unstored",     "keys_pinned",     "keys_placed",       "messages_due",
+                               "messages_failing",   "breakers_open"};
+  for (const auto& [kind, feature] : features())
+    all.insert(all.end(), feature.idle_gauges.begin(), feature.idle_gauges.end());
+  return all;
+}
 
 class Director {
  public:
@@ -46,8 +49,10 @@ class Director {
     std::vector<Thread*> faults;
     if (plan_.has(Work::poison)) {
       if (!plan_.has_only_sockets) faults.push_back(&spawn([this] { clients_.poison("poison1"); }));
-      faults.push_back(
-          &spawn([this] { plan_.has(Work::sockets) ? clients_.poison_room() : clients_.poison("poison2"); }));
+      faults.push_back(&spawn([this] {
+        if (std::ranges::none_of(cluster_.feature_work(), &FeatureWork::play_poison))
+          clients_.poison("poison2");
+      }));
     }
     for (const Fault& fault : plan_.faults)
       faults.push_back(&spawn([this, fault] {
@@ -65,22 +70,27 @@ class Director {
     if (has_healed) {
       clients_.await_work();
       clients_.cancel_schedules();
-      within(delivery_time, &Director::unserved_room);
-      clients_.leave_rooms();
-      within(delivery_time, &Director::unserved_room);
+      within(delivery_time, &Director::owed);
+      for_features(&FeatureWork::leave);
+      within(delivery_time, &Director::owed);
       has_settled = within(delivery_time, &Director::undelivered);
-      clients_.finish_streams();
+      for_features(&FeatureWork::finish);
       if (has_settled) within(idle_time, &Director::leak);
     }
     check_isolation(plan_, history_);
-    check_rooms(history_, cluster_);
+    for_features(&FeatureWork::check_before_stop);
     cluster_.stop();
     check_history(
         history_, [this](const std::string& key) { return cluster_.stored_value(key); }, has_settled);
+    for_features(&FeatureWork::check_after_stop);
   }
 
  private:
   using Trouble = std::optional<Violation>;
+
+  void for_features(void (FeatureWork::*step)()) {
+    for (const auto& feature : cluster_.feature_work()) std::invoke(step, *feature);
+  }
 
   // Looks for the trouble until it is gone. If it lasts, it is reported, and the result is false.
   bool within(Duration limit, Trouble (Director::*find)()) {
@@ -112,9 +122,10 @@ class Director {
     return Violation{"not_healed", failed->key, now(), failed->request + ": " + failed->response.outcome()};
   }
 
-  Trouble unserved_room() {
-    const Trouble owed = owed_to_rooms(history_, cluster_);
-    return owed ? owed : clients_.wrong_presence();
+  Trouble owed() {
+    for (const auto& feature : cluster_.feature_work())
+      if (Trouble trouble = feature->owed()) return trouble;
+    return {};
   }
 
   Trouble undelivered() {
@@ -126,7 +137,7 @@ class Director {
   Trouble leak() {
     for (const Host* host : cluster_.running()) {
       const std::string metrics = metrics_of(*host);
-      for (const std::string gauge : idle_gauges)
+      for (const std::string& gauge : idle_gauges())
         if (value_of(metrics, gauge) != 0)
           return Violation{"leak", "", now(), gauge + " is not 0 at " + host->name};
       if (value_of(metrics, "messages_dead") != cluster_.stored_messages().size())

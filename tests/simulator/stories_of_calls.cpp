@@ -12,20 +12,7 @@ void Clients::keep_calling(const std::string& key) {
     while (now() < end && !send(history_.add({Operation::Kind::message, "send-" + key})).has_failed()) {
     }
   });
-
-  // The only writer of a stream knows each offset.
-  HttpMessage append{"PUT", "/v1/stream/" + key, {{"content-type", "text/plain"}}, "x"};
-  for (std::int64_t length = 1; now() < end; ++length, append.method = "POST") {
-    const HttpMessage& response = call({key}, append).response;
-    if (!response.is_success()) return;
-    const std::string offset = response.field("stream-next-offset");
-    const keys::StreamPtr stored = keys::find_stream(cluster_.stored_row(key).streams, "");
-    if (!stored || stored->length != length)
-      return report("wrong_stream", key, "a confirmed append is not stored exactly once");
-    if (response.status != (length == 1 ? 201 : 204) ||
-        std::stoll(offset.substr(offset.find('-') + 1), nullptr, 16) != length)
-      return report("wrong_response", key, "an append has got " + response.outcome() + " with " + offset);
-  }
+  for (const auto& feature : cluster_.feature_work()) feature->keep_calling(key, end);
 }
 
 // A few calls take this time.

@@ -1,7 +1,7 @@
 // Stories about the rules of config/guide/concepts/jobs.md. Each has new keys, and ends at the first step whose result is unknown.
 #include <algorithm>
 
-#include "daemon/keys/outbox.hpp"
+#include "daemon/messages/model/outbox.hpp"
 #include "tests/simulator/clients.hpp"
 
 namespace ringside::simulator {
@@ -21,7 +21,7 @@ bool comes_true(Duration max_wait, const std::function<bool()>& condition) {
 }
 
 bool has_dead(Cluster& cluster, const std::string& key) {
-  const keys::OutboxPtr outbox = cluster.stored_row(key).outbox;
+  const messages::OutboxPtr outbox = messages::outbox_of(cluster.stored_row(key).parts);
   return outbox && outbox->dead > 0;
 }
 

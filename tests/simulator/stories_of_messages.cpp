@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <set>
 
-#include "daemon/keys/outbox.hpp"
+#include "daemon/messages/model/outbox.hpp"
 #include "tests/simulator/checks.hpp"
 #include "tests/simulator/clients.hpp"
 
@@ -81,11 +81,13 @@ void Clients::cancel_in_turn(const std::string& key) {
                           {{"ringside-name", "rent"}, {"ringside-every", "500ms"}}};
   const HttpMessage cancel{"DELETE", "/v1/messages/" + key + "/rent"};
   if (turn(order, 200) && turn(cancel, 500)) {
-    if (!cluster_.stored_row(key).outbox) report("failed_turn_stored", key, "it has cancelled a message");
+    if (!messages::outbox_of(cluster_.stored_row(key).parts))
+      report("failed_turn_stored", key, "it has cancelled a message");
     message.script.failing_runs = rng_.chance(1, 2) ? 1 : 0;
     if (turn(cancel, 200)) {
       sleep(1s);  // the end of a delivery must not bring it back
-      if (cluster_.stored_row(key).outbox) report("cancelled_message_stays", key, "it is still stored");
+      if (messages::outbox_of(cluster_.stored_row(key).parts))
+        report("cancelled_message_stays", key, "it is still stored");
     }
   }
 }
@@ -123,18 +125,19 @@ void Clients::inherit_messages(const std::string& key) {
   const std::string receiver = key + "-to";
   const WallTime sent =
       std::chrono::floor<Millis>(std::chrono::system_clock::now() - between(rng_, 0s, 5min));
-  std::vector<keys::MessageChange> messages;
+  std::vector<messages::MessageChange> messages;
   using enum Operation::Promise;
   for (const auto promise : {arrives, arrives, never_arrives}) {
     const Id id = history_.add({.kind = Operation::Kind::message, .key = receiver, .promise = promise}).id;
-    messages.push_back({.message = keys::Message{.id = keys::message_id(sent, key, rng_),
-                                                 .receiver = receiver,
-                                                 .target = "/" + std::to_string(id),
-                                                 .body = keys::Value::make(""),
-                                                 .due = sent}});
+    messages.push_back({.message = messages::Message{.id = keys::delivery_id(sent, key, rng_),
+                                                     .receiver = receiver,
+                                                     .target = "/" + std::to_string(id),
+                                                     .body = keys::Value::make(""),
+                                                     .due = sent}});
   }
-  cluster_.change_row(
-      key, [&](keys::Write& write) { write.row.outbox = keys::Outbox::with(write.had, messages, sent); });
+  cluster_.change_row(key, [&](keys::Write& write) {
+    write.row.parts.set(messages::Outbox::with(messages::outbox_of(write.had), messages, sent));
+  });
   cluster_.change_row(receiver, [&](keys::Write& write) {
     write.answers = {keys::receipt_of(messages.back().message->id, sent)};
   });

@@ -43,14 +43,18 @@ HttpMessage put_over(const std::string& key, keys::Version version, std::string 
 }  // namespace
 
 void Clients::erase(const std::string& key) {
-  const std::string value = "/v1/state/" + key, stream = "/v1/stream/" + key;
-  for (const std::string& target : {value, stream})
+  const std::string value = "/v1/state/" + key;
+  std::vector<std::string> targets{value};
+  for (const auto& feature : cluster_.feature_work())
+    if (std::string target = feature->erased_target(key); !target.empty())
+      targets.push_back(std::move(target));
+  for (const std::string& target : targets)
     if (!call({key}, {"PUT", target, {{"content-type", "text/plain"}}, "secret"}).response.is_success())
       return;
   sleep(between(rng_, 0s, 5s));
   const Call& erasure = call({key}, {"POST", value + "?erase=true"});
   if (!erasure.response.is_success()) return;
-  for (const std::string& target : {value, stream}) {
+  for (const std::string& target : targets) {
     sleep(between(rng_, 0s, 3s));
     if (const Call& read = call({key}, {"GET", target}); read.response.is_success())
       report_outdated(history_, read, "the erasure");
@@ -265,15 +269,6 @@ void Clients::begin_keys(const std::string& prefix) {
       if (const Call& after = call({key}, read); after.response.status == 404)
         report_outdated(history_, after, "the PUT");
     });
-}
-
-// A reader waits at a stream to which nobody appends, or stops reading. Neither may delay the exit of a member.
-void Clients::await_append(const std::string& key) {
-  const std::string stream = "/v1/stream/" + key;
-  const bool stalls = rng_.chance(1, 2);
-  const std::string lines(stalls ? 4000 : 0, '\n');  // as events they exceed a small window
-  if (call({key}, {"PUT", stream, {{"content-type", "text/plain"}}, lines}).response.is_success())
-    fetch({cluster_.entry().ip, api_port}, {"GET", stream + "?offset=-1&live=sse"}, 30s, stalls ? 30s : 0s);
 }
 
 }  // namespace ringside::simulator

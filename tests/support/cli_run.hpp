@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/app/features.hpp"
 #include "daemon/cli/cli.hpp"
 #include "daemon/tools/tools.hpp"
 
@@ -19,7 +20,9 @@ struct CliRun {
 
 inline CliRun run_cli(const std::vector<std::string>& words, const config::Environment& environment = {},
                       const std::string& input = {},
-                      const cli::Handlers& handlers = {.tools = tools::commands()}) {
+                      const cli::Handlers& handlers = {.tools = tools::commands(),
+                                                       .extensions = app::command_line_extensions(),
+                                                       .schema = &app::schema()}) {
   std::vector<const char*> args;
   for (const std::string& word : words) args.push_back(word.c_str());
   std::ostringstream out;

@@ -4,7 +4,7 @@
 //                       ^--------pass---------'                      |
 //                       '----------------------pass------------------'
 //
-// While the app restarts, its member stays in the ring and requests wait (worker/request/restart_queue). In
+// While the app restarts, its member stays in the ring and requests wait (worker/exchange/restart_queue). In
 // `down` and `starting` the member is out of the ring. Probes run every interval while the app is up. They
 // run faster once a connection is refused or the app is known to be down, so that the app's failure and
 // recovery are detected quickly.

@@ -367,8 +367,7 @@ std::optional<std::vector<keys::Row>> read_versions(store::Store& target, dapr::
       }
       versions.push_back({.version = row.version,
                           .value = nullptr,
-                          .outbox = row.outbox,
-                          .streams = row.streams,
+                          .parts = row.parts,
                           .generation = row.generation,
                           .calls = row.calls});
     }
@@ -397,8 +396,7 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
                                 .value_version = version,
                                 .calls = was->calls},
                         .was = was->version,
-                        .had = was->outbox,
-                        .had_streams = was->streams});
+                        .had = was->parts});
       if (++was == versions.end() || writes.size() == rows_at_once)
         write_all(target, std::exchange(writes, {}), now);
     }

@@ -1,2 +1,2 @@
-ringside_library(ringside_dapr_service LINK ringside_dapr ringside_worker ringside_control)
+ringside_library(ringside_dapr_service LINK ringside_dapr ringside_messages ringside_control)
 target_compile_definitions(ringside_dapr_service PRIVATE RINGSIDE_VERSION="${PROJECT_VERSION}")

@@ -12,6 +12,7 @@
 #include "daemon/worker/exchange/own_response.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/request/route.hpp"
+#include "daemon/worker/state/state_call.hpp"
 
 namespace ringside::dapr {
 namespace {
@@ -166,8 +167,9 @@ bool DaprRequest::find_route(const http::RequestHead& head) {
   route_.kind = Route::Kind::key;
   route_.upgrades = Upgrades::none;
   route_.calls_actor = target_.what == What::call;
-  route_.is_state_call = !route_.calls_actor;
-  route_.target = route_.is_state_call ? (rpc_ ? std::string_view(rpc_->path) : head.target) : target_.rest;
+  route_.endpoint = route_.calls_actor ? nullptr : &adapter_endpoint;
+  route_.target =
+      route_.endpoint != nullptr ? (rpc_ ? std::string_view(rpc_->path) : head.target) : target_.rest;
   if (target_.what == What::state) {
     route_.kind = Route::Kind::local;
     return true;

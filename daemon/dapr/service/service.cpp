@@ -20,7 +20,7 @@ std::unique_ptr<Adapter> Service::make_adapter(Context& context, bool is_first) 
 
 void Service::scan(const std::function<void(Actors&, keys::Key&)>& visit) {
   keys_.scan(keys::Table::List::resident, [&](keys::Table&, keys::Key& key) {
-    if (key.attachment) visit(shards_[keys_.shard_of(key.hash)], key);
+    if (Actors::has_record(key)) visit(shards_[keys_.shard_of(key.hash)], key);
   });
 }
 
@@ -80,16 +80,16 @@ constexpr std::string_view reminder_prefix = "reminder:";
 constexpr WallTime in_outbox{Millis(253'402'300'799'999)};  // the end of the year 9999
 
 // Returns the messages in the outbox that are reminders, keyed by reminder name.
-std::map<std::string_view, keys::MessagePtr> reminders_in(const keys::OutboxPtr& outbox) {
-  std::map<std::string_view, keys::MessagePtr> found;
-  for (const keys::MessagePtr& message : keys::messages_of(outbox))
+std::map<std::string_view, messages::MessagePtr> reminders_in(const messages::OutboxPtr& outbox) {
+  std::map<std::string_view, messages::MessagePtr> found;
+  for (const messages::MessagePtr& message : messages::messages_of(outbox))
     if (std::string_view name = message->name; take_prefix(name, reminder_prefix)) found[name] = message;
   return found;
 }
 
 }  // namespace
 
-std::optional<Reminder> reminder_in(const keys::Message& message) {
+std::optional<Reminder> reminder_in(const messages::Message& message) {
   auto holder =
       message.body && message.body->type() == document_type ? decode(message.body->bytes()) : std::nullopt;
   return holder && !holder->reminders.empty() ? std::optional(std::move(holder->reminders.front()))
@@ -100,7 +100,7 @@ std::optional<Document> document_in(const keys::StateSnapshot& snapshot) {
   if (snapshot.value == nullptr) return Document();
   auto document = snapshot.value->type() == document_type ? decode(snapshot.value->bytes()) : std::nullopt;
   if (!document) return std::nullopt;
-  const auto messages = reminders_in(snapshot.outbox);
+  const auto messages = reminders_in(messages::outbox_of(snapshot.parts));
   for (Reminder& each : document->reminders)
     if (const auto found = messages.find(each.name);
         found != messages.end() && each.schedule.due == in_outbox)
@@ -112,19 +112,20 @@ std::optional<Document> document_in(const keys::StateSnapshot& snapshot) {
 keys::Change change_to(Document document, const std::string& key, const keys::StateSnapshot& snapshot,
                        WallTime now, Rng& rng) {
   keys::Change change{.value = keys::ValuePtr(), .is_conditional = true, .alarm = WallTime{}};
-  auto former = reminders_in(snapshot.outbox);
+  auto former = reminders_in(messages::outbox_of(snapshot.parts));
   for (Reminder& each : document.reminders) {
     const auto body = keys::Value::make(encode({.state = {}, .reminders = {each}}), document_type);
     if (const auto had = former.extract(each.name); !had || *had.mapped()->body != *body)
-      change.messages.push_back({.message = keys::Message{.id = keys::message_id(each.due(), key, rng),
-                                                          .receiver = key,
-                                                          .name = std::string(reminder_prefix) + each.name,
-                                                          .body = body,
-                                                          .due = each.due(),
-                                                          .failures = each.failures}});
+      change.operations.add(messages::MessageChange{
+          .message = messages::Message{.id = keys::delivery_id(each.due(), key, rng),
+                                       .receiver = key,
+                                       .name = std::string(reminder_prefix) + each.name,
+                                       .body = body,
+                                       .due = each.due(),
+                                       .failures = each.failures}});
     each = {.name = each.name, .schedule = {.due = in_outbox}};
   }
-  for (const auto& [name, message] : former) change.messages.push_back({message->id});
+  for (const auto& [name, message] : former) change.operations.add(messages::MessageChange{message->id});
   if (document.empty()) return change;
   change.value = keys::Value::make(encode(document), document_type);
   change.lifetime = document.lifetime(now);

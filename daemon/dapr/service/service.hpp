@@ -10,6 +10,7 @@
 #include "daemon/dapr/actors.hpp"
 #include "daemon/dapr/document.hpp"
 #include "daemon/dapr/service/actor_types.hpp"
+#include "daemon/messages/model/outbox.hpp"
 #include "daemon/worker/state/adapter.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 
@@ -113,6 +114,6 @@ class Service {
 // the outbox to match.
 [[nodiscard]] keys::Change change_to(Document, const std::string& key, const keys::StateSnapshot& snapshot,
                                      WallTime now, Rng&);
-[[nodiscard]] std::optional<Reminder> reminder_in(const keys::Message&);  // nullopt: not a reminder
+[[nodiscard]] std::optional<Reminder> reminder_in(const messages::Message&);  // nullopt: not a reminder
 
 }  // namespace ringside::dapr

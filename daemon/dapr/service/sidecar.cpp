@@ -15,7 +15,7 @@ std::string path_of_key(std::string_view key) {
   return path_of(actor_of(key).value_or(ActorName()));
 }
 
-bool was_cancelled(const OwnResult& result) {
+bool was_cancelled(const messages::OwnResult& result) {
   return result.field == "true";
 }
 
@@ -32,9 +32,12 @@ std::unique_ptr<AdapterRequest> Sidecar::make_request(Downstream& client) {
   return std::make_unique<DaprRequest>(*this, client);
 }
 
-AdapterStages Sidecar::make_stages(HttpExchange& exchange, TurnStage& turn_stage) {
-  return {std::make_unique<DestinationStage>(exchange, *this, turn_stage),
-          std::make_unique<InstanceStage>(exchange, service, turn_stage)};
+// DestinationStage also acts at members that only pass the request on: it refuses a call if no member hosts the
+// actor.
+void Sidecar::choose_stages(FeatureStages& stages) {
+  using enum FeatureStages::Position;
+  stages.add<DestinationStage>(before_call, *this, stages.turn_stage());
+  if (stages.has_turn()) stages.add<InstanceStage>(in_turn, service, stages.turn_stage());
 }
 
 // Invalidates the actor's instance before its state is erased, and schedules its deactivation. Otherwise the
@@ -45,7 +48,7 @@ void Sidecar::on_erase(std::string_view key) {
 
 // --- this node's own requests
 
-void Sidecar::deliver(Delivery& delivery) {
+void Sidecar::deliver(messages::Delivery& delivery) {
   if (const auto* due = std::any_cast<Actors::Due>(&delivery.due.what)) return send_timer(delivery, *due);
   const auto document = document_in(delivery.snapshot);
   const auto reminder = reminder_in(*delivery.due.message);
@@ -57,8 +60,8 @@ void Sidecar::deliver(Delivery& delivery) {
 }
 
 // Sends one of this node's own requests to an actor. Each starts a new call chain (Dapr-Reentrancy-Id).
-void Sidecar::call_actor(Delivery& delivery, OwnRequest request, const std::string& path,
-                         std::function<void(const OwnResult&)> then) {
+void Sidecar::call_actor(messages::Delivery& delivery, OwnRequest request, const std::string& path,
+                         std::function<void(const messages::OwnResult&)> then) {
   const std::string chain = hex(context.rng.next(), 16);
   request.target = path;
   request.body = delivery.body;
@@ -67,12 +70,12 @@ void Sidecar::call_actor(Delivery& delivery, OwnRequest request, const std::stri
   delivery.send(request, std::move(then), "x-daprremindercancel");
 }
 
-void Sidecar::warn_of(const std::string& path, const OwnResult& result) {
-  if (result.end == OwnResult::End::failed && failures_.due(Clock::now()))
+void Sidecar::warn_of(const std::string& path, const messages::OwnResult& result) {
+  if (result.end == messages::OwnResult::End::failed && failures_.due(Clock::now()))
     obs::log(obs::Level::warn, "actor_callback_failed", {{"path", path}, {"cause", result.cause}});
 }
 
-void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
+void Sidecar::send_timer(messages::Delivery& delivery, const Actors::Due& due) {
   std::string path = path_of_key(due.key);
   delivery.body.clear();
   if (due.timer) {
@@ -86,12 +89,12 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
                            .timer = due.number,
                            .slot_wait = due.timer ? Millis() : deactivation_slot_wait,
                            .here_only = true};
-  call_actor(delivery, request, path, [this, &delivery, &due, path](const OwnResult& result) {
+  call_actor(delivery, request, path, [this, &delivery, &due, path](const messages::OwnResult& result) {
     // Two kinds of failure need no warning: RingsideActivate is not a real method, and an undelivered call is
     // retried. The exception is a deactivation that found the app too busy, because the actor's next host
     // doesn't wait for the retry.
     if (!due.activates &&
-        (!result.was_not_run() || (result.outcome == OwnResult::Outcome::busy && !due.timer)))
+        (!result.was_not_run() || (result.outcome == messages::OwnResult::Outcome::busy && !due.timer)))
       warn_of(path, result);
     using End = Actors::End;
     const End end = result.was_not_run()    ? End::undelivered
@@ -104,7 +107,7 @@ void Sidecar::send_timer(Delivery& delivery, const Actors::Due& due) {
 
 // Calls the reminder. If app crashes have used up the attempts that its failure policy allows, skips ahead to
 // its next scheduled time instead.
-void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
+void Sidecar::send_reminder(messages::Delivery& delivery, const Reminder& reminder) {
   const std::int64_t crashes = delivery.due.message->attempts.crashes, most = reminder.policy.attempts;
   if (crashes > 0 && most > 0 && reminder.failures + crashes >= most)
     return store(delivery,
@@ -116,16 +119,16 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
       .method = "PUT",
       // Waits as long as an actor's turn may last. An earlier timeout would repeat a call that is only slow.
       .timeout = turn_factor * context.config.forward.timeout};
-  call_actor(delivery, request, path, [this, &delivery, reminder, path](const OwnResult& result) {
+  call_actor(delivery, request, path, [this, &delivery, reminder, path](const messages::OwnResult& result) {
     warn_of(path, result);
     // An attempt that certainly did not reach the app doesn't count against the reminder's failure policy.
     // Neither does an app crash, unless an isolated retry shows that this reminder caused it.
-    if (result.end == OwnResult::End::stale) return delivery.finish();
-    if (result.was_not_run() || result.end == OwnResult::End::moved ||
-        result.outcome == OwnResult::Outcome::app_ended)
+    if (result.end == messages::OwnResult::End::stale) return delivery.finish();
+    if (result.was_not_run() || result.end == messages::OwnResult::End::moved ||
+        result.outcome == messages::OwnResult::Outcome::app_ended)
       return delivery.finish(result);
     store(delivery, [reminder, result](Document& document, WallTime now) {
-      const bool succeeded = result.end == OwnResult::End::done;
+      const bool succeeded = result.end == messages::OwnResult::End::done;
       if (document.called(reminder, succeeded, now) && succeeded && was_cancelled(result))
         document.remove_reminder(reminder.name);
     });
@@ -134,7 +137,7 @@ void Sidecar::send_reminder(Delivery& delivery, const Reminder& reminder) {
 
 // Applies `edit` to the actor's document, marks the delivery's message as delivered in the same write, and
 // finishes the delivery.
-void Sidecar::store(Delivery& delivery, std::function<void(Document&, WallTime)> edit) {
+void Sidecar::store(messages::Delivery& delivery, std::function<void(Document&, WallTime)> edit) {
   const auto change = [this, &due = delivery.due, edit](const keys::StateSnapshot& snapshot) {
     keys::Change result;
     if (auto document = document_in(snapshot)) {
@@ -146,7 +149,7 @@ void Sidecar::store(Delivery& delivery, std::function<void(Document&, WallTime)>
     return result;
   };
   delivery.row.start(delivery.due.key, RowEdit::Kind::change, change, [&delivery](const RowEdit::End& end) {
-    delivery.finish(end ? keys::DueEnd::goes_on : keys::DueEnd::failed);
+    delivery.finish(end ? messages::DueEnd::goes_on : messages::DueEnd::failed);
   });
 }
 

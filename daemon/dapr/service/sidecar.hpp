@@ -6,22 +6,25 @@
 
 #include "daemon/dapr/service/app_history.hpp"
 #include "daemon/dapr/service/other_apps.hpp"
-#include "daemon/worker/state/scheduler.hpp"
+#include "daemon/messages/scheduler.hpp"
+#include "daemon/messages/worker.hpp"
+#include "daemon/worker/stages/feature_stages.hpp"
 
 namespace ringside::dapr {
 
-class Sidecar final : public Adapter {
+class Sidecar final : public Adapter, messages::TimerAdapter {
  public:
   Sidecar(Service& shared, Context& of_worker, bool is_first)
       : service(shared), context(of_worker), other_apps(of_worker) {
+    if (is_first) context.features->get<messages::Worker>().scheduler().set_adapter(*this);
     if (is_first && service.is_on()) history_.emplace(service, context);
   }
 
   [[nodiscard]] bool owns(std::string_view key) const override { return service.is_on() && is_actor(key); }
   [[nodiscard]] std::optional<ownership::Place> place(std::string_view key) const override;
   [[nodiscard]] std::unique_ptr<AdapterRequest> make_request(Downstream& client) override;
-  [[nodiscard]] AdapterStages make_stages(HttpExchange&, TurnStage&) override;
-  void deliver(Delivery&) override;
+  void choose_stages(FeatureStages&) override;
+  void deliver(messages::Delivery&) override;
   void on_erase(std::string_view key) override;
   void on_view() override {
     if (history_) history_->on_view();
@@ -32,11 +35,12 @@ class Sidecar final : public Adapter {
   OtherApps other_apps;
 
  private:
-  void call_actor(Delivery&, OwnRequest, const std::string& path, std::function<void(const OwnResult&)> then);
-  void send_timer(Delivery&, const Actors::Due&);
-  void send_reminder(Delivery&, const Reminder&);
-  void store(Delivery&, std::function<void(Document&, WallTime now)> edit);
-  void warn_of(const std::string& path, const OwnResult&);
+  void call_actor(messages::Delivery&, OwnRequest, const std::string& path,
+                  std::function<void(const messages::OwnResult&)> then);
+  void send_timer(messages::Delivery&, const Actors::Due&);
+  void send_reminder(messages::Delivery&, const Reminder&);
+  void store(messages::Delivery&, std::function<void(Document&, WallTime now)> edit);
+  void warn_of(const std::string& path, const messages::OwnResult&);
 
   std::optional<AppHistory> history_;  // on the first worker only
   obs::LogThrottle failures_;

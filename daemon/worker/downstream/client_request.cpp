@@ -7,11 +7,7 @@
 #include "daemon/base/text.hpp"
 #include "daemon/worker/exchange/connection_limiter.hpp"
 #include "daemon/worker/request/grpc.hpp"
-#include "daemon/worker/request/handshake.hpp"
 #include "daemon/worker/request/reconnect.hpp"
-#include "daemon/worker/sockets/held_sockets.hpp"
-#include "daemon/worker/state/key_call.hpp"
-#include "daemon/worker/state/socket_log.hpp"
 
 namespace ringside::worker {
 namespace {
@@ -44,7 +40,7 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   record_ = context_.access_log.begin(head, &client, context_.rng);
   watch_.reset();
   scatter_.reset();
-  reader_.reset();
+  takeover_.reset();
   exchange_.restore();
   is_head_request_ = head.method == "HEAD";
   grpc_ = head.http2 && is_grpc(head.fields);  // gRPC needs HTTP/2; the content type is not enough
@@ -57,14 +53,16 @@ void ClientRequest::begin(const http::RequestHead& head, const Client& client, b
   if (ends_here(head)) return answer({.status = 200, .content_type = {}, .body = {}, .headers = {}});
   if (client.listener == Listener::adapter) return begin_adapter(head, client, end);
   Route& wanted = context_.route;
-  route_of(head, client, context_.config, context_.routes.back(), wanted, {.is_whole = end});
+  route_of(head, client, context_.config, context_.routes.back(), context_.declarations->endpoints, wanted,
+           {.is_whole = end});
   if (wanted.kind == Route::Kind::needs_body) return begin_search(head, client);
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
-  if (wanted.kind == Route::Kind::preflight) return answer(api::stream_preflight());
+  if (wanted.kind == Route::Kind::preflight) return answer(wanted.endpoint->preflight());
   if (wanted.kind == Route::Kind::api) return begin_api(head, client, end);
   if (record_) log_key(wanted);
-  if (wanted.matched != nullptr && wanted.matched->rule.socket && is_handshake(head))
-    return begin_socket(head, client, end);
+  if (wanted.matched != nullptr)
+    for (const auto& feature : *context_.features)
+      if (feature->intercept(*this, head, wanted, client, end)) return;
   if (!end) await_body();
   exchange_->start_from_client(head, wanted, client, end);
 }
@@ -74,27 +72,10 @@ void ClientRequest::log_key(const Route& route) {
   record_->subject.key = {route.key, context_.routes.back().may_be_secret(route.key, route.matched)};
 }
 
-// The socket is created before its open event is sent to the app, because output for it may arrive before the
-// app's response does.
-void ClientRequest::begin_socket(const http::RequestHead& head, const Client& client, bool end) {
-  Route wanted = context_.route;
-  if (record_) record_->subject.kind = obs::RequestKind::socket_open;
-  auto validation_error = validate_handshake(head, wanted.matched->rule, client, !end);
-  if (validation_error) log_refused_handshake(context_, client, *validation_error);
-  if (context_.sockets == nullptr) validation_error = no_store();  // a reload cannot add a store
-  const auto added = validation_error ? *validation_error : context_.sockets->add(head, wanted, connection_);
-  if (!added) {
-    context_.metrics.sockets_refused.add();
-    if (validation_error) return refuse(*validation_error);
-    const auto kind = asks_for_websocket(head) ? Reconnects::websocket : Reconnects::event_source;
-    return turn_away(ask_to_reconnect(head, kind, {503, added.error().code}, context_.rng));
-  }
-  socket_ = *added;
-  if (record_) record_->subject.socket = to_string(socket_->handshake.id);
-  const std::string event =
-      to_string(keys::SocketEvent{keys::SocketEvent::Kind::open, socket_->handshake.id});
-  wanted.socket = event;
-  exchange_->start_from_client(open_event_of(head), wanted, client, true);
+void ClientRequest::forward(const http::RequestHead& head, const Route& route, const Client& client,
+                            std::unique_ptr<Takeover> pending) {
+  takeover_ = std::move(pending);
+  exchange_->start_from_client(head, route, client, true);
 }
 
 void ClientRequest::begin_adapter(const http::RequestHead& head, const Client& client, bool end) {
@@ -146,8 +127,8 @@ void ClientRequest::search(std::string_view data) {
   text.insert(text.end(), data.begin(), data.end());
   if (text.size() <= limits::key_body_bytes) {
     if (std::bit_width(before) == std::bit_width(text.size())) return;
-    route_of(search_->head.get(), search_->client, context_.config, search_->table, context_.route,
-             {{text.data(), text.size()}, false});
+    route_of(search_->head.get(), search_->client, context_.config, search_->table,
+             context_.declarations->endpoints, context_.route, {{text.data(), text.size()}, false});
     if (context_.route.kind == Route::Kind::needs_body) return;
   }
   search_->is_enough = true;
@@ -161,7 +142,8 @@ void ClientRequest::end_search(const http::Trailers& trailers) {
   const std::vector<char> bytes = std::move(search->text);
   const std::string_view text(bytes.data(), bytes.size());
   Route& wanted = context_.route;
-  route_of(search->head.get(), search->client, context_.config, search->table, wanted, {text, body_ended_});
+  route_of(search->head.get(), search->client, context_.config, search->table,
+           context_.declarations->endpoints, wanted, {text, body_ended_});
   if (wanted.kind == Route::Kind::refused) return refuse(wanted.problem);
   if (record_) log_key(wanted);
   if (!body_ended_ && !may_be_grpc_stream()) timer_.after(body_check_time);
@@ -239,7 +221,7 @@ std::size_t ClientRequest::body_room() const {
   if (kind_ == Kind::search) return search_ && !search_->is_enough ? limits::stream_window_bytes : 0;
   if (kind_ == Kind::adapter) return adapter_->body_room();
   if (kind_ == Kind::exchange) return exchange_->body_room();
-  return kind_ == Kind::socket ? socket_->input_room() : 0;
+  return is_taken_over() ? takeover_->input_room() : 0;
 }
 
 void ClientRequest::body_room_grew() {
@@ -263,7 +245,7 @@ void ClientRequest::body(std::string_view data) {
   }
   if (kind_ == Kind::search) return search(data);
   if (kind_ == Kind::adapter) return adapter_->body(data);
-  if (kind_ == Kind::socket) return socket_->input(data);
+  if (is_taken_over()) return takeover_->input(data);
   if (kind_ == Kind::api && !api_->add(data)) refuse(api_body_too_large());
 }
 
@@ -274,7 +256,7 @@ void ClientRequest::body_end(const http::Trailers& trailers) {
   if (kind_ == Kind::exchange) return exchange_->body_end(trailers);
   if (kind_ == Kind::search) return end_search(trailers);
   if (kind_ == Kind::adapter) return adapter_->body_end(trailers);
-  if (kind_ == Kind::socket) return socket_->input_ended();
+  if (is_taken_over()) return takeover_->input_ended();
   if (kind_ == Kind::api) answer_api();
 }
 
@@ -358,18 +340,12 @@ void ClientRequest::answer_api() {
 
 // --- the response
 
-void ClientRequest::serve_stream(const api::StreamRead& read) {
-  if (kind_ != Kind::exchange) return connection_.abort_reply();  // the adapter's API has no streams
-  kind_ = Kind::stream;
-  reader_ = std::make_unique<StreamReader>(context_, connection_, read);
-  if (reader_->is_live()) exchange_.shed();
-}
-
-void ClientRequest::serve_socket(const api::AcceptedSocket& accepted) {
-  kind_ = Kind::socket;
-  exchange_.shed();
-  socket_->accept(accepted);
-  context_.access_log.end(record_, AccessRecord::End::whole);  // each socket event is logged separately
+void ClientRequest::hand_over(const BeginTakeover& begin) {
+  if (kind_ != Kind::exchange) return connection_.abort_reply();  // the adapter's API has its own responses
+  kind_ = Kind::takeover;
+  begin(takeover_);
+  if (takeover_->is_long_lived()) exchange_.shed();
+  if (takeover_->is_session()) context_.access_log.end(record_, AccessRecord::End::whole);
 }
 
 // Asks the client to reconnect. Many WebSocket clients reset their backoff after a successful handshake and
@@ -412,7 +388,7 @@ void ClientRequest::answer(const api::Response& response) {
 void ClientRequest::response_began(const http::ResponseHead& head) {
   response_began_ = true;
   tunnel_ = head.status == 101;
-  if (socket_ != nullptr && kind_ != Kind::socket) std::exchange(socket_, nullptr)->refused();
+  if (takeover_ && !is_taken_over()) takeover_->declined();
   // There will be no more retries, so free the body. Otherwise a slow reader would hold on to the memory
   // budget for finding keys in bodies.
   if (search_ && kind_ == Kind::exchange) exchange_->request_body().drop();
@@ -427,7 +403,7 @@ void ClientRequest::response_sent(std::size_t bytes) {
 }
 
 void ClientRequest::response_ended() {
-  leave_socket();
+  leave_takeover();
   kind_ = Kind::none;
   search_.reset();
   timer_.cancel();
@@ -439,8 +415,7 @@ void ClientRequest::drained() {
   if (kind_ == Kind::watch) watch_->drained();
   if (kind_ == Kind::scatter) scatter_->drained();
   if (kind_ == Kind::adapter) adapter_->drained();
-  if (kind_ == Kind::stream) reader_->drained();
-  if (kind_ == Kind::socket) socket_->drained();
+  if (is_taken_over()) takeover_->drained();
 }
 
 // --- the end
@@ -450,12 +425,11 @@ bool ClientRequest::client_ended() {
     case Kind::exchange: return exchange_->client_ended();
     case Kind::command: return true;
     case Kind::adapter: return adapter_->client_ended();
-    case Kind::stream: return !reader_->is_live();
+    case Kind::takeover: return !takeover_->is_long_lived();
     case Kind::none:
     case Kind::search:
     case Kind::api:
     case Kind::scatter:
-    case Kind::socket:
     case Kind::refusal:
     case Kind::watch: return false;  // for a watch, a half-close means that the client wants no more updates
   }
@@ -477,9 +451,9 @@ void ClientRequest::time_out_half_closed() {
 
 void ClientRequest::leave_exchange() {
   if (kind_ == Kind::adapter) adapter_->cancel();
-  reader_ ? reader_->cancel() : exchange_.leave();
-  leave_socket();
-  if (kind_ == Kind::socket) kind_ = Kind::none;
+  exchange_.leave();
+  leave_takeover();
+  if (is_taken_over()) kind_ = Kind::none;
 }
 
 void ClientRequest::cancel() {

@@ -1,6 +1,6 @@
 // Handles one request, in the same way for HTTP/1 and HTTP/2. A request for a key or a member becomes an
-// HttpExchange. An API request is served from the view, by the control thread, or by a Watch. Reading a key's
-// stream is handed over to a StreamReader, and a socket handshake to a HeldSocket.
+// HttpExchange. An API request is served from the view, by the control thread, or by a Watch. A feature can
+// take over from the exchange (Takeover).
 //
 // The connection does the framing. It reports its input to this class, and receives output through the
 // Downstream interface.
@@ -20,9 +20,7 @@
 #include "daemon/worker/downstream/scatter_call.hpp"
 #include "daemon/worker/exchange/context.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
-#include "daemon/worker/sockets/held_socket.hpp"
 #include "daemon/worker/state/adapter.hpp"
-#include "daemon/worker/state/stream_reader.hpp"
 
 namespace ringside::worker {
 
@@ -88,7 +86,7 @@ class BodyKeySearch : public SearchHook {
 class ClientRequest {
  public:
   ClientRequest(Context&, Downstream& connection);
-  ~ClientRequest() { leave_socket(); }
+  ~ClientRequest() { leave_takeover(); }
 
   // --- from the connection
   // Begins the next request. `end` means that it has no body. The head's strings may be freed after the call.
@@ -112,7 +110,7 @@ class ClientRequest {
   [[nodiscard]] bool client_ended();
   void time_out_half_closed();  // sends 408 to a half-closed client after limits::half_closed_time
   void client_reset() {         // an upgraded connection was reset; buffered input still follows
-    if (kind_ == Kind::socket) socket_->client_reset();
+    if (is_taken_over()) takeover_->client_reset();
   }
   void cancel();  // the client is gone
   void cut(Cut what) {
@@ -121,11 +119,18 @@ class ClientRequest {
       refuse({api::Code::draining, "this member had to shut down before the request body was complete"});
     if (kind_ == Kind::scatter) scatter_->cut(what);
     if (kind_ == Kind::adapter) adapter_->cut(what);
-    if (kind_ == Kind::stream && what == Cut::all) reader_->abort();
+    if (is_taken_over()) takeover_->cut(what);
   }
-  void serve_stream(const api::StreamRead&);      // see Downstream
-  void serve_socket(const api::AcceptedSocket&);  // see Downstream
-  void turn_away(api::Response&&);                // see Downstream
+  void hand_over(const BeginTakeover&);  // see Downstream
+  void turn_away(api::Response&&);       // see Downstream
+
+  // --- for FeatureWorker::intercept()
+  void refuse(const api::Problem&);
+  // Starts the exchange for a request without a body, in place of the client's. `pending` takes over once a stage
+  // calls Downstream::hand_over().
+  void forward(const http::RequestHead&, const Route&, const Client&, std::unique_ptr<Takeover> pending);
+  [[nodiscard]] Downstream& connection() const { return connection_; }
+  [[nodiscard]] AccessRecord* access_record() const { return record_.get(); }  // null: not logged
 
   // --- called by the connection to report what it has sent
   void continue_sent();  // 100 Continue was sent; restarts the body's timeout
@@ -141,11 +146,12 @@ class ClientRequest {
     return kind_ == Kind::exchange ? exchange_->body_finished() : body_ended_;
   }
   [[nodiscard]] bool is_exchange() const { return kind_ == Kind::exchange && exchange_->active(); }
-  [[nodiscard]] bool reads_stream() const { return kind_ == Kind::stream; }
-  [[nodiscard]] bool is_socket() const { return kind_ == Kind::socket; }
+  [[nodiscard]] bool is_taken_over() const { return kind_ == Kind::takeover; }
   [[nodiscard]] bool is_command() const { return kind_ == Kind::command; }
-  // Whether the response belongs to a socket that ringside holds, or asks a socket's client to reconnect.
-  [[nodiscard]] bool may_ask_to_reconnect() const { return kind_ == Kind::socket || kind_ == Kind::refusal; }
+  // Whether the response is a Takeover's session, or asks the client to reconnect.
+  [[nodiscard]] bool may_ask_to_reconnect() const {
+    return (is_taken_over() && takeover_->is_session()) || kind_ == Kind::refusal;
+  }
   [[nodiscard]] bool refused() const { return refused_; }  // if true, the request body may be partly unread
   [[nodiscard]] bool to_head() const { return is_head_request_; }
   [[nodiscard]] bool has_response() const { return response_began_; }
@@ -163,8 +169,7 @@ class ClientRequest {
     watch,     // an API long poll or event stream
     scatter,   // an API request that fans out to many apps
     adapter,   // a request for the adapter's API
-    stream,    // a read of a key's stream
-    socket,    // a socket that ringside holds open for the app
+    takeover,  // a feature is responding
     refusal,   // a WebSocket or an EventSource that is being asked to reconnect
   };
 
@@ -174,13 +179,11 @@ class ClientRequest {
   [[nodiscard]] bool reserve_for_search(std::size_t bytes);
   void refuse_search();
   void log_key(const Route&);
-  void begin_socket(const http::RequestHead&, const Client&, bool end);
   void begin_api(const http::RequestHead&, const Client&, bool end);
   void begin_adapter(const http::RequestHead&, const Client&, bool end);
   [[nodiscard]] bool may_be_grpc_stream() const;
   void await_body();
   void answer_api();
-  void refuse(const api::Problem&);
   void answer(const api::Response&);
   void end_refusal();
   void check_body();
@@ -190,8 +193,8 @@ class ClientRequest {
     return kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
   }
   void leave_exchange();
-  void leave_socket() {
-    if (socket_ != nullptr) std::exchange(socket_, nullptr)->client_left();
+  void leave_takeover() {
+    if (takeover_) takeover_->client_left();
   }
 
   Context& context_;
@@ -208,9 +211,8 @@ class ClientRequest {
   PendingCommand command_;
   std::unique_ptr<Watch> watch_;             // kept until the next request begins
   std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins
-  std::unique_ptr<StreamReader> reader_;     // kept until the next request begins
+  std::unique_ptr<Takeover> takeover_;       // kept until the next request begins
   std::unique_ptr<AdapterRequest> adapter_;  // only on the adapter's listener
-  HeldSocket* socket_ = nullptr;             // set at the handshake; owned by HeldSockets
   std::unique_ptr<AccessRecord> record_;     // null: the request gets no line in the access log
   net::Timer timer_;                         // detects a body that arrives too slowly
   ExchangeHandle exchange_;

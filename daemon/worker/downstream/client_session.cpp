@@ -407,7 +407,7 @@ void ClientSession::on_drained() {
   switch (state_) {
     case State::request:
       request_.drained();
-      if (request_.reads_stream() || request_.is_socket()) stream_.shrink(idle_reader_bytes);
+      if (request_.is_taken_over()) stream_.shrink(idle_reader_bytes);
       return;
     case State::answered: return context_.batch.flush(*this);
     case State::lingering: return timer_.after(limits::linger_time);
@@ -461,7 +461,7 @@ void ClientSession::on_broken(boost::system::error_code error) {
   const auto* tls = stream_.tls();
   note_bad_handshake(tls != nullptr && tls->error() == error ? tls->why() : error.message());
   // Input that the WebSocket couldn't accept earlier may still contain its last messages and its Close frame.
-  if (state_ == State::request && upgraded_ && request_.is_socket()) request_.body(stream_.buffered());
+  if (state_ == State::request && upgraded_ && request_.is_taken_over()) request_.body(stream_.buffered());
   close();
 }
 

@@ -51,8 +51,7 @@ class ServedStream final : public Downstream {
   void send_reply_body_of(net::Pipe&) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override;
-  void serve_stream(const api::StreamRead& read) override { request_.serve_stream(read); }
-  void serve_socket(const api::AcceptedSocket& accepted) override { request_.serve_socket(accepted); }
+  void hand_over(const BeginTakeover& begin) override { request_.hand_over(begin); }
   void turn_away(api::Response&& response) override { request_.turn_away(std::move(response)); }
   [[nodiscard]] std::size_t reply_backlog() const override;
   [[nodiscard]] std::size_t reply_room() const override;

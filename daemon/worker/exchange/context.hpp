@@ -28,6 +28,7 @@
 #include "daemon/security/tls.hpp"
 #include "daemon/security/tokens.hpp"
 #include "daemon/worker/exchange/control.hpp"
+#include "daemon/worker/exchange/feature.hpp"
 #include "daemon/worker/exchange/ring_waiters.hpp"
 #include "daemon/worker/request/access_record.hpp"
 #include "daemon/worker/request/client.hpp"
@@ -91,13 +92,11 @@ class Adapter;
 class AppQueue;
 class DetachedRequests;
 class Dispatcher;
-class HeldSockets;
 class HttpExchange;
 class OpenEndedStage;
 class Pipeline;
 class Relay;
 class RestartQueue;
-class StreamReaders;
 class UpstreamHeads;
 class Watches;
 class Breakers;
@@ -120,8 +119,8 @@ struct Parts {
   RestartQueue* restart_queue = nullptr;  // holds requests while the app restarts
   Watches* watches = nullptr;             // API requests that wait for a change
   DetachedRequests* detached = nullptr;   // requests that continue after their client has left
-  StreamReaders* readers = nullptr;
-  HeldSockets* sockets = nullptr;  // null without state.store
+  const Declarations* declarations = nullptr;  // the endpoints, effects and headers of all features
+  const ByType<FeatureWorker>* features = nullptr;
   UpstreamHeads* upstream_heads = nullptr;
   Load* load = nullptr;  // request counts and times, by owner and by key
   keys::KeyService* key_service = nullptr;
@@ -143,7 +142,6 @@ struct Credentials {
 struct LogThrottles {
   obs::LogThrottle bad_proxy_headers, bad_handshakes, turned_away, large_heads, unlearned_keys,
       unannounced_keys;
-  obs::LogThrottle wrong_origins, refused_socket_messages;
   // For warnings about response headers. Indexed by a hash of the header's name and the cause.
   std::array<obs::LogThrottle, 256> response_fields;
 };
@@ -259,7 +257,7 @@ struct Context : Parts, Credentials, LogThrottles, Scratch, Waiting {
   std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
   int long_lived_in_flight = 0;  // long-lived requests counted as in flight because the stream limit is full
   int moves_at_app = 0;          // requests with OwnRequest::completes_move that hold an app slot
-  int awaited_pages = 0;         // requests that are waiting for a page of a stream
+  int waiting_polls = 0;         // calls with Endpoint::is_poll that are waiting for a change
   std::size_t key_body_bytes = 0;  // memory used by request bodies that were buffered to find their key
   // The requests that hold part of key_body_bytes and whose body is still incomplete, oldest first.
   boost::intrusive::list<SearchHook, boost::intrusive::constant_time_size<false>> open_searches;

@@ -2,16 +2,16 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
+#include <memory>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/net/pipe.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::api {
-struct AcceptedSocket;
 struct Response;
-struct StreamRead;
-}  // namespace ringside::api
+}
 
 namespace ringside::worker {
 
@@ -29,6 +29,37 @@ inline std::string content_of(net::Pipe& pipe) {
   return bytes;
 }
 
+enum class Cut : std::uint8_t;
+
+// A feature's handler for a client's request that outlasts its HttpExchange, such as a long read or a connection
+// that ringside holds open. It sends its response straight to the Downstream. It is destroyed when the
+// connection's next request begins, so any function may still be called after the response has ended.
+class Takeover {
+ public:
+  virtual ~Takeover() = default;
+
+  // Whether the response lasts for as long as the client stays. If so, a half-close counts as the client leaving.
+  [[nodiscard]] virtual bool is_long_lived() const = 0;
+  // Whether this is a session rather than a response. Its access log line is written when it begins, and an abort
+  // asks the client to reconnect.
+  [[nodiscard]] virtual bool is_session() const { return false; }
+
+  virtual void drained() = 0;      // the connection has room for more of the response
+  virtual void client_left() = 0;  // make no further calls to the Downstream. May be called more than once
+  virtual void declined() {}       // the client has got another response instead (ClientRequest::forward())
+  virtual void cut(Cut) {}
+
+  // --- what the client sends after an upgrade
+  [[nodiscard]] virtual std::size_t input_room() const { return 0; }
+  virtual void input(std::string_view) {}
+  virtual void input_ended() {}
+  virtual void client_reset() {}  // input that arrived before the reset still follows
+};
+
+// Begins a Takeover. The argument is null, or holds the object that was given to ClientRequest::forward(). The
+// function must leave an object there.
+using BeginTakeover = std::function<void(std::unique_ptr<Takeover>&)>;
+
 // HttpExchange calls these functions, and none of them may destroy the exchange. The default implementations
 // discard the output.
 class Downstream {
@@ -41,10 +72,8 @@ class Downstream {
   virtual void send_reply_body_of(net::Pipe& pipe) { send_reply_body(content_of(pipe)); }
   virtual void send_reply_end(const http::Trailers&) {}
   virtual void abort_reply() {}  // aborts the response, so that the client can tell it is incomplete
-  // Called after the exchange has ended, to serve a key's stream as the response. Only client connections
-  // support this.
-  virtual void serve_stream(const api::StreamRead&) { abort_reply(); }
-  virtual void serve_socket(const api::AcceptedSocket&) { abort_reply(); }  // same, for a socket
+  // Called after the exchange has ended, to let a feature respond. Only client connections support this.
+  virtual void hand_over(const BeginTakeover&) { abort_reply(); }
   // Called after the exchange has ended, to send the client a response built by ask_to_reconnect().
   virtual void turn_away(api::Response&&) { abort_reply(); }
   // Returns the bytes of the response that the client has not read yet.

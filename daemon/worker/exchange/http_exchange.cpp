@@ -48,7 +48,7 @@ void HttpExchange::start_from_client(const http::RequestHead& head, const Route&
 
 void HttpExchange::start_from_peer(const http::RequestHead& head, bool end) {
   context_.metrics.requests_received.add();
-  request_.from_peer(*context_.view, head);
+  request_.from_peer(context_, head);
   start(end || !request_.http().upgrade.empty());
 }
 
@@ -269,7 +269,7 @@ void HttpExchange::resume(const Stage& stage, Response& response) {
 
 void HttpExchange::pass_on(const Response& response) {
   const Instant now = Clock::now();
-  if (!request_.asks_for_page()) context_.metrics.request_seconds.observe(now - started_);
+  if (!request_.calls(&Endpoint::is_poll)) context_.metrics.request_seconds.observe(now - started_);
   context_.dispatcher->answered(*this);
   if (response.head.status >= 400 && turns_away(response)) return;
   if (response.end) {

@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/api/stream_wire.hpp"
 #include "daemon/api/view.hpp"
 #include "daemon/base/hex.hpp"
-#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "daemon/worker/request/grpc.hpp"
@@ -32,7 +30,11 @@ void IncomingRequest::clear() {
   node.clear();
   node_address.clear();
   route = nullptr;
-  is_sticky = false;
+  is_sticky = is_optimistic = false;
+  may_join_turn = true;
+  endpoint = nullptr;
+  event.reset();
+  misuse_ = {};
 }
 
 void IncomingRequest::from_client(Context& context, const http::RequestHead& from, const Route& wanted,
@@ -51,6 +53,11 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   const bool replaces = client.forwarded == config::ForwardedFields::replace;
   // Overrides are ignored on listen.ingress, because they would let a client choose which app serves a path.
   take_metadata(request, false, metadata, !replaces, client.listener == Listener::api ? &overrides : nullptr);
+  endpoint = wanted.endpoint;
+  if (!metadata.feature_fields.empty()) sort_feature_fields(context);
+  if (!wanted.feature_field.name.empty())
+    metadata.feature_fields.push_back(
+        {wanted.feature_field.name, feature_value_ = wanted.feature_field.value});
   metadata.check = overrides.check.value_or(context.config.forward.check);
   if (wanted.authorization_is_ours) remove_fields(request, http::Name::authorization);
   // The actor_chain header lets a request skip the wait for an actor's turn, so only actor calls may keep it.
@@ -69,24 +76,16 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   request.upgrade = upgrade_of(request, wanted.upgrades);
   route = wanted.matched;
   if (route != nullptr) {
-    metadata.response_timeout = route->rule.timeout;
-    metadata.turn = route->rule.turn;
+    metadata.response_timeout = wanted.timeout ? wanted.timeout : route->rule.timeout;
+    metadata.turn = wanted.turn ? wanted.turn : route->rule.turn;
     metadata.aborts = route->rule.abort;
-    if (!wanted.socket.empty()) {
-      metadata.socket = wanted.socket;
-      metadata.turn = routes::TurnMode::exclusive;
-      // Time out before a proxy in front of us does, because an EventSource gives up for good after the
-      // proxy's 504.
-      const Millis idle = std::max<Millis>(context.config.ingress.ping_interval, limits::socket_open_time);
-      if (!route->rule.timeout && idle < context.config.forward.timeout) metadata.response_timeout = idle;
-    }
     if (route->rule.pins_keys()) pin_keys(wanted.kind == Route::Kind::key);
     seeks_capacity =
         wanted.kind == Route::Kind::begin || (wanted.kind == Route::Kind::key && route->rule.spill);
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
     if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
   }
-  if (wanted.is_state_call) take_state_call(from);
+  if (endpoint != nullptr) take_state_call(from);
   metadata.is_long_poll = is_long_poll();
   if (metadata.is_long_poll) metadata.response_timeout = Millis::zero();
   if (wanted.kind == Route::Kind::any || wanted.kind == Route::Kind::begin || is_redirected) {
@@ -116,24 +115,48 @@ void IncomingRequest::pin_keys(bool names_key) {
 void IncomingRequest::take_state_call(const http::RequestHead& from) {
   metadata.is_state_call = true;
   metadata.repeatable = http::is_safe(http().method);
-  // This timeout also applies to the message's delivery attempts, so the owner must get the original value
-  // rather than the time remaining.
-  if (has_caller_timeout() && is_send() && http::find(from.fields, http::Name::ringside_timeout))
+  if (has_caller_timeout() && endpoint->keeps_timeout &&
+      http::find(from.fields, http::Name::ringside_timeout))
     metadata.response_timeout = metadata.timeout;
-  // Any node can read these from the store.
-  if (is_read() && http().target.starts_with(messages_prefix)) here_only = true;
+  if (endpoint->is_for_any_member) here_only = true;
 }
 
-void IncomingRequest::from_peer(const api::View& view, const http::RequestHead& from) {
+void IncomingRequest::find_endpoint(const Context& context) {
+  if (metadata.is_state_call)
+    endpoint = context.declarations->endpoints.find(http().method, http().target, true);
+}
+
+// Puts the headers that the endpoint reads back into the head. Of the others, only a member's can be trusted.
+void IncomingRequest::sort_feature_fields(const Context& context) {
+  std::erase_if(metadata.feature_fields, [&](const http::Field& field) {
+    if (endpoint != nullptr && find_field(*endpoint, field.name) != nullptr)
+      head.get().fields.push_back(field);
+    else if (const EndpointField* misused = context.declarations->endpoints.find_field(field.name))
+      misuse_ = misused->misuse;
+    else
+      return !from_member;
+    return true;
+  });
+}
+
+std::string_view IncomingRequest::feature_field(std::string_view name) const {
+  for (const http::Field& field : metadata.feature_fields)
+    if (http::equals_ignore_case(field.name, name)) return field.value;
+  return {};
+}
+
+void IncomingRequest::from_peer(const Context& context, const http::RequestHead& from) {
   clear();
   from_member = true;
   const auto text = http::find(from.fields, http::Name::ringside_key);
   if (!text || !http::percent_decode(*text, key)) key.clear();
   head.assign(from);
   take_metadata(head.get(), true, metadata);
+  find_endpoint(context);
+  if (!metadata.feature_fields.empty()) sort_feature_fields(context);
   if (is_delivery()) metadata.repeatable = true;
   here_only = !metadata.node.empty() || (metadata.offer && !metadata.uses_pin && !metadata.to_holder);
-  if (!metadata.node.empty()) follow_detour(view);
+  if (!metadata.node.empty()) follow_detour(*context.view);
 }
 
 // The headers come from the ringpop-node's client, so no Ringside-* header is trusted.
@@ -153,11 +176,11 @@ void IncomingRequest::from_ringpop(Context& context, const http::RequestHead& fr
   metadata.timeout = std::clamp(left, Millis(1), std::max(most, Millis(1)));
 }
 
-// Message deliveries are marked as safe to retry, because only one of their runs can change the state.
+// Deliveries are marked as safe to retry, because only one of their runs can change the state.
 void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   clear();
   is_own_ = true;
-  key = request.message.empty() ? request.key : request.receiver;
+  key = request.delivery.empty() ? request.key : request.receiver;
   here_only = request.here_only;
   http::RequestHead own;
   own.method = request.method;
@@ -168,30 +191,32 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   if (!request.type.empty()) own.fields.push_back({"Content-Type", request.type, http::Name::content_type});
   for (const http::Field& field : request.fields)
     if (!field.value.empty()) own.fields.push_back(field);
+  // The feature's headers are copied along with the head, and then moved out of it.
+  const auto visible = std::ssize(own.fields);
+  for (const http::Field& field : request.feature_fields)
+    if (!field.value.empty()) own.fields.push_back(field);
   head.assign(own);
   metadata.clear();
+  std::vector<http::Field>& fields = head.get().fields;
+  metadata.feature_fields.assign(fields.begin() + visible, fields.end());
+  fields.erase(fields.begin() + visible, fields.end());
   metadata.from = context.view->name;
   metadata.is_state_call = request.is_state_call;
+  find_endpoint(context);
   metadata.is_long_poll = request.is_long_poll;
   metadata.response_timeout = request.timeout;
-  metadata.repeatable = !request.message.empty() || request.is_state_call;
+  metadata.repeatable = !request.delivery.empty() || request.is_state_call;
   make_request_id(context.rng, metadata.request_id);
-  if (request.is_own_message()) overrides.place = forward::Place::local_only;
-  metadata.message = request.message;
+  if (request.is_own_delivery()) overrides.place = forward::Place::local_only;
+  metadata.delivery = request.delivery;
   http::encode_value(request.sender, metadata.sender);
-  metadata.attempt += request.attempt;
-  metadata.isolated_retry += request.isolated_retry;
-  if (!request.socket.empty()) metadata.socket = request.socket;
   if (!request.node.empty()) find_node(*context.view, std::string(request.node));
 }
 
 obs::RequestKind IncomingRequest::kind() const {
   using enum obs::RequestKind;
   if (metadata.is_state_call) return call;
-  if (!metadata.socket.empty()) {
-    constexpr std::array events{socket_open, socket_message, socket_close, socket_resume};
-    return events[static_cast<std::size_t>(keys::kind_of_socket_event(metadata.socket))];
-  }
+  if (event) return event->kind;
   if (!is_delivery()) return request;
   return http::find(http().fields, http::Name::ringside_alarm) ? alarm : message;
 }
@@ -219,11 +244,6 @@ int IncomingRequest::retries(const Context& context) const {
 bool IncomingRequest::is_event_stream() const {
   return http().method == "GET" && http::accepts_event_stream(http().fields) &&
          !http::accepts(http().fields, "text/html");
-}
-
-bool IncomingRequest::reads_stream(const Context& context) const {
-  return context.store != nullptr && http().method == "GET" && !metadata.turn && http().upgrade.empty() &&
-         api::has_stream_query(http().target);
 }
 
 bool IncomingRequest::is_long_poll() const {
@@ -306,24 +326,20 @@ void IncomingRequest::find_node(const api::View& view, const std::string& name) 
   node_address = member == nullptr ? std::string() : member->address;
 }
 
-// Relays the request to a session's member or a socket's entry member, on behalf of a peer that can't reach
-// that member directly.
+// Relays the request to a session's member, or to the member that a call is addressed to, on behalf of a peer
+// that can't reach that member directly.
 void IncomingRequest::follow_detour(const api::View& view) {
-  if (metadata.hops != 1 || !(metadata.session || is_push())) return;
+  if (metadata.hops != 1 || !(metadata.session || calls(&Endpoint::may_be_relayed))) return;
   const api::MemberView* const host = api::find_member(view, metadata.node);
-  if (host != nullptr && (is_push() || api::still_serves(view, *host))) find_node(view, host->name);
+  if (host != nullptr && (calls(&Endpoint::may_be_relayed) || api::still_serves(view, *host)))
+    find_node(view, host->name);
 }
 
 std::optional<api::Problem> IncomingRequest::validation_error(const api::View& view) const {
   using api::Code;
   if (const auto& fault = overrides.fault.empty() ? metadata.fault : overrides.fault; !fault.empty())
     return problem_of(Code::bad_request, fault);
-  if (metadata.has_send_fields && !is_send())
-    return problem_of(Code::bad_request,
-                      joined(send_fields, ", ") + " are only allowed on POST /v1/send/{key}/{path}");
-  if (metadata.has_retention && !(is_stream_call() && is_changing_call()))
-    return problem_of(Code::bad_request,
-                      "Ringside-Retention is only allowed on a call that creates a stream");
+  if (!misuse_.empty()) return problem_of(Code::bad_request, std::string(misuse_));
   if (const routes::Callback* callback = forbidden_callback(view))
     return problem_of(Code::reserved_path, callback->refusal());
   if (!overrides.app.empty() && overrides.app != api::app_id_of(view)) {
@@ -332,7 +348,8 @@ std::optional<api::Problem> IncomingRequest::validation_error(const api::View& v
                                              "' (Ringside-App), but the app of " + view.name +
                                              (id.empty() ? " has no name (app.id)" : " is '" + id + "'"));
   }
-  if (!node.empty() && !is_sticky && !is_own_) return is_push() ? std::nullopt : target_node_error(view);
+  if (!node.empty() && !is_sticky && !is_own_)
+    return calls(&Endpoint::may_be_relayed) ? std::nullopt : target_node_error(view);
   if (is_of_session_here() && from_member && api::has_drained(view.drain))
     return problem_of(Code::draining, "the sticky sessions on " + view.name + " have ended or moved");
   if (!metadata.node.empty() && metadata.node != view.name && metadata.node != view.address)

@@ -16,35 +16,41 @@
 
 namespace ringside::worker {
 
-// A request that this node generates for a key, because a timer is due or a socket has received a message.
+// A request that this node generates for a key, for example because a timer is due.
 struct OwnRequest {
   std::string_view key{}, method{}, target{};
-  std::string_view body{};              // from_node() reads only its size
-  std::string_view type{};              // Content-Type; empty: none
-  std::array<http::Field, 3> fields{};  // extra headers; those with an empty value are omitted
-  // Set when the request delivers a message from the key's outbox: the message's id, its receiving and
-  // sending keys, and the traceparent to link to. `sender` is empty unless a turn sent the message.
-  std::string_view message{}, receiver{}, sender{}, link{};
-  std::string_view attempt{}, isolated_retry{};  // see Metadata
-  std::uint64_t timer = 0;                       // the adapter's timer id; 0: none
-  std::optional<Millis> timeout{};               // nullopt: use forward.timeout
-  Millis slot_wait{};                            // overrides forward.queue_wait if it is longer
-  bool completes_move = false;                   // the key has moved, and can't be released until this ends
-  bool here_only = false;                        // served on this node, regardless of the key's owner
-  bool is_state_call = false;                    // an API call that ringside handles without the app
-  bool is_long_poll = false;                     // see Metadata::is_long_poll
-  std::string_view node{};                       // the name of the target member; used instead of `key`
-  std::string_view socket{};                     // see Metadata
+  std::string_view body{};                      // from_node() reads only its size
+  std::string_view type{};                      // Content-Type; empty: none
+  std::array<http::Field, 3> fields{};          // extra headers; those with an empty value are omitted
+  std::array<http::Field, 3> feature_fields{};  // see Metadata; those with an empty value are omitted
+  // Set if the request is a delivery that `key` has stored (keys/receipt.hpp): its id, its receiving and sending
+  // keys, and the traceparent to link to. `sender` is empty unless a turn has sent it.
+  std::string_view delivery{}, receiver{}, sender{}, link{};
+  std::uint64_t timer = 0;          // the adapter's timer id; 0: none
+  std::optional<Millis> timeout{};  // nullopt: use forward.timeout
+  Millis slot_wait{};               // overrides forward.queue_wait if it is longer
+  bool completes_move = false;      // the key has moved, and can't be released until this ends
+  bool here_only = false;           // served on this node, regardless of the key's owner
+  bool is_state_call = false;       // an API call that ringside handles without the app
+  bool is_long_poll = false;        // see Metadata::is_long_poll
+  std::string_view node{};          // the name of the target member; used instead of `key`
 
-  // Whether the key sent the message to itself. If so, the request's turn removes the message from the
-  // outbox.
-  [[nodiscard]] bool is_own_message() const { return !message.empty() && receiver == key; }
+  // Whether the key delivers to itself (keys::Change::delivered).
+  [[nodiscard]] bool is_own_delivery() const { return !delivery.empty() && receiver == key; }
+};
+
+// Something that has happened on a connection that a feature holds for the app. The feature tells the app about it
+// with a request, and decides itself what becomes of the response.
+struct ConnectionEvent {
+  obs::RequestKind kind;
+  std::string_view connection;  // identifies it in the access log; may be empty
+  std::array<std::pair<std::string_view, std::string_view>, 2> span_attributes;
 };
 
 struct IncomingRequest {
   // Each from_*() function loads a new request. The head is copied, so it need not outlive the call.
   void from_client(Context&, const http::RequestHead&, const Route&, const Client&);
-  void from_peer(const api::View&, const http::RequestHead&);
+  void from_peer(const Context&, const http::RequestHead&);
   // Loads a request that the ringpop-node at `sender` has forwarded for a client. `key_text` may be empty.
   void from_ringpop(Context&, const http::RequestHead&, std::string key_text, std::string sender,
                     Instant deadline);
@@ -97,46 +103,18 @@ struct IncomingRequest {
 
   // --- API calls that ringside handles without the app (keys/calls.hpp)
   [[nodiscard]] bool is_changing_call() const { return metadata.is_state_call && !is_read(); }
-  [[nodiscard]] bool is_erasure() const {
-    return metadata.is_state_call && http().method == "POST" && http().target.starts_with("/v1/state");
+  // Whether this is a call whose endpoint has the given property.
+  [[nodiscard]] bool calls(bool Endpoint::* property) const {
+    return endpoint != nullptr && endpoint->*property;
   }
   // Whether an error with this code also proves that an earlier attempt, which was lost in flight, had no
   // effect.
   [[nodiscard]] bool refuses_all_attempts(api::Code) const;
 
-  // --- messages (keys/outbox.hpp)
-  [[nodiscard]] bool is_send() const {
-    return metadata.is_state_call && http().target.starts_with(send_prefix);
-  }
-  // Whether this is a call to /v1/send, or a call to /v1/messages/{key} that makes a change.
-  [[nodiscard]] bool is_message_call() const {
-    return is_send() || (is_changing_call() && !key.empty() && http().target.starts_with(messages_prefix));
-  }
-  [[nodiscard]] bool is_delivery() const { return !metadata.message.empty(); }
-
-  // --- streams (keys/stream.hpp)
-  [[nodiscard]] bool is_stream_call() const {
-    return metadata.is_state_call && http().target.starts_with(api::stream_prefix);
-  }
-  // Whether the client expects the app to respond with a stream to read. If so, the request takes no turn
-  // unless its route sets one.
-  [[nodiscard]] bool reads_stream(const Context&) const;
-  // Whether a member is fetching a page of a stream for its readers. The member retries a failed fetch
-  // itself.
-  [[nodiscard]] bool asks_for_page() const {
-    return is_stream_call() && is_read() && (is_own_ || from_member);
-  }
-
-  // --- sockets that ringside holds open for the app (keys/socket_registry.hpp)
-  [[nodiscard]] bool is_push() const {
-    return metadata.is_state_call && http().target.starts_with(push_path);
-  }
-  [[nodiscard]] bool is_report() const {
-    return metadata.is_state_call && http().target.starts_with(report_path);
-  }
-  [[nodiscard]] bool is_socket_call() const {
-    return is_push() || is_report() || (metadata.is_state_call && http().target.starts_with(sockets_prefix));
-  }
+  // --- requests that features make for the app
+  [[nodiscard]] bool is_delivery() const { return !metadata.delivery.empty(); }
+  // Returns the value of one of Metadata::feature_fields, or an empty string.
+  [[nodiscard]] std::string_view feature_field(std::string_view name) const;
 
   // --- sessions (routes/session.hpp)
   // Whether the request's sticky session lives on this node's app.
@@ -156,11 +134,21 @@ struct IncomingRequest {
   std::string node, node_address;  // the remote member that the request is addressed to; empty: none
   bool is_sticky = false;          // fall back to the ring if the member from find_node() stops serving
   const routes::CompiledRule* route = nullptr;  // the matched route; null: none matched, or from_member
+  // Null unless this is a call that ringside handles without the app. Also null for a call that this member
+  // doesn't know, because it is meant for an adapter.
+  const Endpoint* endpoint = nullptr;
+
+  // --- set by features, in FeatureWorker::choose_stages()
+  std::optional<ConnectionEvent> event;
+  bool is_optimistic = false;  // see keys::Turn::Request
+  bool may_join_turn = true;   // false overrides Endpoint::joins
 
  private:
   void clear();
   void pin_keys(bool names_key);
   void take_state_call(const http::RequestHead& from);
+  void find_endpoint(const Context&);
+  void sort_feature_fields(const Context&);
   void follow_detour(const api::View&);
   // Returns the reserved app path that this request is not allowed to call; nullptr if it is allowed.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
@@ -169,10 +157,11 @@ struct IncomingRequest {
   [[nodiscard]] forward::Place place(const Context&) const;
   [[nodiscard]] std::optional<api::Problem> target_node_error(const api::View&) const;
 
-  bool is_own_ = false;  // created by this node (from_node)
-  // Storage for values that `head` points to.
+  bool is_own_ = false;      // created by this node (from_node)
+  std::string_view misuse_;  // EndpointField::misuse of a header that this request must not have
+  // Storage for values that `head` and `metadata` point to.
   ForwardedStore forwarded_;
-  std::string target_, traceparent_;
+  std::string target_, traceparent_, feature_value_;
 };
 
 }  // namespace ringside::worker

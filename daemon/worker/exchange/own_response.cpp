@@ -11,10 +11,10 @@ namespace {
 
 // Corrects an error that says `executed: no` when an earlier attempt may have run.
 void admit_earlier_attempt(api::Problem& problem, const IncomingRequest& request) {
-  // The delivery of an outdated message keeps the code state_differs, because the Scheduler relies on that
-  // code to recognise it.
-  const bool is_stale_message = request.is_delivery() && problem.code == Code::state_differs;
-  if (is_stale_message || request.refuses_all_attempts(problem.code)) return;
+  // A delivery that is no longer wanted keeps the code state_differs, because its sender relies on that code
+  // to recognise it.
+  const bool is_stale_delivery = request.is_delivery() && problem.code == Code::state_differs;
+  if (is_stale_delivery || request.refuses_all_attempts(problem.code)) return;
   problem.detail = "an earlier attempt may have run; then " + problem.detail;
   problem.remedy = {};
   if (request.from_member && problem.code == Code::not_owner)
@@ -37,7 +37,7 @@ void send_whole(Downstream& downstream, const api::Response& response, bool to_h
 }
 
 Reconnects who_reconnects(const IncomingRequest& request, const Refusal& refusal) {
-  const bool is_held = !request.metadata.socket.empty();
+  const bool is_held = request.event.has_value();
   if (!request.from_ingress || (!refusal.code && !is_held) || !is_transient(refusal.status, refusal.code))
     return Reconnects::no;
   return reconnects(request.http(), is_held);
@@ -94,7 +94,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   const bool is_step = problem.code == Code::not_owner
                            ? request.metadata.offer || http::find(fields, "ringside-pinned-to")
                            : problem.code == Code::circuit_open && request.metadata.came_as_detour;
-  if (!is_step && !request.asks_for_page())
+  if (!is_step && !request.calls(&Endpoint::is_poll))
     (problem.executed_maybe() ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
   const Refusal refusal{problem.status.value_or(api::row(problem.code).status), problem.code};
   if (const Reconnects kind = who_reconnects(request, refusal); kind != Reconnects::no) {

@@ -45,7 +45,7 @@ void UpstreamHead::begin(const Context& context, const IncomingRequest& request)
     fields.push_back({"Ringside-Key", key_, http::Name::ringside_key});
   // An alarm gets no Ringside-Message-Id, because its id is just its due time and isn't unique across keys.
   if (request.is_delivery() && !http::find(from.fields, http::Name::ringside_alarm))
-    add("Ringside-Message-Id", metadata.message);
+    add("Ringside-Message-Id", metadata.delivery);
   if (!metadata.sender.empty()) add("Ringside-Sender", metadata.sender);
   if (to_ringside) {
     add_metadata(request, context, state, hops, detour);
@@ -145,9 +145,8 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
                                const forward::Request& state, bool body_ended) {
   const api::View& view = *context.view;
   const forward::Routing& routing = state.routing();
-  // Socket events get these headers from SocketStage instead, which knows the site that the client connected
-  // to.
-  if ((request.is_own() || request.is_delivery()) && request.metadata.socket.empty())
+  // For a ConnectionEvent, the feature adds these headers, because it knows the site that the client connected to.
+  if ((request.is_own() || request.is_delivery()) && !request.event)
     http::make_internal(head_, view.app_settings.origin);
   if (key_ != request.key && is_grpc(request.http().fields)) {
     binary_key_ = encode_base64(request.key);

@@ -130,7 +130,7 @@ void AccessRecord::write_json(End end, WallTime time, Instant now, std::string& 
   add_key(line, "key", subject.key);
   add_key(line, "sender", subject.sender);
   add_text(line, "message_id", subject.message_id);
-  add_text(line, "socket", subject.socket);
+  add_text(line, "socket", subject.connection);
   add_number(line, "status", std::to_string(status_));
   add_number(line, "bytes_in", std::to_string(bytes_in_));
   add_number(line, "bytes_out", std::to_string(bytes_out_));

@@ -27,7 +27,7 @@ class AccessRecord {
   struct Subject {
     obs::RequestKind kind = obs::RequestKind::request;
     Key key{}, sender{};
-    std::string message_id{}, socket{}, request_id{};
+    std::string message_id{}, connection{}, request_id{};
   };
 
   // For a request that could not be parsed, pass a head with an empty method. Pass a null client for a

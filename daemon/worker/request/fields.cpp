@@ -107,8 +107,9 @@ void take_offer(std::string_view value, Metadata& metadata) {
     metadata.offer = offer;
 }
 
-// Reads a header that carries a setting of the entry node's route, or an option of the caller.
-void take_from_entry(std::string_view name, std::string_view value, Metadata& metadata) {
+// Reads a header that carries a setting of the entry node's route, or an option of the caller. Returns false if the
+// header is neither.
+bool take_from_entry(std::string_view name, std::string_view value, Metadata& metadata) {
   if (http::equals_ignore_case(name, "ringside-route-timeout")) {
     if (const auto timeout = parse_duration(value))
       metadata.response_timeout = std::clamp(*timeout, Millis::zero(), Millis(limits::timeout_max));
@@ -144,43 +145,23 @@ void take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-node")) {
     metadata.node = value;
   } else if (http::equals_ignore_case(name, "ringside-message-id")) {
-    metadata.message = value;
+    metadata.delivery = value;
   } else if (http::equals_ignore_case(name, "ringside-sender")) {
     metadata.sender = value;
   } else if (http::equals_ignore_case(name, "ringside-age")) {
     if (std::uint32_t age = 0; take_hex(value, age)) metadata.age = std::chrono::microseconds(age);
-  } else if (http::equals_ignore_case(name, "ringside-attempt")) {
-    metadata.attempt = value;
-  } else if (http::equals_ignore_case(name, "ringside-trial")) {
-    metadata.isolated_retry = value;
   } else if (http::equals_ignore_case(name, "ringside-abort")) {
     metadata.aborts = true;
-  } else if (http::equals_ignore_case(name, "ringside-socket")) {
-    metadata.socket = value;
   } else if (http::equals_ignore_case(name, "ringside-detour")) {
     metadata.came_as_detour = true;
-  }
-}
-
-// Reads a header that belongs to an API call. Returns true if the header should be removed from the request.
-bool take_call_field(std::string_view name, std::string_view value, Metadata& metadata) {
-  const auto is = [name](std::string_view other) { return http::equals_ignore_case(name, other); };
-  if (is("ringside-call-chain")) {
-    metadata.callers = value;
-  } else if (is("ringside-live")) {
-    metadata.live = value;
-  } else if (is("ringside-retention")) {
-    metadata.has_retention = true;
-    return false;
-  } else if (std::ranges::any_of(send_fields, is)) {
-    metadata.has_send_fields = true;
+  } else {
     return false;
   }
   return true;
 }
 
-// Reads one of the caller's optional override headers.
-void take_override(std::string_view name, std::string_view value, Overrides& overrides) {
+// Reads one of the caller's optional override headers. Returns false if the header is not one.
+bool take_override(std::string_view name, std::string_view value, Overrides& overrides) {
   if (http::equals_ignore_case(name, "ringside-route")) {
     take_word("Ringside-Route", value, places, overrides.place, overrides.fault);
   } else if (http::equals_ignore_case(name, "ringside-check")) {
@@ -189,7 +170,10 @@ void take_override(std::string_view name, std::string_view value, Overrides& ove
     if (value.empty() || !overrides.app.empty())
       overrides.fault = "Ringside-App is empty or appears more than once; it must name one app";
     overrides.app = value;
+  } else {
+    return false;
   }
+  return true;
 }
 
 constexpr std::string_view for_field = "x-forwarded-for";
@@ -304,8 +288,7 @@ void Metadata::clear() {
   check = config::ForwardCheck::key;
   ring = 0;
   node.clear();
-  is_long_poll = uses_pin = to_holder = learns = came_as_detour = is_state_call = has_retention =
-      has_send_fields = false;
+  is_long_poll = uses_pin = to_holder = learns = came_as_detour = is_state_call = false;
   pin_time = limits::pin_idle;
   offer.reset();
   direct = Direct::no;
@@ -314,12 +297,9 @@ void Metadata::clear() {
   state_ttl.clear();
   alarm.clear();
   callers.clear();
-  message.clear();
+  delivery.clear();
   sender.clear();
-  attempt.clear();
-  isolated_retry.clear();
-  live.clear();
-  socket.clear();
+  feature_fields.clear();
 }
 
 void Overrides::clear() {
@@ -394,11 +374,16 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
         if (from_peer || overrides != nullptr) metadata.alarm = value;
         return true;
       case http::Name::ringside:
-        if (from_peer) take_from_entry(name, value, metadata);
-        if (overrides != nullptr) take_override(name, value, *overrides);
-        // These are ignored on listen.ingress, where a client could use them to join another request's
+        // All of these are ignored on listen.ingress, where a client could use them to join another request's
         // transaction.
-        return (!from_peer && overrides == nullptr) || take_call_field(name, value, metadata);
+        if (from_peer ? take_from_entry(name, value, metadata)
+                      : overrides == nullptr || take_override(name, value, *overrides))
+          return true;
+        if (http::equals_ignore_case(name, "ringside-call-chain"))
+          metadata.callers = value;
+        else
+          metadata.feature_fields.push_back(field);
+        return true;
       default:
         return http::is_hop_by_hop(known) || http::is_ringside(known) ||
                (!keep_forwarding && !from_peer && http::is_forwarding(known));
@@ -438,7 +423,8 @@ void fit_head(http::RequestHead& head, std::size_t own) {
   }
 }
 
-[[gnu::flatten]] ResponseMetadata take_reply(http::ResponseHead& head) {
+[[gnu::flatten]] ResponseMetadata take_reply(http::ResponseHead& head,
+                                             std::span<const ResponseField* const> of_features) {
   ResponseMetadata notes;
   bool nominated = false;
   std::erase_if(head.fields, [&](const http::Field& field) {
@@ -458,8 +444,12 @@ void fit_head(http::RequestHead& head, std::size_t own) {
         if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
         if (http::equals_ignore_case(name, "ringside-load")) notes.load = value;
         if (http::equals_ignore_case(name, "ringside-pinned-to")) notes.holder = value;
-        if (http::equals_ignore_case(name, "ringside-stream")) notes.stream = value;
-        if (http::equals_ignore_case(name, "ringside-socket-ttl")) notes.socket_ttl = value;
+        for (const ResponseField* each : of_features)
+          if (http::equals_ignore_case(name, each->name)) {
+            std::erase_if(notes.feature_fields,
+                          [each](const http::Field& had) { return had.name == each->name; });
+            notes.feature_fields.push_back({each->name, value, known});
+          }
         if (http::equals_ignore_case(name, "ringside-state-unchecked")) notes.is_unchecked = true;
         return true;
       default: return http::is_hop_by_hop(known) || http::is_ringside(known);
@@ -472,12 +462,6 @@ void fit_head(http::RequestHead& head, std::size_t own) {
 http::Trailers without_own_fields(http::Trailers trailers) {
   std::erase_if(trailers, [](const http::Field& field) { return http::is_ringside(field.known); });
   return trailers;
-}
-
-std::optional<Millis> socket_ttl_of(std::string_view text) {
-  if (text.empty()) return std::nullopt;
-  const auto ttl = parse_ttl(text);
-  return ttl ? std::optional<Millis>(std::min<Millis>(*ttl, limits::socket_ttl_max)) : std::nullopt;
 }
 
 Result<WallTime, std::string> parse_alarm(std::string_view text, WallTime now) {

@@ -52,11 +52,6 @@ enum class Direct : std::uint8_t {
   wanted,    // the pin holder also redirects to itself if the request came through another member
 };
 
-// The headers that only POST /v1/send accepts.
-inline constexpr std::array<std::string_view, 6> send_fields{"Ringside-Delay",        "Ringside-Every",
-                                                             "Ringside-Cron",         "Ringside-Name",
-                                                             "Ringside-Max-Attempts", "Ringside-On-Dead"};
-
 // The forwarding metadata that ringsides exchange about a request.
 struct Metadata {
   std::string from;          // name of the entry node
@@ -96,15 +91,11 @@ struct Metadata {
   std::string state_ttl;               // Ringside-State-TTL of a state call; empty: as configured
   std::string alarm;                   // Ringside-Alarm of a state call; empty: unchanged
   std::string callers;  // Ringside-Call-Chain: transaction ids of the calling requests (keys::Access)
-  // For a message delivery: Ringside-Message-Id, and Ringside-Sender if a key sent the message.
-  std::string message, sender;
-  // For a message delivery: Ringside-Attempt (empty on the first attempt), and Ringside-Trial if this is an
-  // isolated retry of a suspected poison message.
-  std::string attempt, isolated_retry;
-  std::string live;              // Ringside-Live of an append (stages/live.hpp); empty: none
-  std::string socket;            // Ringside-Socket: a keys::SocketEvent; empty: none
-  bool has_retention = false;    // Ringside-Retention was left in the headers
-  bool has_send_fields = false;  // one of send_fields was left in the headers
+  // For a delivery (keys/receipt.hpp): Ringside-Message-Id, and Ringside-Sender if a key's turn has sent it.
+  std::string delivery, sender;
+  // Ringside-* headers that the core doesn't know. take_metadata() collects them as views into the head, and
+  // IncomingRequest then keeps only those that come from a member. They aren't forwarded automatically.
+  std::vector<http::Field> feature_fields;
 
   void clear();  // resets all fields; the strings keep their capacity
 };
@@ -123,7 +114,7 @@ struct Overrides {
 // headers are trusted. From a client, the only Ringside-* headers accepted are Ringside-Timeout and
 // Ringside-Retry, and X-Forwarded-* and Forwarded are dropped unless `keep_forwarding` is set. If `overrides`
 // is not null, this also reads the client's overrides, Ringside-Call-Chain, Ringside-State-TTL and
-// Ringside-Alarm, and keeps the headers for /v1/send and /v1/stream. Otherwise all of those are dropped.
+// Ringside-Alarm, and collects Metadata::feature_fields. Otherwise all of those are dropped.
 void take_metadata(http::RequestHead&, bool from_peer, Metadata&, bool keep_forwarding = false,
                    Overrides* overrides = nullptr);
 
@@ -162,19 +153,28 @@ void fit_head(http::RequestHead&, std::size_t own);
   return std::ranges::any_of(fields, [](const http::Field& field) { return lists_effects(field); });
 }
 
+struct IncomingRequest;
+
+// A Ringside-* header with which the app's response speaks to a feature.
+struct ResponseField {
+  std::string_view name;
+  bool (*applies)(const IncomingRequest&, int status);  // if not, the header is dropped with a warning
+  std::string_view misuse{};  // the cause in that warning; empty: the same as for an unknown header
+};
+
 // The response headers that matter for forwarding, as views into the response head.
 struct ResponseMetadata {
   std::string_view content_type;
   // Values of the Ringside-* headers that another ringside has set. The app's are read in state_fields.hpp.
   std::string_view served_by, hops, error, executed;
   bool has_request_id = false;
-  std::string_view repeat{};                 // the Ringside-Repeat value that another ringside has set
-  std::string_view load{};                   // Ringside-Load, sent in response to an Offer
-  std::string_view holder{};                 // Ringside-Pinned-To, sent in response to Ringside-Direct
-  bool has_effects = false;                  // the response has Ringside-Effects that no turn consumed
-  bool is_unchecked = false;                 // the response has Ringside-State-Unchecked
-  std::optional<std::string_view> stream{};  // Ringside-Stream, from the app or another ringside
-  std::string_view socket_ttl{};             // Ringside-Socket-TTL, from the app or another ringside
+  std::string_view repeat{};  // the Ringside-Repeat value that another ringside has set
+  std::string_view load{};    // Ringside-Load, sent in response to an Offer
+  std::string_view holder{};  // Ringside-Pinned-To, sent in response to Ringside-Direct
+  bool has_effects = false;   // the response has Ringside-Effects that no turn consumed
+  bool is_unchecked = false;  // the response has Ringside-State-Unchecked
+  // The ResponseFields that the app or another ringside has set. Of a repeated one, only the last is kept.
+  std::vector<http::Field> feature_fields{};
 };
 
 // Parses Ringside-Alarm: a duration from now (parse_time_left), an RFC 3339 time, or "off". "off" is returned
@@ -186,9 +186,6 @@ struct ResponseMetadata {
 // Parses Ringside-State-TTL, a duration (parse_time_left). A negative duration gives 1 ms rather than zero,
 // because zero means "never expires". On failure, returns a message for the user.
 [[nodiscard]] Result<Millis, std::string> parse_ttl(std::string_view);
-
-// Parses Ringside-Socket-TTL like parse_ttl(). Returns nullopt if the value is empty or malformed.
-[[nodiscard]] std::optional<Millis> socket_ttl_of(std::string_view);
 
 // Whether this status means that the app rejected the request rather than served it. That includes 307 and
 // 308, which ask for the same request to be sent elsewhere (RFC 9110 15.4.8), and which frameworks send
@@ -214,7 +211,7 @@ class OwnedResponseHead {
 
 // Like take_metadata(), but for a response. Fills ResponseMetadata, and removes the hop-by-hop and all Ringside-*
 // headers.
-ResponseMetadata take_reply(http::ResponseHead&);
+ResponseMetadata take_reply(http::ResponseHead&, std::span<const ResponseField* const> of_features = {});
 [[nodiscard]] http::Trailers without_own_fields(http::Trailers);  // without Ringside-*
 
 // Whether this node is the final recipient of an OPTIONS request (Max-Forwards: 0, RFC 9110 7.6.2). The whole

@@ -8,8 +8,8 @@
 
 #include "daemon/api/api.hpp"
 #include "daemon/api/query.hpp"
-#include "daemon/api/stream_wire.hpp"
 #include "daemon/base/network.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/routes/header_key.hpp"
 #include "daemon/routes/host_names.hpp"
 #include "daemon/routes/spellings.hpp"
@@ -21,8 +21,6 @@ namespace {
 constexpr std::string_view route_prefix = "/v1/route";
 constexpr std::string_view local_prefix = "/v1/local";
 constexpr std::string_view nodes_prefix = "/v1/nodes";
-constexpr std::string_view state_prefix = "/v1/state";
-constexpr std::string_view alarms_page = "/v1/alarms";
 
 void refuse(Route& out, api::Code code, std::string detail) {
   out.kind = Route::Kind::refused;
@@ -54,41 +52,51 @@ bool names_nothing(std::string_view rest) {
   return rest.empty() || rest == "/" || rest.starts_with('?') || rest.starts_with("/?");
 }
 
-void by_path(std::string_view target, std::string_view prefix, Route& out) {
-  auto rest = target.substr(prefix.size());
-  if (names_nothing(rest))
-    return refuse(
-        out, api::Code::missing_key,
-        "the path has no key: " + std::string(prefix) +
-            (prefix == messages_prefix || prefix == sockets_prefix ? "/{key}/{id}" : "/{key}/{path}"));
-  if (!rest.starts_with('/')) return;  // e.g. /v1/routes, which is left to the API
-  const auto segment =
-      target.starts_with(api::stream_prefix) ? api::stream_path(target).key : take_segment(rest);
-  if (!http::percent_decode(segment, out.key))
-    return refuse(out, api::Code::bad_key,
-                  "the key '" + std::string(segment) + "' has a % that is not followed by two hex digits");
-  set_app_target(target, rest, out);
-  check_key(out);
+void set_key(std::string_view encoded, Route& out) {
+  if (http::percent_decode(encoded, out.key)) return check_key(out);
+  refuse(out, api::Code::bad_key,
+         "the key '" + std::string(encoded) + "' has a % that is not followed by two hex digits");
 }
 
-// Routes PREFIX/{key} or PREFIX?key=. A call without a key lists all keys.
-void by_state(std::string_view target, std::string_view prefix, Route& out) {
-  const auto rest = target.substr(prefix.size());
-  if (!rest.empty() && rest.front() != '/' && rest.front() != '?') return;
-  const auto mark = std::min(rest.find('?'), rest.size());
-  auto text = rest.substr(0, mark);
-  if (text.starts_with('/')) text.remove_prefix(1);
-  const auto query = api::Query::parse(rest.substr(std::min(mark + 1, rest.size())));
+void refuse_missing_key(std::string_view prefix, std::string_view usage, Route& out) {
+  refuse(out, api::Code::missing_key, "the path has no key: " + std::string(prefix).append(usage));
+}
+
+void by_route(std::string_view target, Route& out) {
+  auto rest = target.substr(route_prefix.size());
+  if (names_nothing(rest)) return refuse_missing_key(route_prefix, "/{key}/{path}", out);
+  if (!rest.starts_with('/')) return;  // e.g. /v1/routes, which is left to the API
+  set_key(take_segment(rest), out);
+  set_app_target(target, rest, out);
+}
+
+// `rest` is empty, or has the form /{key}, ?key= or both. A call without a key lists all keys.
+void by_optional_key(std::string_view rest, Route& out) {
+  std::string_view text = take_until(rest, '?');
+  take_prefix(text, "/");
+  const auto query = api::Query::parse(rest);
   if (!query) return refuse(out, api::Code::bad_request, query.error());
-  out.is_state_call = true;
+  if (!text.empty()) return set_key(text, out);
+  if (const auto key = query->get("key")) {
+    out.key = *key;
+    check_key(out);
+  }
+}
+
+void by_endpoint(std::string_view target, const Endpoint& endpoint, Route& out) {
+  out.endpoint = &endpoint;
   out.target = target;
-  if (!text.empty() && !http::percent_decode(text, out.key))
-    return refuse(out, api::Code::bad_key,
-                  "the key '" + std::string(text) + "' has a % that is not followed by two hex digits");
-  const auto key = query->get("key");
-  if (text.empty() && key) out.key = *key;
   out.kind = Route::Kind::local;
-  if (!text.empty() || key) check_key(out);
+  auto rest = target.substr(endpoint.path.size());
+  switch (endpoint.paths) {
+    case Endpoint::Paths::exact:
+    case Endpoint::Paths::subtree: return;
+    case Endpoint::Paths::exact_or_key:
+    case Endpoint::Paths::key_rest: return by_optional_key(rest, out);
+    case Endpoint::Paths::key_segment:
+      if (names_nothing(rest)) return refuse_missing_key(endpoint.path, endpoint.usage, out);
+      return set_key(endpoint.key_in != nullptr ? endpoint.key_in(target) : take_segment(rest), out);
+  }
 }
 
 void by_node(std::string_view target, Route& out) {
@@ -113,7 +121,8 @@ void start_over(Route& out) {
   out.matched = nullptr;
   out.body_read = 0;
   out.upgrades = Upgrades::websocket;
-  out.authorization_is_ours = out.is_state_call = false;
+  out.authorization_is_ours = false;
+  out.endpoint = nullptr;
 }
 
 // The role that a request for this destination requires.
@@ -309,34 +318,17 @@ bool WebGuard::is_listed(std::string_view origin) const {
                              [&](const auto& known) { return http::equals_ignore_case(origin, known); });
 }
 
-void api_route(const http::RequestHead& head, Route& out) {
+void api_route(const http::RequestHead& head, const Endpoints& endpoints, Route& out) {
   start_over(out);
   switch (routes::header_key(head, out.key)) {
     case routes::Found::no: break;
     case routes::Found::bad: return refuse(out, api::Code::bad_key, out.key);
     case routes::Found::yes: out.target = head.target; return check_key(out);
   }
-  if (head.target.starts_with(route_prefix)) return by_path(head.target, route_prefix, out);
+  if (head.target.starts_with(route_prefix)) return by_route(head.target, out);
   if (head.target.starts_with(nodes_prefix)) return by_node(head.target, out);
-  if (head.target.starts_with(state_prefix)) return by_state(head.target, state_prefix, out);
-  const std::string_view page = routes::path_of(head.target);
-  if (page == sockets_prefix) return by_state(head.target, sockets_prefix, out);
-  std::string_view paused = page;
-  if ((take_prefix(paused, pauses_prefix) && (paused.empty() || paused.starts_with('/'))) ||
-      page == alarms_page || page == messages_prefix || page == streams_page) {
-    out.is_state_call = true;
-    out.target = head.target;
-    out.kind = Route::Kind::local;
-    return;
-  }
-  for (const auto prefix : {send_prefix, messages_prefix, sockets_prefix,
-                            api::stream_prefix.substr(0, api::stream_prefix.size() - 1)})
-    if (head.target.starts_with(prefix)) {
-      by_path(head.target, prefix, out);
-      out.is_state_call = true;
-      out.target = head.target;
-      return out.prefix.clear();
-    }
+  if (const Endpoint* endpoint = endpoints.find(head.method, head.target, false))
+    return by_endpoint(head.target, *endpoint, out);
   if (!head.target.starts_with(local_prefix)) return;
   const auto rest = head.target.substr(local_prefix.size());
   if (!rest.empty() && rest.front() != '/' && rest.front() != '?') return;
@@ -435,22 +427,20 @@ void telemetry_route(const http::RequestHead& head, Route& out) {
 }
 
 void route_of(const http::RequestHead& head, const Client& client, const config::Config& config,
-              const routes::Table& table, Route& out, routes::Body body) {
+              const routes::Table& table, const Endpoints& endpoints, Route& out, routes::Body body) {
   switch (client.listener) {
     case Listener::ingress: return ingress_route(head, client, config, table, out, body);
     case Listener::telemetry: return telemetry_route(head, out);
     case Listener::adapter:  // the adapter does its own routing
     case Listener::api: break;
   }
-  if (head.method == "OPTIONS" && head.target.starts_with(api::stream_prefix)) {
-    api_route(head, out);
-    if (out.is_state_call) return void(out.kind = Route::Kind::preflight);
-  }
+  api_route(head, endpoints, out);
+  if (head.method == "OPTIONS" && out.endpoint != nullptr && out.endpoint->preflight != nullptr)
+    return void(out.kind = Route::Kind::preflight);
   const auto verdict =
       client.access != nullptr ? client.access->judge(head, client.caller) : ApiAccess::Verdict{};
-  api_route(head, out);
   if (client.guard != nullptr && !verdict.by_token) {
-    if (auto problem = client.guard->refusal(head, out.kind == Route::Kind::api || out.is_state_call)) {
+    if (auto problem = client.guard->refusal(head, out.kind == Route::Kind::api || out.endpoint != nullptr)) {
       start_over(out);
       out.kind = Route::Kind::refused;
       out.problem = std::move(*problem);

@@ -14,6 +14,7 @@
 #include "daemon/config/config.hpp"
 #include "daemon/routes/decide.hpp"
 #include "daemon/worker/request/client.hpp"
+#include "daemon/worker/request/endpoint.hpp"
 #include "proto/http/message.hpp"
 
 namespace ringside::worker {
@@ -64,35 +65,30 @@ struct Route {
     node,
     session,  // the node that has the request's session (matched->rule.session)
     api,
-    preflight,   // CORS preflight for a stream; browsers send no token, and it reveals nothing
+    preflight,   // CORS preflight for an endpoint; browsers send no token, and it reveals nothing
     needs_body,  // the key is in the body; route again once more of it has arrived
     refused,
   };
   Kind kind = Kind::api;
-  std::string key;          // the key's decoded bytes; set for Kind::key
-  std::string node;         // a member's decoded name or address; set for Kind::node
-  std::string other_app;    // id of another app that the adapter calls; only for Kind::local
-  std::string target;       // path and query as the app sees them
-  std::string_view socket;  // see Metadata::socket; set if the request is a handshake
-  std::string prefix;       // path prefix that the app does not see; usually empty
+  std::string key;        // the key's decoded bytes; set for Kind::key
+  std::string node;       // a member's decoded name or address; set for Kind::node
+  std::string other_app;  // id of another app that the adapter calls; only for Kind::local
+  std::string target;     // path and query as the app sees them
+  std::string prefix;     // path prefix that the app does not see; usually empty
   const routes::CompiledRule* matched = nullptr;  // the route that matched; null if none did
   Upgrades upgrades = Upgrades::websocket;
   std::size_t body_read = 0;           // bytes of the body that were read to find the key
-  bool is_state_call = false;          // an API call that ringside handles without the app
+  const Endpoint* endpoint = nullptr;  // set for an API call that ringside handles without the app
   bool calls_actor = false;            // the adapter calls a method of an actor
   bool authorization_is_ours = false;  // Authorization holds an API token, so hide it from the app
   api::Problem problem;                // the error to send; set for Kind::refused
   routes::Decision decision;           // scratch memory that ingress_route() reuses
-};
 
-// Path prefixes of the message API. The next path segment is a key.
-inline constexpr std::string_view send_prefix = "/v1/send", messages_prefix = "/v1/messages";
-// pauses_prefix is followed by an app path. deliveries_prefix is only called by other members.
-inline constexpr std::string_view pauses_prefix = "/v1/pauses", deliveries_prefix = "/v1/deliveries/";
-inline constexpr std::string_view streams_page = "/v1/streams", sockets_prefix = "/v1/sockets";
-// Internal endpoints for sockets (proto/spec/forwarding.md). A key's owner calls push_path on a socket's
-// entry member, and any member may call report_path on the owner.
-inline constexpr std::string_view push_path = "/v1/rosters/push", report_path = "/v1/rosters/report";
+  // --- for a feature that starts a request in place of the client's (ClientRequest::forward())
+  http::Field feature_field{};             // see Metadata::feature_fields. The name must be a literal
+  std::optional<routes::TurnMode> turn{};  // overrides that of `matched`
+  std::optional<Millis> timeout{};         // likewise
+};
 
 // The routing functions below overwrite `out` and reuse its memory, because they run for every request.
 
@@ -100,7 +96,7 @@ inline constexpr std::string_view push_path = "/v1/rosters/push", report_path = 
 // precedence over the path, so a request that has it always goes to the app. Ringside-Key-Bin holds the key
 // in base64, like binary gRPC metadata. In /v1/route/{key}/{path} the key is one percent-encoded segment, as
 // is the name in /v1/nodes/{name}/{path}.
-void api_route(const http::RequestHead&, Route& out);
+void api_route(const http::RequestHead&, const Endpoints&, Route& out);
 
 // Returns the first permitted protocol that the request offers to upgrade to, as a view into the head, or an
 // empty view if there is none. Only a GET can be upgraded, and an upgrade to websocket also needs the
@@ -113,6 +109,6 @@ void ingress_route(const http::RequestHead&, const Client&, const config::Config
 
 // Finds the route for any listener, and checks that the client may use that listener and that destination.
 void route_of(const http::RequestHead&, const Client&, const config::Config&, const routes::Table&,
-              Route& out, routes::Body = {});
+              const Endpoints&, Route& out, routes::Body = {});
 
 }  // namespace ringside::worker

@@ -98,7 +98,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
 
  private:
-  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting, awaited_page };
+  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting, waiting_poll };
 
   Next refuse(obs::Counter& limit, std::string why) {
     exchange_.refuse(api::Code::overloaded, limit, std::move(why));
@@ -110,24 +110,23 @@ class AdmissionStage final : public Stage, RingWaiter {
     if (count != Count::in_flight) context_.long_lived_in_flight -= std::exchange(lasts_in_flight_, false);
     context_.metrics.in_flight.add((count == Count::in_flight) - (before == Count::in_flight));
     context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
-    context_.awaited_pages += (count == Count::awaited_page) - (before == Count::awaited_page);
+    context_.waiting_polls += (count == Count::waiting_poll) - (before == Count::waiting_poll);
   }
 
   // Returns false if forward.in_flight is reached. Long polls and event streams are mostly idle, so they
   // count as streams.
   [[nodiscard]] bool admit() {
-    // Idle stream readers must leave room for other requests, so beyond their own limit they poll instead of
-    // waiting. They also poll while this node is draining, because a waiting reader would delay its exit.
+    // Idle polls must leave room for other requests, so beyond their own limit they return at once instead of
+    // waiting. They also do so while this node is draining, because a waiting poll would delay its exit.
     bool& is_long_poll = request_.metadata.is_long_poll;
-    const bool is_page = is_long_poll && request_.asks_for_page();
-    if (is_page)
-      is_long_poll = !context_.draining && context_.awaited_pages < context_.config.forward.long_lived;
-    if (is_page && is_long_poll) count_as(Count::awaited_page);
-    if (is_long_poll && !is_page && !admit_long_lived()) return false;
+    const bool is_poll = is_long_poll && request_.calls(&Endpoint::is_poll);
+    if (is_poll)
+      is_long_poll = !context_.draining && context_.waiting_polls < context_.config.forward.long_lived;
+    if (is_poll && is_long_poll) count_as(Count::waiting_poll);
+    if (is_long_poll && !is_poll && !admit_long_lived()) return false;
     if (count_ != Count::nothing) return true;
-    // Socket pushes and reports are exempt, because they are few and complete work that was already admitted.
-    if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight && !request_.is_push() &&
-        !request_.is_report())
+    if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight &&
+        !request_.calls(&Endpoint::is_continuation))
       return false;
     count_as(Count::in_flight);
     return true;
@@ -187,8 +186,9 @@ class AdmissionStage final : public Stage, RingWaiter {
 
   Next wait_for_owner() {
     assert(!exchange_.attempt().active());
-    // Page fetches do not wait, because thousands of stream readers would crowd out other requests.
-    if (request_.asks_for_page()) return answer({api::Code::no_owner, "the key is moving to another member"});
+    // Polls do not wait, because thousands of them would crowd out other requests.
+    if (request_.calls(&Endpoint::is_poll))
+      return answer({api::Code::no_owner, "the key is moving to another member"});
     // Waiting for the first owner could exceed a proxy's timeout, and after its 504 an EventSource never
     // reconnects.
     if (context_.view->ring->servers().empty() && request_.metadata.is_long_poll && request_.from_ingress &&

@@ -92,8 +92,7 @@ class AffinityStage final : public Stage {
         .is_awaited_by_drain =
             metadata.is_state_call ||
             ((!metadata.callers.empty() || (request_.from_member && context_.view->has_turns)) && app_is_up),
-        .needs_no_app = metadata.is_state_call && (request_.is_message_call() || request_.is_erasure()) &&
-                        context_.store != nullptr,
+        .needs_no_app = request_.calls(&Endpoint::needs_no_app) && context_.store != nullptr,
         .started = exchange_.started(),
         .offered = metadata.uses_pin ? std::string_view() : offers_.to,
         .holder = metadata.holder == context_.view->name ? std::string_view() : metadata.holder};

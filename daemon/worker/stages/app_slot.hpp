@@ -52,7 +52,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     const bool is_new_session =
         request_.metadata.session && !request_.metadata.uses_pin && !request_.is_of_session_here();
     const auto hash = request_.key.empty() || has_queued || is_new_session ||
-                              request_.metadata.is_long_poll || request_.reads_stream(context_)
+                              request_.metadata.is_long_poll || request_.is_optimistic
                           ? std::nullopt
                           : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {

@@ -11,13 +11,10 @@ class HistoryStage final : public Stage {
  public:
   HistoryStage(HttpExchange& exchange, const TimingStage& timing) : Stage(exchange), timing_(timing) {}
 
-  // Calls for streams and sockets are not recorded, because a single streamed LLM response would push all
-  // turns out of the history.
   [[nodiscard]] static bool records_call(const IncomingRequest& request) {
-    return request.is_changing_call() && request.has_key() && !request.is_stream_call() &&
-           !request.is_socket_call() && !request.http().target.starts_with(deliveries_prefix);
+    return request.is_changing_call() && request.has_key() &&
+           (request.endpoint == nullptr || request.endpoint->is_in_history);
   }
-
   [[nodiscard]] obs::TurnResult& result() { return result_; }  // for a call that changes the value
 
   // --- Called by TurnStage, because a turn can outlive its client, and then no response reaches this stage.
@@ -44,8 +41,8 @@ class HistoryStage final : public Stage {
   // A call that has joined a turn is part of that turn, so it gets no entry of its own. An adapter's calls
   // never join a turn.
   Next on_app() override {
-    is_here_ = !(request_.metadata.is_state_call && request_.here_only &&
-                 request_.http().target.starts_with("/v1/"));
+    is_here_ = request_.endpoint == nullptr || request_.endpoint->joins == Endpoint::Joins::never ||
+               !request_.here_only;
     return Next::go;
   }
 
@@ -94,7 +91,7 @@ class HistoryStage final : public Stage {
   obs::TurnResult result_;
 };
 
-// Writes the access log line for a message, an alarm or a socket event, at the member that starts the
+// Writes the access log line for a delivery or a ConnectionEvent, at the member that starts the
 // request. Client requests are logged by ClientRequest instead, because many of them never get an exchange.
 class OwnLogStage final : public Stage {
  public:
@@ -109,9 +106,8 @@ class OwnLogStage final : public Stage {
     subject.key = {request_.key, routes.may_be_secret(request_.key)};
     subject.sender = {std::string(source.own->sender), routes.may_be_secret(source.own->sender)};
     subject.request_id = request_.metadata.request_id;
-    if (subject.kind != obs::RequestKind::alarm) subject.message_id = request_.metadata.message;
-    if (!request_.metadata.socket.empty() && subject.kind != obs::RequestKind::socket_resume)
-      subject.socket = to_string(keys::parse_socket_event(request_.metadata.socket).id);
+    if (subject.kind != obs::RequestKind::alarm) subject.message_id = request_.metadata.delivery;
+    if (request_.event) subject.connection = request_.event->connection;
     record_->request_body(source.own->body.size());
     end_ = AccessRecord::End::cut;
   }

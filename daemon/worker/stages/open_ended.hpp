@@ -21,12 +21,12 @@ class OpenEndedStage final : public Stage {
   // The worker calls depart() and end_if_moved() for the stages in Context::open_ended. A tunnel that only
   // passes through this node does not need its app, and lasts until the drain's deadline.
   void depart() {
-    if (request_.asks_for_page()) return end_wait_for_page();
+    if (request_.calls(&Endpoint::is_poll)) return end_poll();
     if (forwarding_.at_app()) close_tunnel();
   }
 
   void end_if_moved() {
-    if (request_.asks_for_page()) return;  // the owner ends waiting page fetches itself
+    if (request_.calls(&Endpoint::is_poll)) return;  // the owner ends waiting polls itself
     // A request for a specific app does not depend on the ring, and a generated key has no owner.
     if (!request_.follows_ring() || request_.metadata.keyless) return;
     const forward::Facts facts = exchange_.facts();
@@ -141,9 +141,9 @@ class OpenEndedStage final : public Stage {
 
   void close_tunnel() { tunnel_.close(TunnelStage::Why::draining); }
 
-  // Ends a waiting page fetch that passes through this node, because it would delay the node's exit. The
-  // reader's member then fetches the page again.
-  void end_wait_for_page() {
+  // Ends a waiting poll (Endpoint::is_poll) that passes through this node, because it would delay the node's
+  // exit. The member that made the call then retries it.
+  void end_poll() {
     request_.metadata.is_long_poll = false;  // for an attempt that is still to come
     if (!forwarding_.is<forward::Attempting>()) return;
     exchange_.attempt().cancel();

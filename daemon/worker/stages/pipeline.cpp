@@ -1,16 +1,15 @@
 // To add a stage: derive a final class from Stage in a header of this folder, make it a member here, and give it its place
-// in choose(). tests/unit/stages runs stages without sockets.
+// in choose(). A feature adds its stages through FeatureStages instead. tests/unit/stages runs stages without sockets.
 #include "daemon/worker/stages/pipeline.hpp"
 
 #include "daemon/worker/stages/admission.hpp"
-#include "daemon/worker/stages/delivery.hpp"
+#include "daemon/worker/stages/app.hpp"
+#include "daemon/worker/stages/feature_stages.hpp"
 #include "daemon/worker/stages/learn.hpp"
-#include "daemon/worker/stages/live.hpp"
 #include "daemon/worker/stages/open_ended.hpp"
 #include "daemon/worker/stages/sessions.hpp"
 #include "daemon/worker/stages/slow_client.hpp"
 #include "daemon/worker/stages/small_body.hpp"
-#include "daemon/worker/stages/socket.hpp"
 #include "daemon/worker/stages/state_api.hpp"
 #include "daemon/worker/stages/trace.hpp"
 #include "daemon/worker/stages/turn.hpp"
@@ -22,24 +21,10 @@ namespace {
 struct TurnStages {
   TurnStages(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing,
              HistoryStage& history)
-      : turn(exchange, affinity, waits, timing, history),
-        small_body(exchange, turn.turn(), timing),
-        delivery(exchange, turn.turn()),
-        isolated_retry(exchange) {}
+      : turn(exchange, affinity, waits, timing, history), small_body(exchange, turn.turn(), timing) {}
 
   TurnStage turn;
   SmallBodyStage small_body;
-  DeliveryStage delivery;
-  IsolatedRetryStage isolated_retry;
-  AdapterStages adapter;  // null until the adapter gets a request
-};
-
-struct SocketStages {
-  SocketStages(HttpExchange& exchange, StreamStage& stream, TurnStage& turn)
-      : handshake(exchange, stream), event(exchange, turn) {}
-
-  HandshakeStage handshake;
-  SocketStage event;
 };
 
 class Stages {
@@ -51,13 +36,9 @@ class Stages {
   // Returns the stages in order, with a null pointer for each stage that this request skips.
   auto choose(const Context& context, const IncomingRequest& request) {
     affinity_.reset();
-    const bool is_adapters =
-        context.adapter != nullptr && (request.for_other_app || context.adapter->owns(request.key));
     const bool is_for_app = !request.metadata.is_state_call && !request.for_other_app;
     const bool has_turn = is_for_app && context.key_service->gives_turns() && request.has_key();
-    const bool is_delivery = has_turn && request.is_delivery();
     const Metadata& metadata = request.metadata;
-    const bool is_event = !metadata.socket.empty() && has_turn;
     const bool has_offers = request.seeks_capacity || metadata.uses_pin || metadata.offer || metadata.learns;
     // A body of unknown length may be a two-way stream with the app, so it is awaited only before a turn, not
     // before a slot.
@@ -65,14 +46,19 @@ class Stages {
     const bool slot_awaits_body = is_for_app && context.config.app.max_concurrency > 0 &&
                                   framing.kind == http::BodyKind::length && framing.length > 0 &&
                                   framing.length <= context.replay_bytes();
+    using enum FeatureStages::Position;
+    of_features_.begin_request(has_turn);
+    if (metadata.is_state_call || context.key_service->gives_turns())
+      for (const auto& feature : *context.features) feature->choose_stages(of_features_);
+    if (context.adapter != nullptr && (request.for_other_app || context.adapter->owns(request.key)))
+      context.adapter->choose_stages(of_features_);
     return std::tuple{
         // These stages act at every member that the request passes.
         request.is_own() && is_for_app && context.access_log.is_on() ? &own_log_ : nullptr,
-        &stream_,
-        is_event && request.route != nullptr ? &socket_stages().handshake : nullptr,  // only at the entry
-        context.spans != nullptr && !(request.is_stream_call() && request.is_read()) && !request.is_push()
-            ? &trace()
-            : nullptr,
+        &feature_fields_,
+        of_features_.at(first),
+        context.spans != nullptr && (request.endpoint == nullptr || request.endpoint->is_traced) ? &trace()
+                                                                                                 : nullptr,
         &timing_,
         &admission_,
         &slow_client_,
@@ -83,20 +69,16 @@ class Stages {
         has_offers ? &room() : nullptr,
         &report_,
         &waits_,
-        // The stages below act only at the serving member, but that member is not known yet.
+        // Most of the stages below act only at the serving member, but that member is not known yet.
         has_turn || HistoryStage::records_call(request) ? &history_ : nullptr,
-        // The exception is before_turn: at any member, it refuses a call if no member hosts the actor.
-        is_adapters ? adapter_stages().before_turn.get() : nullptr,
-        !metadata.live.empty() ? &live() : nullptr,  // also at the entry
+        of_features_.at(before_call),
         request.metadata.is_state_call ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
         has_turn || slot_awaits_body ? &turn_stages().small_body : nullptr,
-        is_delivery ? &turn_stages().delivery : nullptr,  // also at the sender
+        of_features_.at(before_turn),
         has_turn ? &turn_stages().turn : nullptr,
-        is_delivery ? &turn_stages().isolated_retry : nullptr,
-        is_event ? &socket_stages().event : nullptr,  // also at the entry
-        has_turn && is_adapters ? adapter_stages().in_turn.get() : nullptr,
+        of_features_.at(in_turn),
         is_for_app ? &app_slot_ : nullptr,
     };
   }
@@ -112,27 +94,9 @@ class Stages {
     return turn_->turn.length_of_turn();
   }
 
-  AdapterStages& adapter_stages() {
-    TurnStages& stages = turn_stages();
-    if (!stages.adapter.before_turn)
-      stages.adapter = exchange_.context().adapter->make_stages(exchange_, stages.turn);
-    return stages.adapter;
-  }
-
-  [[gnu::cold]] SocketStages& socket_stages() {
-    if (!socket_) socket_ = std::make_unique<SocketStages>(exchange_, stream_, turn_stages().turn);
-    return *socket_;
-  }
-
   StateApiStage& state_api() {
-    if (!state_api_)
-      state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, stream_, history_.result());
+    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, history_.result());
     return *state_api_;
-  }
-
-  LiveStage& live() {
-    if (!live_) live_ = std::make_unique<LiveStage>(exchange_);
-    return *live_;
   }
 
   OfferStage& room() {
@@ -151,7 +115,7 @@ class Stages {
   }
 
   HttpExchange& exchange_;
-  StreamStage stream_{exchange_};
+  FeatureFieldsStage feature_fields_{exchange_};
   TimingStage timing_{exchange_};
   AppSlotStage app_slot_{exchange_, timing_};
   SessionStage sessions_{exchange_};
@@ -166,9 +130,9 @@ class Stages {
   HistoryStage history_{exchange_, timing_};
   OwnLogStage own_log_{exchange_};
   std::unique_ptr<TurnStages> turn_;
-  std::unique_ptr<SocketStages> socket_;
+  // Declared after turn_, because its stages may refer to that.
+  FeatureStages of_features_{exchange_, [this]() -> TurnStage& { return turn_stages().turn; }};
   std::unique_ptr<StateApiStage> state_api_;
-  std::unique_ptr<LiveStage> live_;
   std::unique_ptr<OfferStage> room_;
   std::unique_ptr<LearnStage> learn_;
   std::unique_ptr<TraceStage> trace_;
@@ -230,14 +194,26 @@ class TypedPipeline final : public Pipeline {
   Next in_order(const auto& hook) { return call<0, 1>(hook); }
   Next in_reverse(const auto& hook) { return call<count - 1, -1>(hook); }
 
+  template <int step>
+  [[gnu::always_inline]] static Next call_one(auto& stage, const auto& hook) {
+    if constexpr (std::is_void_v<decltype(hook(stage))>) {
+      hook(stage);
+      return Next::go;
+    } else {
+      return hook(stage);
+    }
+  }
+  template <int step>
+  [[gnu::noinline]] static Next call_one(const FeatureStages::List& list, const auto& hook) {
+    for (std::size_t i = 0; i < list.size(); ++i)
+      if (call_one<step>(*list[step > 0 ? i : list.size() - 1 - i], hook) == Next::stop) return Next::stop;
+    return Next::go;
+  }
+
   template <int at, int step>
   [[gnu::always_inline]] Next call(const auto& hook) {
-    if (auto* const stage = std::get<at>(chosen_)) {
-      if constexpr (std::is_void_v<decltype(hook(*stage))>)
-        hook(*stage);
-      else if (hook(*stage) == Next::stop)
-        return Next::stop;
-    }
+    if (auto* const stage = std::get<at>(chosen_))
+      if (call_one<step>(*stage, hook) == Next::stop) return Next::stop;
     if constexpr (at + step >= 0 && at + step < count) return call<at + step, step>(hook);
     return Next::go;
   }

@@ -56,10 +56,12 @@ class ReportStage final : public Stage {
 
   Next on_response(Response& response) override {
     warn_of_unused(response.head.fields, why_no_state(), response.head.status);
-    response.notes = take_reply(response.head);
+    response.notes = take_reply(response.head, context_.declarations->response_fields);
     if (response.notes.has_effects && response.head.status < 500)
       return answer(refuse_effects(exchange_, "effects need a turn, and " + std::string(why_no_state())));
-    if (response.notes.stream && !may_name_stream(response.head.status)) response.notes.stream.reset();
+    std::erase_if(response.notes.feature_fields, [&](const http::Field& field) {
+      return !declared_field(field.name)->applies(request_, response.head.status);
+    });
     const bool at_app = forwarding_.at_app();
     const std::string_view named = at_app ? context_.view->name : response.notes.served_by;
     response.served_by = named.empty() ? forwarding_.routing().owner() : named;
@@ -86,16 +88,11 @@ class ReportStage final : public Stage {
     return "the request has no key, or its route has `session`";
   }
 
-  [[nodiscard]] bool may_name_stream(int status) const {
-    const bool accepts_socket = status / 100 == 2 && !request_.metadata.socket.empty();
-    return (status == 200 || status == 204 || accepts_socket) && request_.is_read() && request_.has_key() &&
-           !request_.for_other_app;
-  }
-
-  // Whether the request is a socket's open or message event, whose response goes to the socket's entry
-  // member.
-  [[nodiscard]] bool is_for_entry_of_socket() const {
-    return !request_.metadata.socket.empty() && !request_.is_delivery();
+  // Returns null if no feature has declared this header.
+  [[nodiscard]] const ResponseField* declared_field(std::string_view name) const {
+    for (const ResponseField* each : context_.declarations->response_fields)
+      if (http::equals_ignore_case(name, each->name)) return each;
+    return nullptr;
   }
 
   void warn_of_unused(const std::vector<http::Field>& fields, std::string_view why_not_state,
@@ -104,17 +101,17 @@ class ReportStage final : public Stage {
     for (const auto& field : fields) {
       if (!http::is_ringside(field.known)) continue;
       if (field.known == http::Name::ringside_effects && !lists_effects(field)) continue;
-      if (is_for_entry_of_socket() && http::equals_ignore_case(field.name, "ringside-socket-ttl")) continue;
-      if (!http::equals_ignore_case(field.name, "ringside-stream"))
-        warn_of_field(exchange_, field.name,
-                      is_state_field(field.known)
-                          ? why_not_state
-                          : "a response can set Ringside-State, Ringside-State-TTL, Ringside-Alarm, "
-                            "Ringside-Effects and Ringside-Stream; one that accepts a socket or a socket "
-                            "message can also set Ringside-Socket-State and Ringside-Socket-TTL");
-      else if (!may_name_stream(status))
-        warn_of_field(exchange_, field.name,
-                      "it only applies to a 200 or 204 response to a GET or HEAD with a key");
+      const ResponseField* const declared = declared_field(field.name);
+      if (declared != nullptr && declared->applies(request_, status)) continue;
+      if (is_state_field(field.known))
+        warn_of_field(exchange_, field.name, why_not_state);
+      else if (declared != nullptr && !declared->misuse.empty())
+        warn_of_field(exchange_, field.name, declared->misuse);
+      else
+        warn_of_field(
+            exchange_, field.name,
+            "a response can set Ringside-State, Ringside-State-TTL, Ringside-Alarm, Ringside-Effects" +
+                context_.declarations->response_fields_hint);
     }
   }
 
@@ -131,8 +128,6 @@ class ReportStage final : public Stage {
     }
     if (const auto note = at_app ? response.repeat : notes.repeat; !note.empty())
       fields.push_back({"Ringside-Repeat", note, http::Name::ringside});
-    if (!notes.socket_ttl.empty() && is_for_entry_of_socket() && request_.route == nullptr)
-      fields.push_back({"Ringside-Socket-TTL", notes.socket_ttl, http::Name::ringside});
     if (notes.is_unchecked && request_.metadata.is_state_call)
       fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
     if (!at_app && !notes.error.empty()) {

@@ -5,15 +5,14 @@
 #include "daemon/worker/stages/affinity.hpp"
 #include "daemon/worker/stages/report.hpp"
 #include "daemon/worker/stages/timing.hpp"
-#include "daemon/worker/state/message_edit.hpp"
+#include "daemon/worker/state/row_edit.hpp"
 #include "daemon/worker/state/state_fields.hpp"
 
 namespace ringside::worker {
 
-// Socket events get effect_refused, because the entry member would retry a socket message after
-// state_changed.
+// A ConnectionEvent gets effect_refused, because its feature would retry it after state_changed.
 [[nodiscard]] inline api::Problem value_changed_twice(const IncomingRequest& request) {
-  return {.code = request.metadata.socket.empty() ? api::Code::state_changed : api::Code::effect_refused,
+  return {.code = request.event ? api::Code::effect_refused : api::Code::state_changed,
           .detail = "the response sets the state, but a call from the same request has already changed it",
           .remedy =
               "Change the state in only one way per turn: with Ringside-State, with a PUT that has "
@@ -49,7 +48,7 @@ class TurnValue {
   }
 
   // Removes the state headers from a response, and returns the turn's combined change: what those headers ask
-  // for, what the app's API calls did, and the completion of a delivered message. A response that has
+  // for, what the app's API calls did, and the completion of a delivery. A response that has
   // `failed` changes nothing.
   [[nodiscard]] MaybeChange take_change(http::ResponseHead& head, http::Trailers& trailers, bool failed) {
     if (!has_state()) return std::optional<keys::Change>();
@@ -77,14 +76,14 @@ class TurnValue {
     if (fields.ttl && !change->value && snapshot().value == nullptr)
       warn_of_field(exchange_, "Ringside-State-TTL",
                     "the key has no state, and the response does not set any");
-    for (keys::MessageChange& sent : change->messages)
-      if (!sent.id && !timing_.span().empty()) continue_trace(*sent.message);
-    if (turn_.request().is_own_message)
-      change->delivered = turn_.request().message;
-    else if (turn_.request().message)
-      change->response = keys::receipt_of(turn_.request().message, context_.key_service->now().wall);
+    if (turn_.request().is_own_delivery)
+      change->delivered = turn_.request().delivery;
+    else if (turn_.request().delivery)
+      change->response = keys::receipt_of(turn_.request().delivery, context_.key_service->now().wall);
     change->callers = request_.metadata.callers;
     change->span = timing_.span();
+    if (!change->operations.empty())
+      for (const auto& feature : *context_.features) feature->before_commit(request_, *change);
     affinity_.note_change();
     return std::optional(std::move(*change));
   }
@@ -157,13 +156,6 @@ class TurnValue {
     return turn_.has_state() && exchange_.forwarding().routing().local();
   }
   [[nodiscard]] const keys::StateSnapshot& snapshot() const { return *turn_.snapshot(); }
-
-  void continue_trace(keys::Message& message) const {
-    message.trace = timing_.span();
-    keys::MessageOptions options = message.options();
-    inherit_trace_context(options, request_.http());
-    message.set_options(std::move(options));
-  }
 
   // Returns the reason to refuse a well-formed change, if there is one.
   [[nodiscard]] std::optional<RefusedField> validate(const keys::Change& change) const {

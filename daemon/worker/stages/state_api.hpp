@@ -1,4 +1,4 @@
-// Serves the calls of /v1/state, /v1/send, /v1/messages, /v1/pauses, /v1/stream and /v1/sockets in place of the app.
+// Serves the calls of all endpoints (request/endpoint.hpp) in place of the app.
 //
 // A call with Ringside-Call-Chain belongs to the turn of the last request in the chain. Only the member that
 // runs the turn knows about it, and that is the member that the app calls. So the entry member decides
@@ -6,31 +6,25 @@
 // its key's owner (decisions/0093).
 #pragma once
 
-#include "daemon/worker/stages/stream.hpp"
 #include "daemon/worker/stages/timing.hpp"
-#include "daemon/worker/state/delivery_call.hpp"
-#include "daemon/worker/state/message_call.hpp"
-#include "daemon/worker/state/message_list.hpp"
-#include "daemon/worker/state/socket_call.hpp"
 #include "daemon/worker/state/state_call.hpp"
-#include "daemon/worker/state/stream_call.hpp"
 
 namespace ringside::worker {
 
 class StateApiStage final : public Stage {
  public:
-  StateApiStage(HttpExchange& exchange, TimingStage& timing, StreamStage& stream, obs::TurnResult& result)
-      : Stage(exchange), timing_(timing), stream_(stream), result_(result), timer_(context_.timers, [this] {
-          resume();
-        }) {}
+  StateApiStage(HttpExchange& exchange, TimingStage& timing, obs::TurnResult& result)
+      : Stage(exchange), timing_(timing), result_(result), timer_(context_.timers, [this] { resume(); }) {}
 
   Next on_start() override {
-    if (request_.is_changing_call())
-      keep_body();
-    else if (request_.is_stream_call() && !request_.from_member && !request_.is_own())
-      return stream_.serve(stream_.read_of(api::stream_path(request_.http().target).name));
-    if (request_.from_member || request_.metadata.callers.empty() || !request_.metadata.live.empty() ||
-        !request_.has_key() || context_.store == nullptr || !request_.http().target.starts_with("/v1/"))
+    if (request_.is_changing_call()) keep_body();
+    if (endpoint().serve_at_entry != nullptr) {
+      endpoint().serve_at_entry(exchange_);
+      return Next::stop;
+    }
+    const Endpoint::Joins joins = request_.may_join_turn ? endpoint().joins : Endpoint::Joins::never;
+    if (joins == Endpoint::Joins::never || request_.from_member || request_.metadata.callers.empty() ||
+        !request_.has_key() || context_.store == nullptr)
       return Next::go;
     const std::uint64_t transaction_id = keys::last_transaction_id(request_.metadata.callers);
     const State state = context_.key_service->with_turn(transaction_id, [this](keys::Transaction& turn) {
@@ -38,18 +32,19 @@ class StateApiStage final : public Stage {
       scope_.of = turn.terms.of;
     });
     if (scope_.of == keys::Transaction::Of::observer && scope_.key == request_.key && !request_.is_read() &&
-        !request_.is_message_call() && !request_.is_stream_call() && !request_.is_socket_call())
+        endpoint().changes_value)
       return answer({.code = api::Code::conflict,
                      .detail = "a request on a route with turn: none cannot change its key's state",
                      .remedy = "Have the handler send a message to its own key instead."});
     if (state == State::aborted || state == State::unknown)
       return request_.is_read() ? Next::go : answer(turn_aborted(state));
     if (state == State::open && scope_.key != request_.key && !request_.is_read() &&
-        request_.is_socket_call())
+        joins == Endpoint::Joins::only_own_key)
       return answer({.code = api::Code::conflict,
-                     .detail = "a turn can reach only the sockets of its own key",
-                     .remedy = "Send that key a message, or omit Ringside-Call-Chain to send immediately."});
-    if (state == State::committed || (!request_.is_send() && scope_.key != request_.key)) return Next::go;
+                     .detail = std::string(endpoint().other_key_error),
+                     .remedy = endpoint().other_key_remedy});
+    if (state == State::committed || (joins != Endpoint::Joins::any_key && scope_.key != request_.key))
+      return Next::go;
 
     scope_.transaction_id = transaction_id;
     request_.here_only = true;
@@ -60,17 +55,7 @@ class StateApiStage final : public Stage {
   Next on_app() override {
     enter_step();
     if (scope_.transaction_id != 0 && !request_.is_read() && await_turn() == Next::stop) return Next::stop;
-    const std::string_view target = request_.http().target;
-    if (request_.is_stream_call())
-      request_.is_read() ? serve<PageCall>() : serve<StreamCall>();
-    else if (request_.is_socket_call())
-      serve<SocketCall>();
-    else if (request_.is_message_call())
-      serve<MessageCall>();
-    else if (target.starts_with(messages_prefix) || target.starts_with(pauses_prefix))
-      serve<MessageList>();
-    else
-      target.starts_with(deliveries_prefix) ? serve<DeliveryCall>() : serve<StateCall>();
+    serve();
     return Next::stop;
   }
 
@@ -111,25 +96,26 @@ class StateApiStage final : public Stage {
  private:
   using State = keys::Transaction::State;
 
+  [[nodiscard]] const Endpoint& endpoint() const {
+    return request_.endpoint != nullptr ? *request_.endpoint : adapter_endpoint;
+  }
+
   // Buffers the whole body, because the call must be resent if the key moves or if its turn ends during the
   // upload.
   void keep_body() {
-    const std::size_t usual = request_.is_stream_call()   ? limits::stream_append_bytes
-                              : request_.is_push()        ? limits::push_queue_bytes
-                              : request_.is_socket_call() ? limits::socket_message_bytes
-                                                          : limits::message_bytes;
-    const auto most = std::max(static_cast<std::size_t>(context_.config.state.value_max), usual);
+    const auto most =
+        std::max(static_cast<std::size_t>(context_.config.state.value_max), endpoint().body_max);
     exchange_.request_body().begin(exchange_.body_finished(), most + 1);
     exchange_.request_body().reserve(request_.http().framing);
   }
 
-  template <class Call>
   void serve() {
-    auto& call = std::get<std::unique_ptr<Call>>(calls_);
-    if (!call) call = std::make_unique<Call>(exchange_);
+    const auto make = endpoint().make_call;
+    auto found = std::ranges::find(calls_, make, &decltype(calls_)::value_type::first);
+    if (found == calls_.end()) found = calls_.emplace(found, make, make(exchange_));
     scope_.span = timing_.span();
     scope_.result = &result_;
-    call->serve(scope_);
+    found->second->serve(scope_);
   }
 
   // A change takes no turn. It waits for its body, and then for the store.
@@ -168,17 +154,12 @@ class StateApiStage final : public Stage {
   }
 
   TimingStage& timing_;
-  StreamStage& stream_;
   obs::TurnResult& result_;
   CallScope scope_;
   keys::OwnCallId own_id_;  // the id that this member has given the call
   std::string turn_key_;    // storage for scope_.key
-  // Each call object is created on first use, because thousands of exchanges may only be waiting for a stream
-  // page.
-  std::tuple<std::unique_ptr<StateCall>, std::unique_ptr<MessageCall>, std::unique_ptr<StreamCall>,
-             std::unique_ptr<PageCall>, std::unique_ptr<MessageList>, std::unique_ptr<DeliveryCall>,
-             std::unique_ptr<SocketCall>>
-      calls_;
+  // Each kind of call is created on first use, because thousands of exchanges may only ever be waiting polls.
+  std::vector<std::pair<decltype(Endpoint::make_call), std::unique_ptr<KeyCall>>> calls_;
   net::Timer timer_;
 };
 

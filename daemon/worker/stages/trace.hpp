@@ -124,17 +124,16 @@ class TraceStage final : public Stage, TimingStage::Observer {
     const auto shown = [this](std::string_view text) {
       return request_.metadata.session ? std::string_view() : text;
     };
-    std::string_view socket = request_.metadata.socket;  // the socket's state may follow these two words
-    const std::string_view event = take_until(socket, ' '), socket_id = take_until(socket, ' ');
+    const auto [first, second] = request_.event.value_or(ConnectionEvent()).span_attributes;
     const trace::Attribute attributes[] = {
         {"http.request.method", method},
         {"url.path", shown(target.substr(0, target.find('?')))},
         {"http.response.status_code", std::int64_t{whole.status}},
         {"error.type", std::string_view(whole.error)},
-        {"messaging.message.id", std::string_view(request_.metadata.message)},
+        {"messaging.message.id", std::string_view(request_.metadata.delivery)},
         {"ringside.key", shown(request_.has_key() ? std::string_view(request_.key) : "")},
-        {"ringside.socket.event", event},
-        {"ringside.socket.id", event == "resume" ? "" : socket_id},
+        {first.first, first.second},
+        {second.first, second.second},
         {"ringside.request_id", std::string_view(request_.metadata.request_id)}};
     const bool delivers = request_.is_own() && request_.is_delivery(),
                is_alarm = request_.kind() == obs::RequestKind::alarm;

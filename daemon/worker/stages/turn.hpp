@@ -19,7 +19,7 @@
 #include "daemon/worker/stages/history.hpp"
 #include "daemon/worker/stages/replay.hpp"
 #include "daemon/worker/stages/waits.hpp"
-#include "daemon/worker/state/delivery_call.hpp"
+#include "daemon/worker/state/key_call.hpp"
 #include "daemon/worker/state/turn_effects.hpp"
 
 namespace ringside::worker {
@@ -35,6 +35,11 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }           // for earlier stages
   [[nodiscard]] keys::TransactionGuard& transaction() { return transaction_; }  // for later stages
 
+  // Makes the request wait for a condition as well as for its turn. Call from on_source(). Each attempt gets a new
+  // condition.
+  void set_condition(std::function<std::shared_ptr<keys::Condition>()> make) {
+    make_condition_ = std::move(make);
+  }
   // Gives up the turn without a commit.
   void release() {
     check_.cancel();
@@ -58,7 +63,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   // --- the request
 
   void on_source(RequestSource source) override {
-    is_own_message_ = source.own != nullptr && source.own->is_own_message();
+    is_own_delivery_ = source.own != nullptr && source.own->is_own_delivery();
+    make_condition_ = nullptr;
   }
 
   Next on_app() override {
@@ -76,14 +82,13 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
         replay_.begin();
         replay_.replay();
         break;
-      case confirm_message: {
+      case confirm_delivery: {
         http::ResponseHead head;
         head.status = 204;
         context_.metrics.replays.add();
         send_stored({OwnedResponseHead(head)});
         break;
       }
-      case refuse_message: return answer(message_is_gone());
     }
     return Next::stop;
   }
@@ -178,7 +183,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   Next on_response(Response& response) override {
     http::ResponseHead& head = response.head;
     if (auto problem = value_.validate_status(head.status)) return answer(std::move(*problem));
-    if (turn_.request().message && (response.end || head.framing.kind == http::BodyKind::length))
+    if (turn_.request().delivery && (response.end || head.framing.kind == http::BodyKind::length))
       exchange_.downstream().app_is_done();
     // If the client has left during its upload, nothing is committed.
     if (turn_.is(State::idle) || (!exchange_.has_client() && !exchange_.body_finished()))
@@ -270,25 +275,25 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     keys::Turn::Request asked{.transaction_id = rules.chain_transaction_id != 0
                                                     ? rules.chain_transaction_id
                                                     : transaction_.new_transaction_id(),
-                              .is_own_message = is_own_message_,
+                              .is_own_delivery = is_own_delivery_,
                               .is_read = request_.is_read(),
                               .is_long_poll = metadata.is_long_poll,
                               .observes = request_.observes()};
-    asked.is_stream_read = asked.is_read && asked.has_transaction() && rules.has_state_fields &&
-                           !turn_.has_had_conflict() && request_.reads_stream(context_);
+    asked.is_optimistic = asked.is_read && asked.has_transaction() && rules.has_state_fields &&
+                          !turn_.has_had_conflict() && request_.is_optimistic;
     // Reads do not share a turn if the operator has set app.key_concurrency.
     asked.runs_alone =
         !request_.http().upgrade.empty() || metadata.turn || context_.config.app.key_concurrency != 0;
     if (has_store && rules.has_state_fields && !asked.observes &&
         context_.config.state.idempotency_ttl > Millis::zero())
       asked.repeat = repeat_id(request_.http(), request_.key);
-    if (has_store) asked.message = keys::parse_repeat_id(metadata.message).value_or(keys::RepeatId());
+    if (has_store) asked.delivery = keys::parse_repeat_id(metadata.delivery).value_or(keys::RepeatId());
     keys::StateSnapshot snapshot;
     keys::Access access = turn_.ask(asked, metadata.callers);
     affinity_.qualify(access);
-    access.opens_socket = !metadata.socket.empty() && request_.kind() == obs::RequestKind::socket_open;
+    if (make_condition_) access.condition = make_condition_();
     is_handoff_ = access.is_handoff;
-    switch (guard_.acquire(request_.key, access, false, snapshot)) {
+    switch (guard_.acquire(request_.key, std::move(access), false, snapshot)) {
       case keys::Begun::runs: begin_turn(std::move(snapshot)); return Next::go;
       case keys::Begun::waits:
         turn_.queued();
@@ -421,7 +426,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     return time_gathering();
   }
 
-  // Sets the time at which buffering stops and the response counts as a stream. No time is set for a message,
+  // Sets the time at which buffering stops and the response counts as a stream. No time is set for a delivery,
   // because only the final gRPC status tells whether the app has handled it.
   Next time_gathering() {
     if (request_.is_delivery()) return Next::stop;
@@ -508,7 +513,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     // moving. If the key has moved, the new owner does not expect the change, so it is treated as a conflict.
     const bool is_late = change && (turn_.request().is_long_poll || !context_.view->has_joined) &&
                          !forwarding_.routing().is_ours(exchange_.facts().cluster);
-    const bool needs_turn = is_late || (change && turn_.request().is_stream_read);
+    const bool needs_turn = is_late || (change && turn_.request().is_optimistic);
     if (needs_turn) guard_.release();
     const keys::Committed committed =
         needs_turn ? keys::Committed::changed : guard_.commit(change ? &*change : nullptr);
@@ -577,7 +582,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   WaitsStage& waits_;
   TimingStage& timing_;
   HistoryStage& history_;
-  bool is_own_message_ = false, is_handoff_ = false;
+  bool is_own_delivery_ = false, is_handoff_ = false;
+  std::function<std::shared_ptr<keys::Condition>()> make_condition_;
   keys::Turn turn_;
   keys::TransactionGuard transaction_{*context_.access_guards};
   keys::AccessGuard guard_{*context_.access_guards, *this};      // active unless turn_ is idle

@@ -8,9 +8,8 @@
 
 namespace ringside::worker {
 
-class Delivery;
 class ExchangeHandle;
-class TurnStage;
+class FeatureStages;
 struct Route;
 
 // Handles the requests of one connection or stream on the adapter's listener. See ClientRequest for what each
@@ -32,12 +31,6 @@ class AdapterRequest {
   [[nodiscard]] virtual ExchangeHandle& exchange() = 0;  // idle unless the request is being forwarded
 };
 
-// The stages for requests whose key the adapter owns, or that go to another app (Route::other_app).
-struct AdapterStages {
-  std::unique_ptr<Stage> before_turn;  // runs before TurnStage, and also for /v1/state calls
-  std::unique_ptr<Stage> in_turn;
-};
-
 class Adapter {
  public:
   virtual ~Adapter() = default;
@@ -48,8 +41,8 @@ class Adapter {
   [[nodiscard]] virtual std::optional<ownership::Place> place(std::string_view key) const = 0;
 
   [[nodiscard]] virtual std::unique_ptr<AdapterRequest> make_request(Downstream& client) = 0;
-  [[nodiscard]] virtual AdapterStages make_stages(HttpExchange&, TurnStage&) = 0;
-  virtual void deliver(Delivery&) = 0;              // a timer of one of the adapter's keys is due
+  // Called for a request whose key the adapter owns, or that goes to another app (Route::other_app).
+  virtual void choose_stages(FeatureStages&) = 0;
   virtual void on_erase(std::string_view key) = 0;  // called before any key is erased, even if not owns(key)
   virtual void on_view() = 0;
 };

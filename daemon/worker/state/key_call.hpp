@@ -52,6 +52,16 @@ class KeyCall : public Upstream {
   void reply_text(int status, std::string body = {}, std::string_view type = "application/json");
   void refuse(api::Problem);
   void respond(Result<api::Response, api::Problem>);  // calls reply() or refuse()
+  // Responds with JSON that is read from the store. `ask` gets the store::Store of server 0, and returns a
+  // store::Answer. `render` turns its value into the body. Both run on a store thread, and may outlive the call.
+  void reply_page(auto ask, auto render) {
+    const auto read = [=](store::Store& store) -> store::Answer<std::string> {
+      const auto found = ask(store);
+      if (!found) return found.error();
+      return {boost::system::in_place_value, render(*found)};
+    };
+    query_.run({}, read, [this](std::string page) { reply_text(200, std::move(page)); });
+  }
   [[nodiscard]] const IncomingRequest& request() const { return owner_.request(); }
   // For a call that changes a key, StateApiStage buffers the whole body, up to the size limit for that call.
   [[nodiscard]] const RequestBody& request_body() const { return owner_.request_body(); }

@@ -1,4 +1,4 @@
-// An internal call from this node to the member that serves a key, or to a named member (delivery_call.hpp).
+// An internal call from this node to the member that serves a key, or to a named member.
 #pragma once
 
 #include <boost/asio/post.hpp>

@@ -14,31 +14,7 @@ void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<vo
   options_ = options;
   earlier_.reset();
   is_unsure_ = false;
-  options.turn != 0 ? join_turn() : run(false);
-}
-
-void RowEdit::join_turn() {
-  keys::KeyService& service = *context_.key_service;
-  bool fits = true;
-  keys::Version version;
-  const auto state = service.with_turn(options_.turn, [&](keys::Transaction& turn) {
-    if (turn.state != keys::Transaction::State::open) return;
-    const WallTime now = service.now().wall;
-    turn.refresh(
-        service.with_key(turn.key, [&turn](const keys::Table& table) { return table.find(turn.key)->row; }),
-        now);
-    fits = turn.add(edit_, options_.repeat, now);
-    version = turn.snapshot.version;
-  });
-  if (state != keys::Transaction::State::open) return end(turn_aborted(state));
-  if (fits) return end(version);
-  end(api::Problem{.code = api::Code::outbox_full,
-                   .detail = "one turn can send at most " + std::to_string(limits::turn_messages) +
-                             " messages with " + print_size(limits::outbox_bytes) + " in total, send " +
-                             print_size(limits::turn_output_bytes) + " to sockets, and change streams " +
-                             std::to_string(limits::turn_appends) + " times with " +
-                             print_size(limits::turn_append_bytes),
-                   .remedy = "Have the key send itself a message, and do the rest in that turn."});
+  options.turn != 0 ? end(edit_turn(context_, options.turn, edit_, options.repeat)) : run(false);
 }
 
 void RowEdit::run(bool reread) {
@@ -150,6 +126,27 @@ void RowEdit::fail(api::Problem problem) {
 void RowEdit::end(const End& end) {
   edit_ = nullptr;
   std::exchange(on_end_, nullptr)(end);
+}
+
+RowEdit::End edit_turn(Context& context, std::uint64_t transaction_id, const keys::Edit& edit,
+                       keys::RepeatId repeat) {
+  keys::KeyService& service = *context.key_service;
+  Result<void, std::string> added;
+  keys::Version version;
+  const auto state = service.with_turn(transaction_id, [&](keys::Transaction& turn) {
+    if (turn.state != keys::Transaction::State::open) return;
+    const WallTime now = service.now().wall;
+    turn.refresh(
+        service.with_key(turn.key, [&turn](const keys::Table& table) { return table.find(turn.key)->row; }),
+        now, service.part_types());
+    added = turn.add(edit, repeat, now, service.part_types());
+    version = turn.snapshot.version;
+  });
+  if (state != keys::Transaction::State::open) return turn_aborted(state);
+  if (added) return version;
+  return api::Problem{.code = api::Code::outbox_full,
+                      .detail = "one turn can " + added.error(),
+                      .remedy = "Have the key send itself a message, and do the rest in that turn."};
 }
 
 api::Problem store_unavailable(const Context& context, std::string_view key) {

@@ -50,7 +50,6 @@ class RowEdit final : keys::AccessGuard::Listener {
 
  private:
   void run(bool reread);
-  void join_turn();
   [[nodiscard]] Result<std::optional<keys::Change>, api::Problem> change_for(const keys::StateSnapshot&);
   void fail(api::Problem);
   void end(const End&);
@@ -74,6 +73,11 @@ class RowEdit final : keys::AccessGuard::Listener {
   bool is_unsure_ = false;  // a change of this edit may have been stored
   keys::AccessGuard guard_;
 };
+
+// Adds an edit to an open turn (keys/transaction.hpp), and returns the version of the value as the turn sees it.
+// The edit is called at most once, before this function returns.
+[[nodiscard]] RowEdit::End edit_turn(Context&, std::uint64_t transaction_id, const keys::Edit&,
+                                     keys::RepeatId repeat = {});
 
 // The error for a request that the store cannot serve now.
 [[nodiscard]] api::Problem store_unavailable(const Context&, std::string_view key);

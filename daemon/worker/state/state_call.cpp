@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/api/messages.hpp"
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
@@ -30,7 +29,32 @@ bool names(std::string_view list, const keys::StateSnapshot& snapshot) {
   return false;
 }
 
+constexpr std::string_view state_path = "/v1/state", alarms_path = "/v1/alarms";
+
+constexpr Endpoint state_endpoints[] = {
+    {.path = state_path,
+     .paths = Endpoint::Paths::key_rest,
+     .methods = "POST",  // an erasure
+     .make_call = make_call<StateCall>,
+     .changes_value = true,
+     .needs_no_app = true,
+     .is_in_history = true},
+    {.path = state_path,
+     .paths = Endpoint::Paths::key_rest,
+     .make_call = make_call<StateCall>,
+     .changes_value = true,
+     .is_in_history = true},
+    {.path = alarms_path, .paths = Endpoint::Paths::exact, .make_call = make_call<StateCall>},
+};
+
 }  // namespace
+
+const Endpoint adapter_endpoint{
+    .path = {}, .make_call = make_call<StateCall>, .joins = Endpoint::Joins::never, .is_in_history = true};
+
+std::span<const Endpoint> core_endpoints() {
+  return state_endpoints;
+}
 
 Result<StateCall::Method, api::Problem> StateCall::method_of(const http::RequestHead& head) {
   if (head.method == "GET") return Method::get;
@@ -55,15 +79,12 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   callers_ = request.metadata.callers;
   span_ = scope_.span;
   const http::RequestHead& head = request.http();
-  // A path outside /v1/ is meant for an adapter. Serving it as /v1/state could destroy the key's value.
-  if (!head.target.starts_with("/v1/"))
+  // Serving an adapter's call as /v1/state could destroy the key's value.
+  if (request.endpoint == nullptr || request.endpoint == &adapter_endpoint)
     return refuse({.code = Code::not_found,
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",
                    .remedy = "Give all members of the cluster the same listeners."});
   if (key_.empty() && (head.method == "GET" || head.method == "HEAD")) return list(head.target);
-  if (head.target.starts_with(streams_page))
-    return refuse(
-        {Code::method_not_allowed, "the list only supports GET; a stream is at /v1/stream/{key}/{name}"});
   if (key_.empty())
     return refuse({.code = Code::bad_key,
                    .detail = "the key is empty; nothing was changed",
@@ -176,10 +197,10 @@ std::optional<keys::Change> StateCall::edit(const keys::StateSnapshot& snapshot)
 
 // --- the response
 
-void StateCall::reply_changed(Version version, std::int64_t messages) {
+void StateCall::reply_changed(Version version, std::int64_t undelivered) {
   if (method_ == Method::put) scope_.result->version = version.number;
-  if (method_ != Method::erase || messages == 0) return reply_with(204, {}, {}, version);
-  reply_with(200, "{\"messages\":" + std::to_string(messages) + "}\n", "application/json", version);
+  if (method_ != Method::erase || undelivered == 0) return reply_with(204, {}, {}, version);
+  reply_with(200, "{\"messages\":" + std::to_string(undelivered) + "}\n", "application/json", version);
 }
 
 void StateCall::reply_settled(const keys::StateSnapshot& snapshot, Version version) {
@@ -190,7 +211,7 @@ void StateCall::reply_settled(const keys::StateSnapshot& snapshot, Version versi
   if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
   if (writes()) {
     scope_.result->has_changed = method_ == Method::put || snapshot.value != nullptr;
-    return reply_changed(version, keys::count_messages(snapshot.outbox));
+    return reply_changed(version, snapshot.parts.undelivered());
   }
   if (snapshot.value == nullptr)
     return refuse(
@@ -227,34 +248,7 @@ void StateCall::cancel() {
   row_.cancel();
 }
 
-// --- pages of keys, alarms and streams
-
-// Both `ask_store` and `render` run on a store thread.
-void StateCall::reply_page(auto ask_store, auto render) {
-  const auto ask = [=](store::Store& store) -> store::Answer<api::Response> {
-    const auto found = ask_store(store);
-    if (!found) return found.error();
-    return api::Response{.status = 200, .body = render(*found)};
-  };
-  query_.run({}, ask, [this](api::Response page) { reply_text(page.status, std::move(page.body)); });
-}
-
-// The streams of a single key are always returned as one page.
-void StateCall::list_streams(const api::Query& query, int most) {
-  const WallTime now = context_.key_service->now().wall;
-  const std::string key(query.get("key").value_or(query.get("after").value_or(""))),
-      name(query.get("after_name").value_or(""));
-  if (!query.get("key"))
-    return reply_page([=](store::Store& store) { return store.list_streams(key, name, most, now); },
-                      [=](const auto& found) { return api::state_streams(found, most); });
-  reply_page([=](store::Store& store) { return store.read(std::array{std::string_view(key)}); },
-             [=](const std::vector<keys::Row>& rows) {
-               std::vector<store::KeyedStream> all;
-               for (const auto& stream : keys::streams_of(rows.front().streams))
-                 if (stream->expires > now) all.push_back({key, stream});
-               return api::state_streams({all}, most);
-             });
-}
+// --- pages of keys and alarms
 
 // Responds with one page. It comes from the store, so any member can serve it.
 void StateCall::list(std::string_view target) {
@@ -262,13 +256,11 @@ void StateCall::list(std::string_view target) {
   const auto limit = query ? page_limit(*query) : query.error();
   if (!limit) return refuse(limit.error());
   const int most = *limit;
-  const bool of_streams = target.starts_with(streams_page), of_alarms = target.starts_with("/v1/alarms");
+  const bool of_alarms = request().endpoint->path == alarms_path;
   using Names = std::vector<std::string_view>;
-  const Names known = of_streams  ? Names{"key", "limit", "after", "after_name"}
-                      : of_alarms ? Names{"limit", "after"}
-                                  : Names{"prefix", "limit", "after", "values", "expired", "answered"};
+  const Names known = of_alarms ? Names{"limit", "after"}
+                                : Names{"prefix", "limit", "after", "values", "expired", "answered"};
   if (auto refusal = api::refuse_other_parameters(*query, known, known)) return refuse(std::move(*refusal));
-  if (of_streams) return list_streams(*query, most);
   const std::string after(query->get("after").value_or(""));
   if (of_alarms) {
     const auto last = after.empty() ? std::optional(keys::Alarm{}) : api::parse_after(after);

@@ -17,7 +17,7 @@ class StateCall final : public KeyCall {
  public:
   explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_, handoff_test()) {}
 
-  // Without a key the call lists the keys that have state, alarms or streams.
+  // Without a key the call lists the keys that have state or alarms.
   void start(const IncomingRequest&, bool end) override;
 
   void send_body(std::string_view) override;
@@ -34,12 +34,10 @@ class StateCall final : public KeyCall {
   [[nodiscard]] bool writes() const { return method_ != Method::get && method_ != Method::head; }
   [[nodiscard]] bool allowed(const keys::StateSnapshot&) const;
   [[nodiscard]] bool has_outdated_caller() const;
-  void reply_changed(keys::Version, std::int64_t messages);  // `messages`: how many the key had
+  void reply_changed(keys::Version, std::int64_t undelivered);  // see keys::Part::undelivered()
   void reply_settled(const keys::StateSnapshot&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);
-  void list_streams(const api::Query&, int most);
-  void reply_page(auto ask_store, auto render);
 
   Method method_ = Method::get;
   std::string key_, callers_, span_, type_, if_match_, if_none_match_;
@@ -52,5 +50,10 @@ class StateCall final : public KeyCall {
   bool is_unchecked_ = false;
   RowEdit row_;
 };
+
+[[nodiscard]] std::span<const Endpoint> core_endpoints();
+// Stands for all calls of an adapter's API. The adapter's own stage serves them, and a member without that adapter
+// refuses them.
+extern const Endpoint adapter_endpoint;
 
 }  // namespace ringside::worker

@@ -1,10 +1,9 @@
-// Adds the effects of a response to its open turn, using the same edits as the equivalent API calls
-// (decisions/0115).
+// Adds the effects of a response to its open turn (decisions/0115). Each feature applies its own kinds of effects
+// (EffectType), with the same code as for the equivalent API calls.
 #pragma once
 
-#include "daemon/api/effects.hpp"
 #include "daemon/worker/exchange/incoming_request.hpp"
-#include "daemon/worker/state/message_edit.hpp"
+#include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
 
@@ -12,35 +11,53 @@ class TurnEffects {
  public:
   using OnEnd = std::function<void(const std::string& fault)>;  // empty `fault`: all effects were added
 
-  TurnEffects(Context&, const IncomingRequest&);
+  // What a feature needs for an effect that has to wait, for example for the store.
+  class Helper {
+   public:
+    virtual ~Helper() = default;
+    virtual void cancel() = 0;  // the turn has ended, so finish() must not be called any more
+  };
 
-  // Removes Ringside-Effects from the headers and trailers, and applies the effects. `on_end` is called
-  // before this returns, unless cancelling a dead letter requires a store query. After an error the turn may
-  // contain some of the effects, so it must be aborted.
+  TurnEffects(Context& context, const IncomingRequest& request) : context_(context), request_(request) {}
+
+  // Removes Ringside-Effects from the headers and trailers, and applies the effects. `on_end` is called before
+  // this returns, unless an effect has to wait. After an error the turn may contain some of the effects, so it
+  // must be aborted.
   void apply(std::uint64_t transaction_id, std::vector<http::Field>& head, http::Trailers&, OnEnd on_end);
   void cancel();
 
+  // --- for EffectType::apply
+
+  [[nodiscard]] Context& context() const { return context_; }
+  [[nodiscard]] const IncomingRequest& request() const { return request_; }  // the request that has the turn
+  [[nodiscard]] std::uint64_t transaction_id() const { return transaction_id_; }
+  // Calls edit_turn(), and returns its error if there is one.
+  [[nodiscard]] std::optional<api::Problem> edit(const keys::Edit&);
+  // Ends the current effect. A refusal fails the whole turn.
+  void finish(const std::optional<api::Problem>& refusal = {});
+  // Returns the Helper of this type, which is constructed as T(*this) on first use.
+  template <class T>
+  [[nodiscard]] T& helper() {
+    auto found = std::ranges::find(helpers_, type_tag<T>, &Owned::first);
+    if (found == helpers_.end()) found = helpers_.emplace(found, type_tag<T>, std::make_unique<T>(*this));
+    return static_cast<T&>(*found->second);
+  }
+
  private:
+  using Owned = std::pair<TypeTag, std::unique_ptr<Helper>>;
+
   void read(std::vector<http::Field>& head, http::Trailers&);
   void run();
-  void send(const api::Effect&);
-  void cancel_message(const api::Effect&);
-  void append(api::Effect&);
-  void apply_socket_effect(const api::Effect&);
-  void ended(const std::optional<api::Problem>& refusal = {});  // call when effects_[next_] is done
-  const http::RequestHead& call_of(const api::Effect&);
 
   Context& context_;
   const IncomingRequest& request_;
-  MessageEdit::Scope scope_;
+  std::uint64_t transaction_id_ = 0;
   std::vector<api::Effect> effects_;
   std::size_t next_ = 0;
   bool is_in_run_ = false;
   std::string fault_;
   OnEnd on_end_;
-  http::RequestHead call_;
-  MessageEdit messages_;
-  RowEdit row_;
+  std::vector<Owned> helpers_;
 };
 
 }  // namespace ringside::worker

@@ -59,8 +59,9 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   const IncomingRequest& request = exchange.request();
   const auto& config = context_.config.forward;
   const bool is_offer = exchange.attempt().has_alternative;
-  const bool allows_detour = (request.node.empty() || request.is_sticky || request.is_push()) && !is_offer &&
-                             request.metadata.hops + 2 <= config.max_hops;
+  const bool allows_detour =
+      (request.node.empty() || request.is_sticky || request.calls(&Endpoint::may_be_relayed)) && !is_offer &&
+      request.metadata.hops + 2 <= config.max_hops;
   const auto way = breakers.ask(owner_address, allows_detour);
   Attempt& attempt = exchange.attempt();
   attempt.is_detour = way.verdict == Breakers::Verdict::detour;

@@ -484,7 +484,7 @@ void PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end
     link = &open(std::string(address));
   }
   const bool much = link->unanswered() >= context_.config.forward.in_flight_per_owner &&
-                    !exchange.request().is_push() && !exchange.request().is_report();
+                    !exchange.request().calls(&Endpoint::is_continuation);
   full = much && !link->probe_if_silent();
   if (!much) link->start(exchange, end);
 }

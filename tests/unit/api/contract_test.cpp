@@ -402,12 +402,12 @@ TEST_CASE("every documented status of the API's own pages is produced by a sampl
   for (const Sample& sample : samples())
     produced.insert(lower(sample.method) + " " + sample.path + " " + std::to_string(sample.status));
   for (const auto& [path, item] : document()["paths"].items()) {
-    // The state of keys is answered by the owner's worker, not by api::handle: tests/cluster/test_state.py.
+    // The owner's worker serves the state of keys, not api::handle: tests/cluster/keys/test_state.py.
     if (is_forwarding(path) || path.starts_with("/v1/state") || path == "/v1/alarms") continue;
     if (path.starts_with("/v1/send/") || path.starts_with("/v1/messages")) continue;  // likewise
     if (path.starts_with("/v1/stream") || path.starts_with("/v1/pauses")) continue;   // likewise
-    if (path == "/v1/scatter") continue;            // likewise: tests/cluster/test_scatter.py
-    if (path.starts_with("/v1/sockets")) continue;  // likewise: tests/cluster/test_api.py
+    if (path == "/v1/scatter") continue;            // likewise: tests/cluster/api/test_scatter.py
+    if (path.starts_with("/v1/sockets")) continue;  // likewise: tests/cluster/sockets/test_api.py
     for (const auto& [method, operation] : item.items())
       for (const auto& [status, response] : operation["responses"].items()) {
         const std::string promise = method + " " + path + " " + status;

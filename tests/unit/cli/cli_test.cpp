@@ -4,6 +4,7 @@
 #include "tests/support/cli_run.hpp"
 #include "tests/support/http_server.hpp"
 #include "tests/support/temp_dir.hpp"
+#include "tests/unit/cli/help.hpp"
 
 namespace cli_test {
 
@@ -15,11 +16,11 @@ using test::run_cli;
 namespace {
 
 const std::vector<std::string> names{
-    "agent",     "run",        "dev",      "members", "lookup",  "ring",  "plan",  "events",     "call",
-    "route",     "status",     "wait",     "drain",   "leave",   "evict", "join",  "partitions", "reload",
-    "log-level", "top",        "simulate", "keygen",  "keyring", "token", "cert",  "echo",       "validate",
-    "config",    "completion", "version",  "labels",  "weight",  "logs",  "debug", "bench",      "ask",
-    "send",      "messages",   "stream",   "sockets", "inspect"};
+    "agent",      "run",    "dev",       "members", "lookup",     "ring",     "plan",    "events",
+    "call",       "route",  "status",    "wait",    "drain",      "leave",    "evict",   "join",
+    "partitions", "reload", "log-level", "top",     "simulate",   "keygen",   "keyring", "token",
+    "cert",       "echo",   "validate",  "config",  "completion", "version",  "labels",  "weight",
+    "logs",       "debug",  "bench",     "ask",     "send",       "messages", "inspect"};
 
 }  // namespace
 
@@ -29,14 +30,7 @@ TEST_CASE("help lists every command, and every command has help") {
   CHECK(run_cli({"--help"}).out == overview.out);
   CHECK(run_cli({}).err == overview.out);
   CHECK(run_cli({}).exit == 2);
-  for (const auto& name : names) {
-    CAPTURE(name);
-    CHECK_THAT(overview.out, Contains("ringside " + name));
-    const auto help = run_cli({name, "--help"});
-    CHECK(help.exit == 0);
-    CHECK_THAT(help.out, StartsWith("ringside " + name));
-    CHECK(run_cli({"help", name}).out == help.out);
-  }
+  for (const auto& name : names) test::check_help(name);
   CHECK_THAT(run_cli({"agent", "--help"}).out, Contains("--gossip-suspect-timeout"));
 }
 

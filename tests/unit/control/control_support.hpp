@@ -79,6 +79,7 @@ struct TestNode : Workers {
     answer(std::make_shared<const api::Stats>());
   }
   keys::KeyService& key_service() override { return service; }
+  bool features_delay_exit() const override { return false; }
   void give_up_keys(const std::vector<std::string>&) override {}
   void cut(bool) override {}
   void depart(std::function<void()> done) override { boost::asio::post(io, std::move(done)); }

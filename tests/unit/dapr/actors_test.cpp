@@ -3,6 +3,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "daemon/messages/model/send_limits.hpp"
+
 namespace ringside::dapr_actors_test {
 
 using namespace std::chrono_literals;
@@ -321,7 +323,8 @@ TEST_CASE("a deactivation takes effect if the app responds after its timeout") {
 
 TEST_CASE("the number of timers and deactivations in flight is limited") {
   Host host;
-  keys::SendWindow window(1, 0);  // like the scheduler's for Lane::memory, it lets no request count as slow
+  // Like the scheduler's window for Lane::memory, this one lets no request count as slow.
+  messages::SendWindow window(1, 0);
   for (const char* key : {"dapr/T/1", "dapr/T/2"}) REQUIRE(host.add_timer(key, "t"));
   REQUIRE(window.opens_at() <= host.now.steady);
   const auto first = host.next();

@@ -24,9 +24,10 @@ struct Actor {
     const keys::Change made = dapr::change_to(document, key, snapshot, now, rng);
     snapshot.value = made.value.value();
     snapshot.alarm = made.alarm.value_or(snapshot.alarm);
-    snapshot.outbox = keys::Outbox::with(snapshot.outbox, made.messages, now);
+    const auto changes = made.operations.of<messages::MessageChange>();
+    snapshot.parts.set(messages::Outbox::with(outbox(), changes, now));
     CHECK(dapr::document_in(snapshot) == document);
-    return made.messages.size();
+    return changes.size();
   }
   // `ringside state import` writes only the value and the alarm.
   void change_by_import(const std::function<void(Document&)>& edit) {
@@ -35,9 +36,10 @@ struct Actor {
     snapshot.value = document.empty() ? nullptr : keys::Value::make(encode(document), dapr::document_type);
     snapshot.alarm = document.reminders.empty() ? WallTime{} : document.next_reminder()->due();
   }
+  [[nodiscard]] messages::OutboxPtr outbox() const { return messages::outbox_of(snapshot.parts); }
   [[nodiscard]] std::vector<Reminder> in_outbox() const {
     std::vector<Reminder> all;
-    for (const keys::MessagePtr& message : keys::messages_of(snapshot.outbox)) {
+    for (const messages::MessagePtr& message : messages::messages_of(outbox())) {
       const Reminder& found = all.emplace_back(dapr::reminder_in(*message).value());
       CHECK((message->name == "reminder:" + found.name && message->receiver == key));
       CHECK((message->due == found.due() && message->failures == found.failures));
@@ -72,7 +74,7 @@ TEST_CASE("each reminder is a message of its actor, and a change touches only th
   CHECK(actor.change([](Document& document) { document.remove_reminder("a"); }) == 1);
   CHECK(actor.in_outbox() == std::vector{b});
   CHECK(actor.change([](Document& document) { document.called(b, true, now + 2s); }) == 1);
-  CHECK((actor.snapshot.value == nullptr && actor.snapshot.outbox == nullptr));
+  CHECK((actor.snapshot.value == nullptr && actor.outbox() == nullptr));
 }
 
 TEST_CASE("what an import does to reminders prevails, and the next change converts it") {
@@ -98,15 +100,15 @@ TEST_CASE("what an import does to reminders prevails, and the next change conver
 TEST_CASE("a name without its message is no reminder, and a value of another type is no document") {
   Actor actor;
   actor.change(set_both);
-  const keys::MessagePtr first = actor.snapshot.outbox->messages.at(0);
+  const messages::MessagePtr first = actor.outbox()->messages.at(0);
   REQUIRE(first->name == "reminder:a");
-  const keys::MessageChange cancel{first->id};
-  actor.snapshot.outbox = keys::Outbox::with(actor.snapshot.outbox, std::array{cancel}, now);
+  const messages::MessageChange cancel{first->id};
+  actor.snapshot.parts.set(messages::Outbox::with(actor.outbox(), std::array{cancel}, now));
   CHECK(dapr::document_in(actor.snapshot)->reminders == std::vector{b});
 
   actor.snapshot.value = keys::Value::make(actor.snapshot.value->bytes(), "text/plain");
   CHECK_FALSE(dapr::document_in(actor.snapshot));
-  CHECK_FALSE(dapr::reminder_in(keys::alarm_of(actor.key, now, nullptr)));
+  CHECK_FALSE(dapr::reminder_in(messages::alarm_of(actor.key, now, nullptr)));
 }
 
 }  // namespace ringside::reminders_test

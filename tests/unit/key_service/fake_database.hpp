@@ -126,30 +126,25 @@ class FakeDatabase {
     Answer<std::vector<keys::Alarm>> alarms(const keys::Alarm&, WallTime, int) override {
       return unsupported_;
     }
-    Answer<store::Page<store::KeyedMessage>> list_messages(const store::MessageScan&, int) override {
-      return unsupported_;
-    }
-    Answer<store::DeadMessages> find_dead(std::string_view, const store::MessageChoice&) override {
-      return unsupported_;
-    }
-    Answer<store::MessageCounts> count_messages(const ring::Slices&, WallTime) override {
-      return store::MessageCounts();
-    }
-    Answer<keys::PausedPaths> paused_paths() override { return keys::PausedPaths(); }
-    Answer<void> set_paused(std::string_view, bool) override { return unsupported_; }
     Answer<store::Page<store::ListedKey>> list_values(std::string_view, std::string_view, int,
                                                       WallTime) override {
       return store::Page<store::ListedKey>();
     }
-    Answer<store::Page<store::KeyedStream>> list_streams(std::string_view, std::string_view, int,
-                                                         WallTime) override {
+    Answer<void> select(const std::string&, std::initializer_list<store::Parameter>,
+                        const store::OnRow&) override {
       return unsupported_;
     }
-    Answer<store::Page<store::KeyedSocket>> list_sockets(const store::SocketScan&, int) override {
-      return store::Page<store::KeyedSocket>();
+    Answer<void> modify(std::span<const store::SqlCall>) override { return unsupported_; }
+    Answer<void> select_of_keys(const std::string&, std::span<const std::string_view>,
+                                const store::OnRow&) override {
+      return unsupported_;
     }
-    Answer<std::vector<keys::Chunk>> read_chunks(std::string_view, const keys::Stream&,
-                                                 std::int64_t) override {
+    Answer<void> select_of_ids(const std::string&, std::span<const keys::RepeatId>,
+                               const store::OnRow&) override {
+      return unsupported_;
+    }
+    Answer<void> select_in(const ring::Slices&, const store::ShardSql&, std::optional<WallTime>,
+                           const store::OnRow&) override {
       return unsupported_;
     }
     Answer<ownership::Renewal> renew_member(const ownership::Presence&, bool) override {

@@ -8,8 +8,10 @@
 #include <set>
 #include <thread>
 
+#include "daemon/app/features.hpp"
 #include "daemon/key_service/guards.hpp"
 #include "daemon/key_service/store_threads.hpp"
+#include "daemon/messages/model/outboxes.hpp"
 #include "daemon/net/clock.hpp"
 #include "tests/support/temp_dir.hpp"
 
@@ -409,10 +411,17 @@ TEST_CASE("a report names the wanted keys that this node holds or uses, and no c
 
 namespace {
 
-struct Timers : Node {
+// A base class, because it must outlive the timers in the node's tables.
+struct Alarms {
+  messages::Outboxes outboxes{[] { return messages::PausedPaths(); }, [](const messages::Cancelled&) {}};
+};
+
+struct Timers : Alarms, Node {
+  Timers() { service.add_part_type(outboxes); }
+
   void add_alarm(std::size_t shard, Millis delay) {
     const std::string key = key_in(shard);
-    service.with_key(key, [&](Table& table) { table.add_alarm({key, start.wall + delay}, start); });
+    service.with_key(key, [&](Table& table) { outboxes.listed(table, {key, start.wall + delay}, start); });
   }
   [[nodiscard]] Now after(Millis time) const { return {start.steady + time, start.wall + time}; }
 
@@ -425,7 +434,7 @@ TEST_CASE_METHOD(Timers, "the timers of all shards are taken in the order of the
   const std::vector<std::size_t> shards{7, 0, service.shards() - 1, 3};
   Millis time{};
   for (const std::size_t shard : shards) add_alarm(shard, time += 1s);
-  CHECK(service.untried_alarms() == shards.size());
+  CHECK(outboxes.untried() == shards.size());
   CHECK(service.next_due(Lane::stored) == start.steady + 1s);
   CHECK(service.next_due(Lane::memory) == never);
   CHECK_FALSE(service.take_due(Lane::stored, after(999ms)));
@@ -510,7 +519,7 @@ class Append final : AccessGuard::Listener {
 
 TEST_CASE("a change is stored although its worker has stopped before the end of the iteration") {
   const test::TempDir folder;
-  const store::Options options{.where = "file:" + folder.path("state.db")};
+  const store::Options options{.schema = &app::schema(), .where = "file:" + folder.path("state.db")};
   Node node(true);
   Worker& worker = node.workers[0];
   StoreThreads store_threads(node.service, store::connector(options), node.metrics,
@@ -529,7 +538,7 @@ TEST_CASE("a change is stored although its worker has stopped before the end of 
 TEST_CASE("changes that several workers make to the keys of all shards are all stored") {
   constexpr std::size_t worker_count = 4, key_count = 200;
   const test::TempDir folder;
-  const store::Options options{.where = "file:" + folder.path("state.db")};
+  const store::Options options{.schema = &app::schema(), .where = "file:" + folder.path("state.db")};
   Node node(true, worker_count);
   node.service.store.timeout = 1h;  // a busy machine must not look like a failed store
   // A small batch cannot take the changes of all shards.

@@ -114,27 +114,4 @@ TEST_CASE_METHOD(Health, "each lost key is counted, and is no failure of the sto
   CHECK(take() == Reports{{"id"}});
 }
 
-TEST_CASE_METHOD(Health,
-                 "the messages of all servers are summed, and each warning lasts as long as its cause") {
-  const auto warnings = [this] {
-    std::string codes;
-    for (const auto& [code, sentence] : reports.back().warnings) codes += code + " ";
-    return codes;
-  };
-  all_work(0);
-  add_workers();
-  health.set_messages(1, {.due = 1, .failing = 2, .oldest_due = 299s});
-  CHECK(warnings() == "");
-  health.set_messages(3, {.due = 10, .failing = 20, .dead = 3, .oldest_due = 300s});
-  health.set_paused({{"/a"}});
-  health.failed(0, Role::reader, {"gone"});
-  CHECK(warnings() == "messages_dead messages_late messages_paused ");
-  CHECK((metrics.messages_due.value() == 11 && metrics.messages_failing.value() == 22));
-  CHECK((metrics.messages_dead.value() == 3 && metrics.oldest_due.value() == 300));
-  CHECK(metrics.paused_paths.value() == 1);
-  health.set_messages(3, {});
-  health.set_paused({});
-  CHECK(warnings() == "");
-}
-
 }  // namespace ringside::store_health_test

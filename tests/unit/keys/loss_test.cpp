@@ -128,8 +128,7 @@ TEST_CASE_METHOD(Stored, "a missing row is no loss once the store may have delet
 TEST_CASE("a row that was evicted is not compared") {
   const bool evicts = GENERATE(false, true);
   Node node({.memory = evicts ? 0U : 1U << 20});
-  node.table.attach(
-      "k", [](Key&, TimerQueue&) { return std::make_unique<IdleAttachment>(); });  // keeps the record
+  node.table.attach(node.table.record("k"), std::make_unique<IdleAttachment>());  // keeps the record
   node.put_stored(1, "k", "x");
   REQUIRE(node.table.find("k") != nullptr);
   node.store.clear();

@@ -189,8 +189,8 @@ TEST_CASE("no response stops counting early, or more than a fifteenth of its lif
 TEST_CASE("a message that becomes late during its lookup is looked up again, as its receipt may be deleted") {
   Node node;
   node.put_stored(1, "k", "v");
-  const RepeatId message = message_id(node.now.wall, "sender", node.rng);
-  REQUIRE(node.begin(2, "k", {.repeat = message, .is_message = true}) == Begun::waits);
+  const RepeatId message = delivery_id(node.now.wall, "sender", node.rng);
+  REQUIRE(node.begin(2, "k", {.repeat = message, .is_delivery = true}) == Begun::waits);
   for (const char* const events : {"", "2 runs"}) {
     REQUIRE(node.take_lookups() == std::vector{message});
     node.now.wall += 3min;
@@ -202,7 +202,7 @@ TEST_CASE("a message that becomes late during its lookup is looked up again, as 
 TEST_CASE("with a limit, a new id waits for the listing and sees the sizes; a message does not wait") {
   ListingNode node(std::nullopt, {.response_bytes = 1 << 20});
   REQUIRE(node.begin(1, "k", {.takes_turn = false, .repeat = id(1)}) == Begun::waits);
-  REQUIRE(node.begin(2, "k", {.takes_turn = false, .repeat = id(2), .is_message = true}) == Begun::waits);
+  REQUIRE(node.begin(2, "k", {.takes_turn = false, .repeat = id(2), .is_delivery = true}) == Begun::waits);
   const std::size_t lookups = node.take_lookups().size();
   const Listing listing = node.table.take_listing().value();
   CHECK(listing.most > (1 << 20) / limits::response_overhead_bytes);

@@ -157,7 +157,7 @@ TEST_CASE("a row in memory replaces no read at a server that answers its checks"
   node.put_stored(1, "k", "outdated");
   node.others_write("current");
   ++node.ownership;
-  constexpr Access reader{.takes_turn = false, .reads_only = true};
+  const Access reader{.takes_turn = false, .reads_only = true};
   REQUIRE(node.begin(2, "k", reader) == Begun::waits);
   const auto in_flight = node.take_reads();
   SECTION("the read is late") {

@@ -13,10 +13,14 @@ namespace ringside::table_node {
 using namespace std::chrono_literals;
 using namespace keys;
 
-struct IdleAttachment : Attachment {
-  [[nodiscard]] bool uses_key() const override { return false; }
-  void hand_over(Instant, keys::Lane) override {}
-};
+struct IdleAttachment : Attachment {};
+
+template <class T>
+Operations to_operations(std::vector<T> list) {
+  Operations all;
+  for (T& each : list) all.add(std::move(each));
+  return all;
+}
 
 // A table, its clock, and a store that holds what it was given.
 struct Node {

@@ -86,7 +86,7 @@ TEST_CASE("reads are served from memory while the store is unavailable, and othe
   CHECK(node.events() == "1 runs");
   CHECK(node.unchanged(1) == Committed::stored);
 
-  constexpr Access reader{.id = {}, .reads_only = true, .ownership = 8}, writer{.id = {}, .ownership = 8};
+  const Access reader{.id = {}, .reads_only = true, .ownership = 8}, writer{.id = {}, .ownership = 8};
   REQUIRE(node.begin(2, "k", writer) == Begun::waits);
   REQUIRE(node.begin(3, "k", reader) == Begun::waits);
   CHECK(node.take_reads().size() == 1);
@@ -351,12 +351,12 @@ TEST_CASE("a scan in parts visits each record that remains in the list") {
 TEST_CASE("a scan may remove the record that it visits") {
   Node node;
   for (const auto* key : {"a", "b", "c"})
-    node.table.attach(key, [](Key&, TimerQueue&) { return std::make_unique<IdleAttachment>(); });
+    node.table.attach(node.table.record(key), std::make_unique<IdleAttachment>());
   CHECK(node.table.size(Table::List::in_use) == 0);
   std::string visited;
   node.table.scan(Table::List::resident, 4, [&](Key& key) {
     visited += key.name;
-    node.table.detach(key);
+    node.table.detach(key, *key.attached<IdleAttachment>());
   });
   CHECK(visited == "abc");
   CHECK(node.table.size(Table::List::resident) == 0);

@@ -15,12 +15,10 @@ using State = Transaction::State;
 constexpr WallTime now{1'000'000ms};
 
 bool add(Transaction& turn, const std::optional<Change>& change, RepeatId repeat = {}) {
-  return turn.add([&change](const StateSnapshot&) { return change; }, repeat, now);
+  return bool(turn.add([&change](const StateSnapshot&) { return change; }, repeat, now, {}));
 }
 
-MessageChange sent(std::uint64_t number) {
-  return {.message = Message{.id = {1, number}, .body = Value::make(""), .due = now}};
-}
+struct SomeOperation {};
 
 // As in "value=a lifetime=5 alarm=0". A value of "-" is a deletion.
 std::string text_of(const Change& change) {
@@ -66,19 +64,6 @@ TEST_CASE("the calls of a turn add up to one change, and each sees the earlier o
   CHECK_FALSE(turn.change);
 }
 
-TEST_CASE("a turn sees the messages that it has sent or cancelled, and their number is limited") {
-  Transaction turn;
-  REQUIRE(add(turn, Change{.messages = {sent(1), sent(2)}}));
-  REQUIRE(add(turn, Change{.messages = {{RepeatId{1, 1}}}}));
-  CHECK((!turn.snapshot.has_message({1, 1}) && turn.snapshot.has_message({1, 2})));
-  CHECK(messages_of(Outbox::with(nullptr, turn.change->messages, now)).size() == 1);
-
-  REQUIRE(add(turn, Change{.messages = std::vector(limits::turn_messages - 3, sent(3))}));
-  CHECK_FALSE(add(turn, Change{.value = Value::make("a"), .messages = {sent(4)}}));
-  CHECK((!turn.snapshot.has_message({1, 4}) && !turn.snapshot.value && !turn.change->value));
-  CHECK(turn.change->messages.size() == limits::turn_messages);
-}
-
 TEST_CASE("a repeated call of a turn gets the response of the first one, and no other call does") {
   const auto response = std::make_shared<const StoredResponse>(StoredResponse{{7, 7}});
   Transaction turn;
@@ -98,10 +83,10 @@ TEST_CASE("the response's lifetime and alarm prevail over those of its calls") {
            {{.value = Value::make("b")}, alarm, "value=b alarm=7"},
            {{.value = ValuePtr()}, alarm, "value=-"},  // the later deletion removes the alarm
        }) {
-    calls.messages = {sent(1)};
+    calls.operations = just(SomeOperation());
     merge(response, calls);
     CHECK(text_of(response) == sum);
-    CHECK(response.messages.size() == 1);
+    CHECK(response.operations.of<SomeOperation>().size() == 1);
   }
 }
 

@@ -34,10 +34,10 @@ TEST_CASE("a turn with an unsure commit runs again only if its response is store
 TEST_CASE("a delivery asks for an exclusive turn, unless its key is an adapter's") {
   CHECK_FALSE(Turn().ask({.repeat = {1, 1}}, {}).is_exclusive);
   for (const bool is_own : {false, true})
-    CHECK(Turn().ask({.message = {1, 1}, .is_own_message = is_own}, {}).is_exclusive);
+    CHECK(Turn().ask({.delivery = {1, 1}, .is_own_delivery = is_own}, {}).is_exclusive);
   Turn of_actor;
   of_actor.set_rules({.has_state_fields = false});
-  CHECK_FALSE(of_actor.ask({.message = {1, 1}}, {}).is_exclusive);
+  CHECK_FALSE(of_actor.ask({.delivery = {1, 1}}, {}).is_exclusive);
 }
 
 TEST_CASE("an observer takes no turn, and has none to lend to its calls") {

@@ -442,14 +442,4 @@ TEST_CASE("a write that keeps failing is fenced off by the new owner") {
   CHECK(next.table.size(Table::List::resident) == 0);
 }
 
-TEST_CASE("a message that comes due waits for the release without a delivery") {
-  Node node;
-  node.table.await_release("k", "former");
-  node.table.add_alarm({"k", node.now.wall}, node.now);
-  CHECK_FALSE(node.table.fire(Lane::stored, node.now));
-  CHECK(node.table.next_due(Lane::stored) == never);
-  node.table.take_over({"k"}, node.now);
-  CHECK(node.table.fire(Lane::stored, node.now));
-}
-
 }  // namespace ringside::takeover_test

@@ -168,7 +168,7 @@ TEST_CASE("a member that dies while its app is down is forgotten after the time 
   }
 }
 
-// Its silence would close its sockets (keys/process_watch.hpp).
+// Its silence would close its sockets (sockets/model/process_watch.hpp).
 TEST_CASE("a member without an app is heard again soon after a split has healed", "[sim]") {
   const std::size_t owners = GENERATE(1U, 2U, 4U);
   for (std::chrono::seconds length = 12s; length <= 25s; ++length) {

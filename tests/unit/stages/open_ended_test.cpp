@@ -43,23 +43,6 @@ TEST_CASE("when the key moves before the response, a long poll fails and an even
   CHECK(rig.held() == "requests=1 open_ended=1");
 }
 
-TEST_CASE("no wait for the page of a stream passes through a member that departs") {
-  Rig rig;
-  rig.set_ring("abc");
-  const Ask ask{.key = rig.key_of("c"),
-                .method = "GET",
-                .path = "/v1/stream/k/?offset=now",
-                .fields = {{"Ringside-State-Call", "1"}, {"Ringside-Long-Poll", "1"}},
-                .from_peer = true};
-  Caller& waiting = rig.send(ask);
-  CHECK(rig.at(0)["Ringside-Long-Poll"] == "1");
-  rig.context.draining = true;
-  rig.context.open_ended.at(0)->depart();
-  CHECK((waiting.ended && rig.tries[0].aborted));
-  rig.send(ask);
-  CHECK(rig.at(1)["Ringside-Long-Poll"] != "1");
-}
-
 TEST_CASE("a member that has to leave ends a gRPC call with a status, and aborts a download") {
   Rig rig;
   Caller &call = rig.send(), &download = rig.send();

@@ -1,51 +1,19 @@
-#include "tests/unit/stages/rig.hpp"
+#include "tests/unit/stages/owner.hpp"
 
 namespace own_calls_test {
 
 using namespace stages_rig;
 
-struct Owner : Rig {
-  Owner() : Rig(with_store) {}
-
-  // A call that `b` has forwarded in this slot.
-  Caller& call(std::uint64_t slot, bool is_repeat, Ask ask) {
-    const std::string id = to_string(keys::OwnCallId{slot, stamp, is_repeat});
-    ask.from_peer = true;
-    ask.fields.insert(ask.fields.end(), {{"Ringside-State-Call", "1"}, {"Ringside-Call-Id", id}});
-    Caller& caller = send(ask);
-    serve_writes();
-    return caller;
-  }
-
-  const std::int64_t stamp = service.now().wall.time_since_epoch() / 1us;
-};
-
 TEST_CASE_METHOD(Owner, "a repeated call gets the first response, whatever has become of its key") {
-  const http::Field text{"Content-Type", "text/plain"};
-  const Fields producer{text, {"Producer-Id", "p"}, {"Producer-Epoch", "3"}, {"Producer-Seq", "0"}};
   const std::vector<Ask> asks{
       {.method = "PUT", .path = "/v1/state/k", .fields = {{"If-None-Match", "*"}}, .body = "1"},
       {.method = "DELETE", .path = "/v1/state/k"},
       {.path = "/v1/send/k/a", .fields = {{"Ringside-Name", "first"}}},
       {.path = "/v1/send/k/b"},
       {.method = "DELETE", .path = "/v1/messages/k/first"},
-      {.method = "PUT", .path = "/v1/stream/k", .fields = {text}},
-      {.path = "/v1/stream/k", .fields = producer, .body = "x"},
-      {.path = "/v1/stream/k", .fields = {text, {"Stream-Closed", "true"}}, .body = "y"},
-      {.method = "DELETE", .path = "/v1/stream/k"},
       {.path = "/v1/state/k?erase=true"},
       {.method = "PUT", .path = "/v1/state/k", .body = "last"}};
-  std::vector<Received> first;
-  for (const Ask& ask : asks) first.push_back(call(first.size(), false, ask));
-  const keys::Version version = rows["k"].version;
-  for (std::size_t i = 0; i < asks.size(); ++i) {
-    CAPTURE(i);
-    const Caller& again = call(i, true, asks[i]);
-    CHECK(again.status / 100 == 2);
-    CHECK(std::tie(again.status, again.fields, again.body) ==
-          std::tie(first[i].status, first[i].fields, first[i].body));
-  }
-  CHECK(rows["k"].version == version);
+  check_repeats(asks);
 }
 
 TEST_CASE_METHOD(Owner, "a late first attempt changes nothing after its repeat has found nothing to do") {

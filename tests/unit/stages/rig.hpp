@@ -7,6 +7,7 @@
 #include <list>
 #include <map>
 
+#include "daemon/app/features.hpp"
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/net/clock.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
@@ -153,12 +154,18 @@ class Rig : worker::Dispatcher, worker::Control {
                                             .app_queue = &app_queue_,
                                             .restart_queue = &restart_queue_,
                                             .detached = &detached_,
+                                            .declarations = &shared_.declarations,
+                                            .features = &features_,
                                             .upstream_heads = &heads_,
                                             .load = &load,
                                             .key_service = &service,
                                             .access_guards = &access_guards_,
                                             .store = shared_.store ? &*shared_.store : nullptr,
                                             .make_pipeline = worker::make_pipeline};
+    // The features are never started and hear of no views, so they send no requests of their own.
+    for (const auto& node : shared_.features)
+      if (auto feature = node->make_worker({context, 0, [] {}})) features_.add(std::move(feature));
+    service.on_sooner(nullptr);  // or a stored message or alarm would wake the scheduler
     view_.name = "a";
     view_.address = "a:1";
     view_.phase = api::Phase::ready;
@@ -193,7 +200,7 @@ class Rig : worker::Dispatcher, worker::Control {
     } else {
       worker::Client client;
       if (config_.routes.empty() || ask.path.starts_with("/v1/")) {
-        worker::api_route(head, context.route);
+        worker::api_route(head, shared_.declarations.endpoints, context.route);
       } else {
         client.listener = worker::Listener::ingress;
         worker::ingress_route(head, client, config_, context.routes.back(), context.route);
@@ -357,7 +364,7 @@ class Rig : worker::Dispatcher, worker::Control {
     return ring::build(std::move(servers), 10, version);
   }
 
-  // Tells the same parts as Worker::set_view(). The view has no tenure, so each request reads its row.
+  // Tells the same parts of the core as Worker::set_view(). The view has no tenure, so each request reads its row.
   void publish(bool ring_moved) {
     view_.has_turns = service.gives_turns();
     ++view_.index;
@@ -424,7 +431,7 @@ class Rig : worker::Dispatcher, worker::Control {
   boost::asio::io_context io_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> keeps_running_{io_.get_executor()};
   Metrics metrics_;
-  worker::Shared shared_{config_, metrics_, 1};
+  worker::Shared shared_{config_, metrics_, app::features(), 1};
 
  public:
   obs::Metrics& all_metrics = metrics_;
@@ -446,6 +453,7 @@ class Rig : worker::Dispatcher, worker::Control {
   worker::RestartQueue restart_queue_{context};
   std::shared_ptr<void> adapter_shared_;
   std::unique_ptr<worker::Adapter> adapter_;
+  worker::ByType<worker::FeatureWorker> features_;
   worker::DetachedRequests detached_{context, [] {}};
   std::list<Caller> callers_;
 };

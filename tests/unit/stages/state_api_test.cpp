@@ -1,4 +1,5 @@
 // Calls that the app makes with the Ringside-Call-Chain of a request.
+#include "daemon/messages/model/outbox.hpp"
 #include "tests/unit/stages/rig.hpp"
 
 namespace state_api_test {
@@ -30,7 +31,8 @@ struct Calls : Rig {
   // The targets of the key's messages in the store.
   std::string outbox(const std::string& key = "k") {
     std::string text;
-    for (const auto& message : keys::messages_of(rows[key].outbox)) text += message->target;
+    for (const auto& message : messages::messages_of(messages::outbox_of(rows[key].parts)))
+      text += message->target;
     return text;
   }
 };

@@ -1,4 +1,4 @@
-// What the stage sends on. tests/cluster/test_traces.py checks the spans with a receiver.
+// What the stage sends on. tests/cluster/obs/test_traces.py checks the spans with a receiver.
 #include "daemon/trace/span_queue.hpp"
 #include "tests/unit/stages/rig.hpp"
 

@@ -1,7 +1,8 @@
 // An operation costs what it changes or returns, however much else the store has.
 #include <filesystem>
 
-#include "daemon/base/limits.hpp"
+#include "daemon/messages/tables.hpp"
+#include "tests/unit/store/backlog.hpp"
 #include "tests/unit/store/place.hpp"
 #include "tests/unit/store/sqlite_steps.hpp"
 
@@ -11,16 +12,11 @@ namespace {
 using namespace std::chrono_literals;
 using keys::Row;
 using keys::Write;
+using test::backlog;
+using test::numbers;
 using test::StorePlace;
 
 constexpr WallTime now = test::store_now;
-constexpr int backlog = 5 * limits::state_list_rows / 2;
-
-// The column `i` of `s` counts from 100001, so that its texts are in order.
-std::string numbers(int count) {
-  return " WITH RECURSIVE s (i) AS (SELECT 100001 UNION ALL SELECT i + 1 FROM s WHERE i < " +
-         std::to_string(100'000 + count) + ") ";
-}
 
 // The key "k", with its row as its owner would have it.
 struct Owner {
@@ -72,7 +68,7 @@ TEST_CASE("a value of any size replaces one of any other size") {
 TEST_CASE("a file does not write a large value again") {
   Owner owner("file");
   owner.set(large('a'));
-  const std::string log = *store::path_of({owner.place.where()}) + "-wal";
+  const std::string log = *store::path_of(test::store_options(owner.place.where())) + "-wal";
   const auto before = std::filesystem::file_size(log);
   owner.row.alarm = now;
   owner.write();
@@ -96,7 +92,9 @@ TEST_CASE("a large value leaves the file in each way that a small one does") {
   }
   SECTION("restored from a backup without it") {
     owner.store.reset();
-    REQUIRE(store::copy({Owner("file").place.where()}, {owner.place.where()}, true, {}).has_value());
+    REQUIRE(store::copy(test::store_options(Owner("file").place.where()),
+                        test::store_options(owner.place.where()), true, {})
+                .has_value());
   }
   CHECK_FALSE(owner.has_value_apart());
 }
@@ -105,7 +103,9 @@ TEST_CASE("a copy of a file has its large values, also after the next write") {
   Owner source("file"), target(GENERATE(from_range(test::engines())));
   source.set(large('a'));
   target.store.reset();
-  REQUIRE(store::copy({source.place.where()}, {target.place.where()}, false, {}).has_value());
+  REQUIRE(store::copy(test::store_options(source.place.where()), test::store_options(target.place.where()),
+                      false, {})
+              .has_value());
   target.store = test::open_store(target.place.where());
   target.row = target.read();
   target.write();
@@ -127,40 +127,24 @@ TEST_CASE("an id that is used again after its response has expired has the new o
 TEST_CASE("the pages of a list pass a backlog of expired rows in bounded steps") {
   const StorePlace place(GENERATE(from_range(test::engines())));
   const auto store = test::open_store(place.where());
-  const std::string lasts = "CASE WHEN i IN (100002, 124000) THEN ",
-                    rows = numbers(backlog) + "SELECT 'k' || i, 0, ";
+  using test::backlog_lasts, test::backlog_rows;
   std::string pages;
-  const auto follow = [&pages](const auto& page_after, const auto& key_of) {
-    for (std::optional<std::string> after(""); after;) {
-      const auto page = page_after(*after);
-      REQUIRE(page.has_value());
-      for (const auto& item : page->items) pages += std::invoke(key_of, item);
-      pages += ";";
-      after = page->last ? std::optional(std::invoke(key_of, *page->last)) : std::nullopt;
-    }
-  };
   SECTION("keys") {
-    place.run("INSERT INTO ringside_state (key, slice, version, was, value, type, changed, expires)" + rows +
-              "1, 0, 'v', '', 0, " + lasts + "0 ELSE 2 END FROM s");
-    follow([&](const std::string& after) { return store->list("k", after, 10, now); },
-           &store::ListedKey::key);
-  }
-  SECTION("streams") {
-    place.run(
-        "INSERT INTO ringside_streams (key, slice, name, version, type, length, closed, lifetime, expires)" +
-        rows + "'', 1, '', 0, 0, 1, " + lasts + "0 ELSE 2 END FROM s");
-    follow([&](const std::string& after) { return store->list_streams(after, "", 10, now); },
-           &store::KeyedStream::key);
+    place.run("INSERT INTO ringside_state (key, slice, version, was, value, type, changed, expires)" +
+              backlog_rows + "1, 0, 'v', '', 0, " + backlog_lasts + "0 ELSE 2 END FROM s");
+    pages = test::all_pages([&](const std::string& after) { return store->list("k", after, 10, now); },
+                            &store::ListedKey::key);
   }
   SECTION("keys with responses") {
     // A file finds a response by the end of its id, so equal ids would take quadratic time.
-    place.run("INSERT INTO ringside_answers (key, slice, id, answer, expires)" + rows + "'" +
-              std::string(26, '0') + "' || i, 'erased', " + lasts + "3 ELSE 2 END FROM s");
+    place.run("INSERT INTO ringside_answers (key, slice, id, answer, expires)" + backlog_rows + "'" +
+              std::string(26, '0') + "' || i, 'erased', " + backlog_lasts + "3 ELSE 2 END FROM s");
     place.run("UPDATE ringside_answers SET answer = 'content' WHERE expires = 3");
-    follow([&](const std::string& after) { return store->list_keys_with_responses("k", after, 10); },
-           std::identity());
+    pages = test::all_pages(
+        [&](const std::string& after) { return store->list_keys_with_responses("k", after, 10); },
+        std::identity());
   }
-  CHECK(pages == "k100002;;k124000;");
+  CHECK(pages == test::pages_of_backlog);
 }
 
 TEST_CASE(
@@ -218,8 +202,8 @@ TEST_CASE("PostgreSQL searches no slice while nothing is due") {
   schema.ask(
       "INSERT INTO ringside_state (key, slice, version, was, type, changed, expires, alarm, next_message)" +
       numbers(5000) + "SELECT i, i % 4096, 1, 0, '', 0, 0, " + later + ", " + later + " FROM s");
-  for (const bool of_messages : {false, true})
-    CHECK(store->scan_alarms({ring::all_slices, {}, now, {}, of_messages}, 100)->alarms.empty());
+  for (const std::string_view column : {std::string_view("alarm"), messages::next_due_column})
+    CHECK(store->scan_alarms({ring::all_slices, {}, now, {}, column}, 100)->alarms.empty());
   store.reset();  // a session reports its counts when it ends
 
   std::int64_t scans = 0;

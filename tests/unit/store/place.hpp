@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/app/features.hpp"
 #include "daemon/store/engines.hpp"
 #include "daemon/store/postgres_connection.hpp"
 #include "daemon/store/tables.hpp"
@@ -17,6 +18,11 @@
 namespace ringside::test {
 
 inline constexpr WallTime store_now(std::chrono::hours(24 * 365 * 50));
+
+// For a store with the tables of all features.
+inline store::Options store_options(const std::string& where, const std::string& app = {}) {
+  return {.schema = &app::schema(), .where = where, .app = app};
+}
 
 // If a setting occurs twice, the later one applies.
 inline std::string with_setting(const std::string& url, const std::string& setting) {
@@ -96,10 +102,10 @@ class StorePlace {
   }
   // Likewise for the first column of any query, which must be a text or bytes.
   [[nodiscard]] std::string select(const std::string& sql) const {
-    const store::Options options{.where = where()};
+    const store::Options options = store_options(where());
     const auto use = store::Tables::Use::read;
-    const auto tables =
-        schema_ ? store::postgres_tables(options, use) : store::file_tables(*store::path_of(options), use);
+    const auto tables = schema_ ? store::postgres_tables(options, use)
+                                : store::file_tables(*store::path_of(options), *options.schema, use);
     REQUIRE(tables.has_value());
     std::string all;
     const auto add = [&all](const store::ResultRow& row) {
@@ -122,7 +128,7 @@ inline std::vector<std::string> engines() {
 }
 
 inline std::unique_ptr<store::Store> open_store(const std::string& where, const std::string& app = "shop") {
-  auto opened = store::open({.where = where, .app = app});
+  auto opened = store::open(store_options(where, app));
   INFO((opened ? std::string() : opened.error().text));
   REQUIRE(opened.has_value());
   return std::move(*opened);

@@ -18,7 +18,7 @@ constexpr auto row = test::store_row;
 const std::vector<std::string_view> k{"k"};
 
 store::Failure refused(const std::string& where) {
-  const auto opened = store::open({.where = where});
+  const auto opened = store::open(test::store_options(where));
   REQUIRE_FALSE(opened.has_value());
   UNSCOPED_INFO(opened.error().text);
   return opened.error();
@@ -97,11 +97,11 @@ TEST_CASE("the source of a copy is read without creating what it lacks") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   const test::TempDir folder;
-  const store::Options copy{.where = "file:" + folder.path("copy.db")};
+  const store::Options copy = test::store_options("file:" + folder.path("copy.db"));
   REQUIRE(test::outcomes(open(schema.url(), "")->write(std::vector<Write>{{"k", row(1, "a"), {}}}, now)) ==
           "s");
   schema.ask("DROP INDEX ringside_answers_expires");
-  REQUIRE(store::copy({.where = schema.url()}, copy, false, {}).has_value());
+  REQUIRE(store::copy(test::store_options(schema.url()), copy, false, {}).has_value());
   CHECK(open(copy.where, "")->list("", "", 10, now)->items.size() == 1);
   CHECK(schema.ask("SELECT WHERE to_regclass('ringside_answers_expires') IS NOT NULL").size() == 0);
 }
@@ -135,7 +135,8 @@ TEST_CASE("a store whose connection the server has ended connects again for the 
 TEST_CASE("a write that fails with a serialization error is repeated") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
-  const auto opened = store::open({.where = schema.url(" -cdefault_transaction_isolation=serializable"),
+  const auto opened = store::open({.schema = &app::schema(),
+                                   .where = schema.url(" -cdefault_transaction_isolation=serializable"),
                                    .lock_wait = std::chrono::hours(1)});
   REQUIRE(opened.has_value());
   const auto& store = *opened;
@@ -201,13 +202,13 @@ TEST_CASE("the build of an index does not queue behind a long transaction, and w
   CHECK(schema.ask("SELECT FROM pg_locks WHERE NOT granted AND relation = 'ringside_answers'::regclass")
             .size() == 0);
   schema.ask("COMMIT");
-  CHECK(store::open({.where = schema.url()}).has_value());
+  CHECK(store::open(test::store_options(schema.url())).has_value());
 }
 
 TEST_CASE("a running member that connects again builds no index, but a starting one does") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
-  const store::Connector connect = store::connector({.where = schema.url()});
+  const store::Connector connect = store::connector(test::store_options(schema.url()));
   REQUIRE(connect(0).has_value());
   const auto has_index = [&] {
     return schema.ask("SELECT WHERE to_regclass('ringside_answers_expires') IS NOT NULL").size() == 1;
@@ -226,7 +227,8 @@ TEST_CASE("a store that lacks an index can be read") {
   if (test::is_without_postgres()) return;
   PostgresSchema schema;
   open(schema.url(), "");
-  const store::Options reading{.where = schema.url(), .prepares = store::Options::Prepares::nothing};
+  const store::Options reading{
+      .schema = &app::schema(), .where = schema.url(), .prepares = store::Options::Prepares::nothing};
   schema.ask("DROP INDEX ringside_answers_expires");
   CHECK(store::open(reading).has_value());
 }

@@ -240,7 +240,7 @@ TEST_CASE("after a new generation no row is written that was read before, even i
   const Row one = row(1, "a"), two = row(2, "b");
   REQUIRE(test::outcomes(store->write(std::vector<Write>{{"a", one, {}}}, now)) == "s");
   const std::string before = store->status()->incarnation;
-  REQUIRE(store::renew({.where = place.where()}).has_value());
+  REQUIRE(store::renew(test::store_options(place.where())).has_value());
 
   std::vector<Write> writes{
       {"a", two, one.version, {test::store_answer(1, "a")}}, {"gone", two, one.version}, {"new", one, {}}};
@@ -319,7 +319,7 @@ TEST_CASE("a large value outlasts a write that does not change it, even if the s
 TEST_CASE("a store of another app is refused with a remedy") {
   const StorePlace place(GENERATE(from_range(engines())));
   (void)open(place.where(), "shop");
-  const auto other = store::open({.where = place.where(), .app = "chat"});
+  const auto other = store::open(test::store_options(place.where(), "chat"));
   REQUIRE_FALSE(other.has_value());
   CHECK(other.error().is_permanent);
   CHECK(other.error().text.find("'shop'") != std::string::npos);
@@ -328,7 +328,7 @@ TEST_CASE("a store of another app is refused with a remedy") {
 TEST_CASE("a store that was created without an app belongs to the first app that opens it") {
   const StorePlace place(GENERATE(from_range(engines())));
   for (const char* const app : {"", "shop", ""}) (void)open(place.where(), app);
-  const auto other = store::open({.where = place.where(), .app = "chat"});
+  const auto other = store::open(test::store_options(place.where(), "chat"));
   REQUIRE_FALSE(other.has_value());
   CHECK_THAT(other.error().text, Catch::Contains("the app 'shop'"));
 }
@@ -339,16 +339,18 @@ TEST_CASE("a place without tables is no source for a copy, which would empty its
   const std::string empty = folder.path("empty.db");
   std::ofstream(empty).close();
   const std::string where = place.where().starts_with("file:") ? "file:" + empty : place.where();
-  const auto source = store::open({.where = where, .prepares = store::Options::Prepares::nothing});
+  const auto source =
+      store::open({.schema = &app::schema(), .where = where, .prepares = store::Options::Prepares::nothing});
   REQUIRE_FALSE(source.has_value());
   CHECK_THAT(source.error().text, Catch::Contains("has no ringside tables"));
-  const auto copied = store::copy({.where = where}, {.where = "file:" + folder.path("copy.db")}, true, {});
+  const auto copied = store::copy(test::store_options(where),
+                                  test::store_options("file:" + folder.path("copy.db")), true, {});
   REQUIRE_FALSE(copied.has_value());
   CHECK_THAT(copied.error().text, Catch::Contains("has no ringside tables"));
 }
 
 TEST_CASE("a store folder that cannot be created is a permanent failure") {
-  const auto nowhere = store::open({.where = "file:/proc/none/state.db"});
+  const auto nowhere = store::open(test::store_options("file:/proc/none/state.db"));
   REQUIRE_FALSE(nowhere.has_value());
   CHECK(nowhere.error().is_permanent);
 }
@@ -359,7 +361,7 @@ TEST_CASE("four connections create one store at the same time, and lose no write
   std::array<std::string, 4> ids;
   for (std::size_t i = 0; i < ids.size(); ++i)
     threads.emplace_back([&, i] {
-      const auto mine = store::open({.where = place.where()});
+      const auto mine = store::open(test::store_options(place.where()));
       ids[i] = (*mine)->id();
       const std::vector<std::string_view> keys{"k"};
       for (int n = 0; n < 200;) {

@@ -1,4 +1,4 @@
-// The queue of spans, and the receiver's response. tests/cluster/test_traces.py decodes the spans themselves.
+// The queue of spans, and the receiver's response. tests/cluster/obs/test_traces.py decodes the spans themselves.
 #include "daemon/trace/span_queue.hpp"
 
 #include <catch2/catch.hpp>

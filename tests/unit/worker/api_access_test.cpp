@@ -4,6 +4,7 @@
 #include "daemon/api/api.hpp"
 #include "daemon/worker/request/client.hpp"
 #include "daemon/worker/request/route.hpp"
+#include "tests/support/declarations.hpp"
 
 namespace api_access_test {
 
@@ -36,7 +37,7 @@ int refusal(const ApiAccess& access, const ApiAccess::Caller& caller, const http
   client.access = &access;
   client.caller = caller;
   worker::Route route;
-  worker::route_of(head, client, {}, {}, route);
+  worker::route_of(head, client, {}, {}, test::declarations().endpoints, route);
   return route.kind == worker::Route::Kind::refused ? api::row(route.problem.code).status : 0;
 }
 

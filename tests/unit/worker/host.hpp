@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "daemon/api/events.hpp"
+#include "daemon/app/features.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/control/membership/peer_port.hpp"
 #include "daemon/net/io_thread.hpp"
@@ -249,7 +250,7 @@ class Host {
   [[nodiscard]] std::uint16_t peer_port() const { return peer_->address().port; }
   void relay(net::TunnelUpdate news) { worker_->relay(std::move(news)); }
   void start(std::vector<ring::Server> ring) {
-    shared_.emplace(config, metrics_, 1);
+    shared_.emplace(config, metrics_, app::features(), 1);
     worker_ = std::make_unique<worker::Worker>(0, config, metrics_, 1, view(std::move(ring)), control_,
                                                *shared_, client_limits);
     const auto adopt = [this](control::PeerProtocol protocol, net::Stream::Released it, const std::string&) {

@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
+#include "tests/support/declarations.hpp"
 
 namespace route_test {
 
@@ -18,7 +19,7 @@ Route routed(std::string_view target, std::vector<http::Field> fields = {}) {
   head.target = target;
   head.fields = std::move(fields);
   Route route;
-  worker::api_route(head, route);
+  worker::api_route(head, test::declarations().endpoints, route);
   return route;
 }
 
@@ -31,7 +32,7 @@ Route routed_on_ingress(const http::RequestHead& head, const config::Config& con
 
 Route routed_at(const worker::Client& client, const http::RequestHead& head, const config::Config& config) {
   Route route;
-  worker::route_of(head, client, config, {}, route);
+  worker::route_of(head, client, config, {}, test::declarations().endpoints, route);
   return route;
 }
 

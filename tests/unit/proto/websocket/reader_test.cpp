@@ -1,4 +1,4 @@
-// The reader unmasks in blocks. tests/cluster/test_sockets_frames.py has the other rules of RFC 6455.
+// The reader unmasks in blocks. tests/cluster/sockets/test_frames.py has the other rules of RFC 6455.
 #include "proto/websocket/reader.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,0 +1,1 @@
+ringside_library(ringside_messages LINK ringside_worker ringside_calendar)

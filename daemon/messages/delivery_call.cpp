@@ -1,0 +1,56 @@
+#include "daemon/messages/delivery_call.hpp"
+
+#include "daemon/messages/worker.hpp"
+
+namespace ringside::messages {
+
+worker::RowEdit::Edit store_attempt_marker(std::string key, keys::RepeatId id, PoisonStatus status,
+                                           bool& is_gone) {
+  return [=, key = std::move(key),
+          &is_gone](const keys::StateSnapshot& snapshot) -> std::optional<keys::Change> {
+    auto message = message_in(snapshot, key, id);
+    is_gone = !message;
+    if (is_gone) return std::nullopt;
+    message->attempts.poison_status = status;
+    return keys::Change{.operations = keys::just(MessageChange{id, std::move(message)})};
+  };
+}
+
+void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
+  const std::string_view target = call.http().target;
+  Node& node = node_of(context_);
+  if (target == running_path) {
+    std::string lines;
+    for (const keys::RepeatId id : node.deliveries.running()) lines += to_string(id) + "\n";
+    return reply_text(200, std::move(lines), "text/plain");
+  }
+  if (target == paused_path)
+    return query_.run(
+        {},
+        [&node, &health = context_.store->health()](store::Store& store) -> store::Answer<bool> {
+          const auto read = node.read_paused(store, health);
+          return read ? store::Answer<bool>(true) : read.error();
+        },
+        [this](bool) { reply_text(204); });
+
+  const auto query = worker::query_of(target);
+  const auto id = query ? keys::parse_repeat_id(query->get("id").value_or("")) : std::nullopt;
+  if (!id || !*id) return refuse({api::Code::bad_request, "the call does not specify a message"});
+  if (target.starts_with(abort_path)) {
+    node.deliveries.cancel({.id = *id, .callers = std::string(query->get("callers").value_or(""))});
+    return reply_text(204);
+  }
+  row_.start(call.key, worker::RowEdit::Kind::change,
+             store_attempt_marker(call.key, *id, PoisonStatus::isolated, is_gone_),
+             [this](const worker::RowEdit::End& end) {
+               if (!end) return refuse(end.error());
+               is_gone_ ? refuse(message_is_gone()) : reply_text(204);
+             });
+}
+
+void DeliveryCall::cancel() {
+  row_.cancel();
+  query_.cancel();
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,52 @@
+// Serves the internal calls with which members coordinate message deliveries (proto/spec/forwarding.md).
+// These paths are not reachable through client listeners.
+#pragma once
+
+#include "daemon/messages/model/outbox.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::messages {
+
+// POST with ?id=, routed by the outbox's key. Stores the attempt marker PoisonStatus::isolated, or responds
+// with 412 if the message is gone.
+inline constexpr std::string_view isolated_retry_path = "/v1/deliveries/trial";
+// POST to a member, to abort a cancelled message. ?id= and ?callers= are the fields of Cancelled.
+inline constexpr std::string_view abort_path = "/v1/deliveries/abort";
+// GET from a member. Returns the ids of the messages that its app is handling, one per line.
+inline constexpr std::string_view running_path = "/v1/deliveries/running";
+// GET that makes a member reread the paused paths from the store.
+inline constexpr std::string_view paused_path = "/v1/deliveries/paused";
+
+// Members tell each other about a delivery with these two headers. The first is absent on a first attempt.
+inline constexpr std::string_view attempt_field = "Ringside-Attempt", isolated_retry_field = "Ringside-Trial";
+
+// Ringside-Trial announces an isolated retry. Its value is one of these words, followed by the encoded key of
+// the outbox. "lost" means that the previous isolated retry left an attempt marker but no result, so the app
+// must have died during it, unless the receiver has a receipt for the message.
+inline constexpr std::array<std::string_view, limits::message_crashes> isolated_retry_words{"first", "second",
+                                                                                            "last"};
+inline constexpr std::string_view lost_isolated_retry = "lost";
+
+[[nodiscard]] inline api::Problem message_is_gone() {
+  return {api::Code::state_differs, "the message has been cancelled or replaced"};
+}
+
+// Returns an edit that stores an attempt marker for the message. `is_gone` is set if the message no longer
+// exists, and must outlive the edit.
+[[nodiscard]] worker::RowEdit::Edit store_attempt_marker(std::string key, keys::RepeatId, PoisonStatus,
+                                                         bool& is_gone);
+
+class DeliveryCall final : public worker::KeyCall {
+ public:
+  explicit DeliveryCall(worker::HttpExchange& owner)
+      : worker::KeyCall(owner), row_(context_, handoff_test()) {}
+
+  void start(const worker::IncomingRequest&, bool end) override;
+  void cancel() override;
+
+ private:
+  worker::RowEdit row_;
+  bool is_gone_ = false;
+};
+
+}  // namespace ringside::messages

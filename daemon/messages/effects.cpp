@@ -1,0 +1,124 @@
+#include "daemon/messages/effects.hpp"
+
+#include "daemon/messages/message_edit.hpp"
+#include "daemon/messages/wire.hpp"
+#include "daemon/routes/header_key.hpp"
+#include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/turn_effects.hpp"
+
+namespace ringside::messages {
+
+namespace {
+
+std::string read_path(std::string_view name, std::string_view json, api::Effect& effect) {
+  if (auto fault = api::read_string(name, json, effect); !fault.empty()) return fault;
+  return http::is_plain_target(*effect.get(name))
+             ? ""
+             : "must be a percent-encoded path, such as /deposit?from=ann";
+}
+
+std::string read_count(std::string_view name, std::string_view json, api::Effect& effect) {
+  const bool is_string_or_number = json.front() == '"' || (json.front() >= '0' && json.front() <= '9');
+  return is_string_or_number || json == "null" ? api::read_header_value(name, json, effect)
+                                               : "must be a positive number";
+}
+
+constexpr api::Option send_options[] = {{"send", {}, api::read_string},
+                                        {"path", {}, read_path},
+                                        api::json_body,
+                                        api::text_body,
+                                        api::base64_body,
+                                        api::content_type,
+                                        option::name,
+                                        option::delay,
+                                        option::every,
+                                        option::cron,
+                                        option::timeout,
+                                        {option::max_attempts.field, {}, read_count},
+                                        option::on_dead};
+constexpr api::Option cancel_options[] = {
+    {"cancel", {}, api::read_string}, {"receiver", {}, api::read_string}, {"if_exists", {}, api::read_flag}};
+
+// Cancelling may have to wait for the store, because dead letters are only kept there.
+class MessageEffects final : public worker::TurnEffects::Helper {
+ public:
+  explicit MessageEffects(worker::TurnEffects& turn)
+      : turn_(turn), edit_(turn.context(), [this](const MessageEdit::End& end) { on_end(end); }) {}
+
+  void send(const api::Effect& effect) {
+    auto message = read(effect);
+    if (!message) return turn_.finish(message.error());
+    missing_ = Missing::impossible;
+    edit_.send(scope(), std::move(*message), keys::Value::make(effect.body, effect.get("type").value_or("")));
+  }
+
+  void cancel_message(const api::Effect& effect) {
+    auto choice = message_choice(effect.subject(), effect.get("receiver").value_or(""));
+    if (!choice) return turn_.finish(choice.error());
+    missing_ = effect.get("if_exists") == "true" ? Missing::ignored : Missing::refused;
+    edit_.change(scope(), MessageEdit::Verb::cancel, std::move(*choice));
+  }
+
+  void cancel() override { edit_.cancel(); }
+
+ private:
+  enum class Missing : std::uint8_t {
+    impossible,
+    ignored,
+    refused
+  };  // if the effect's message doesn't exist
+
+  [[nodiscard]] MessageEdit::Scope scope() const {
+    return {.key = turn_.request().key,
+            .turn = turn_.transaction_id(),
+            .has_reserve = turn_.request().is_delivery()};
+  }
+
+  // The message continues the trace of the turn's request, as a call from an app with tracing would.
+  [[nodiscard]] Result<Message, api::Problem> read(const api::Effect& effect) const {
+    if (auto fault = routes::key_validation_error(std::string(effect.subject())); !fault.empty())
+      return api::Problem{api::Code::bad_key, fault};
+    std::string encoded;
+    http::encode_value(effect.subject(), encoded);
+    if (auto validation_error = worker::validate_key(encoded)) return std::move(*validation_error);
+
+    const api::Arguments arguments(effect);
+    const auto text = arguments.get(option::timeout);
+    const auto timeout =
+        text ? worker::parse_timeout(*text, arguments.name_of(option::timeout)) : Millis::zero();
+    if (!timeout) return api::Problem{api::Code::bad_request, timeout.error()};
+    return read_message(turn_.context(), {arguments, turn_.request().http(), effect.subject(),
+                                          effect.get("path").value_or("/"), *timeout});
+  }
+
+  void on_end(const MessageEdit::End& end) {
+    if (end) return turn_.finish();
+    api::Problem refusal = end.error();
+    const bool is_missing = refusal.code == api::Code::not_found;
+    if (is_missing && missing_ == Missing::ignored) return turn_.finish();
+    if (is_missing && missing_ == Missing::refused)
+      refusal.detail += " (set if_exists to true if it may have run already)";
+    turn_.finish(refusal);
+  }
+
+  worker::TurnEffects& turn_;
+  MessageEdit edit_;
+  Missing missing_ = Missing::impossible;
+};
+
+constexpr worker::EffectType effect_types[] = {
+    {{send_options},
+     [](worker::TurnEffects& turn, api::Effect& effect) { turn.helper<MessageEffects>().send(effect); }},
+    {{cancel_options},
+     [](worker::TurnEffects& turn, api::Effect& effect) {
+       turn.helper<MessageEffects>().cancel_message(effect);
+     }},
+};
+
+}  // namespace
+
+std::span<const worker::EffectType> effects() {
+  return effect_types;
+}
+
+}  // namespace ringside::messages

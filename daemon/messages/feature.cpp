@@ -1,0 +1,65 @@
+#include "daemon/messages/feature.hpp"
+
+#include "daemon/messages/delivery_call.hpp"
+#include "daemon/messages/effects.hpp"
+#include "daemon/messages/message_call.hpp"
+#include "daemon/messages/message_list.hpp"
+#include "daemon/messages/node.hpp"
+
+namespace ringside::messages {
+
+namespace {
+
+using worker::Endpoint;
+using worker::make_call;
+
+constexpr std::string_view only_on_send =
+    "Ringside-Delay, Ringside-Every, Ringside-Cron, Ringside-Name, Ringside-Max-Attempts, Ringside-On-Dead "
+    "are only "
+    "allowed on POST /v1/send/{key}/{path}";
+constexpr worker::EndpointField send_fields[] = {
+    {option::delay.header, only_on_send},        {option::every.header, only_on_send},
+    {option::cron.header, only_on_send},         {option::name.header, only_on_send},
+    {option::max_attempts.header, only_on_send}, {option::on_dead.header, only_on_send},
+};
+
+constexpr Endpoint endpoints[] = {
+    {.path = send_path,
+     .make_call = make_call<MessageCall>,
+     .fields = send_fields,
+     .body_max = limits::message_bytes,
+     .keeps_timeout = true,  // it also applies to each attempt to deliver the message
+     .joins = Endpoint::Joins::any_key,
+     .needs_no_app = true,
+     .is_in_history = true},
+    {.path = messages_path, .paths = Endpoint::Paths::exact, .make_call = make_call<MessageList>},
+    {.path = messages_path,
+     .methods = "GET HEAD",
+     .make_call = make_call<MessageList>,
+     .usage = "/{key}/{id}",
+     .is_for_any_member = true},
+    {.path = messages_path,
+     .make_call = make_call<MessageCall>,
+     .usage = "/{key}/{id}",
+     .needs_no_app = true,
+     .is_in_history = true},
+    {.path = pauses_path, .paths = Endpoint::Paths::subtree, .make_call = make_call<MessageList>},
+    {.path = "/v1/deliveries",
+     .paths = Endpoint::Paths::subtree,
+     .make_call = make_call<DeliveryCall>,
+     .is_internal = true},
+};
+
+std::unique_ptr<worker::FeatureNode> start(worker::NodeSetup& setup) {
+  return std::make_unique<Node>(setup.key_service, setup.metrics.state);
+}
+
+}  // namespace
+
+const worker::Feature& feature() {
+  static const worker::Feature all{
+      .tables = tables(), .start = start, .endpoints = endpoints, .effects = effects()};
+  return all;
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,57 @@
+// The limits and timeouts of messages, including alarms and reminders.
+#pragma once
+
+#include "daemon/base/limits.hpp"
+
+namespace ringside::limits {
+
+inline constexpr std::size_t message_bytes = 256 * 1024;  // largest message body
+inline constexpr std::size_t message_target_bytes = 2048;
+inline constexpr std::size_t message_field_bytes = 256;     // longest name, Content-Type or failure cause
+inline constexpr std::size_t message_context_bytes = 1024;  // longest tracestate, and longest baggage
+inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
+// Most messages in one key's outbox, not counting dead letters, and their total memory. Every change to an
+// outbox copies its list.
+inline constexpr std::size_t outbox_messages = 2000;
+inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
+// A turn that handles a message may exceed both limits by this factor. Otherwise, handlers that send messages
+// would deadlock once the outboxes are full.
+inline constexpr std::size_t outbox_reserve_factor = 2;
+// Most concurrent deliveries from one key to other keys, with at most one per receiver.
+inline constexpr std::size_t outbox_in_flight = 16;
+inline constexpr std::size_t receiver_in_flight = 8;  // most deliveries from one member to one key
+// Most concurrent deliveries to any one other member, and to all other members together. These don't count
+// against alarms_at_once.
+inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;
+inline constexpr std::size_t deliveries_waiting = 100'000;  // most deliveries waiting for a free slot
+inline constexpr auto message_every_min = 100ms;
+inline constexpr auto message_pause_max = 4min;      // cap of the retry backoff, before jitter
+inline constexpr auto message_retry_time = 24h;      // a message is dead-lettered after failing this long
+inline constexpr auto message_rollout_time = 15min;  // the same if the app has no handler for the message
+// A message is dead-lettered once the app has crashed during this many isolated retries.
+inline constexpr int message_crashes = 3;
+inline constexpr auto isolated_retry_time = 2s;      // a message's first isolated retry runs alone this long
+inline constexpr auto isolated_retry_pause = 500ms;  // delay after an app crash before any isolated retry
+// Most ids, and most dead letters, that one call can cancel or retry.
+inline constexpr std::size_t chosen_messages = 100;
+inline constexpr std::size_t paused_paths = 100;
+inline constexpr int counted_outboxes = 200'000;  // most keys per shard whose due messages are counted
+inline constexpr auto message_late = 5min;        // a message that is overdue this long causes a warning
+inline constexpr auto members_ask_time = 1s;      // time for members to list their deliveries or pause a path
+inline constexpr std::size_t alarms_at_once = 64;  // most concurrent deliveries to the member's own app
+// Most additional deliveries that the app has finished and that are only waiting for their commit.
+inline constexpr std::size_t deliveries_committing = 192;
+// A delivery without a response for this long counts as slow, and no longer counts against alarms_at_once.
+inline constexpr auto alarm_slow_time = 5s;
+inline constexpr auto alarm_queued_time = 1s;  // a delivery that took this long may have queued in the app
+// Most deliveries older than alarm_slow_time. All deliveries together stay below forward.in_flight.
+inline constexpr std::size_t alarms_slow = 448;
+inline constexpr auto alarm_poll = 1s;                  // interval at which the store is polled for alarms
+inline constexpr auto alarm_ahead = 2s;                 // a poll fetches alarms due within this time
+inline constexpr std::size_t failing_timers = 100'000;  // most keys that wait in memory to retry a failure
+// A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
+inline constexpr std::size_t alarms_untried = 20'000;
+// Extra delivery slots reserved for urgent events (EventProducer::is_urgent), on top of those for other messages.
+inline constexpr std::size_t urgent_at_once = 8;
+
+}  // namespace ringside::limits

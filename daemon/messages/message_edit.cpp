@@ -1,0 +1,328 @@
+#include "daemon/messages/message_edit.hpp"
+
+#include "daemon/api/api.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/calendar/cron.hpp"
+#include "daemon/messages/wire.hpp"
+#include "daemon/messages/worker.hpp"
+#include "daemon/security/secret.hpp"
+#include "daemon/worker/state/adapter.hpp"
+
+namespace ringside::messages {
+namespace {
+
+api::Problem bad_call(std::string detail) {
+  return {api::Code::bad_request, std::move(detail)};
+}
+
+std::optional<api::Problem> validate_target(const worker::Context& context, const std::string& target,
+                                            const std::string& name) {
+  if (target.size() > limits::message_target_bytes)
+    return bad_call(name + " is limited to " + print_size(limits::message_target_bytes));
+  if (const routes::Callback* callback = routes::find_callback(context.view->callbacks, "POST", target))
+    return api::Problem{api::Code::reserved_path, name + " is reserved: " + callback->refusal()};
+  return std::nullopt;
+}
+
+std::optional<api::Problem> read_options(const worker::Context& context, const Send& send, Message& message) {
+  MessageOptions options{.timeout = send.timeout};
+  if (options.timeout == Millis(1))  // 1 ms is also how a deadline in the past is parsed
+    return bad_call(send.arguments.name_of(option::timeout) +
+                    " leaves the handler no time; use a duration such as 10m");
+  inherit_trace_context(options, send.traced);
+  if (const auto cron = send.arguments.get(option::cron)) options.cron = *cron;
+  if (const auto text = send.arguments.get(option::max_attempts)) {
+    const auto most = parse_integer(*text);
+    if (!most || *most < 1)
+      return bad_call(send.arguments.name_of(option::max_attempts) +
+                      " must be a whole number, 1 or more, not " + quote(*text));
+    options.most_runs = *most;
+  }
+  if (const auto target = send.arguments.get(option::on_dead)) {
+    if (!http::is_plain_target(*target))
+      return bad_call(send.arguments.name_of(option::on_dead) +
+                      " must be a percent-encoded path, such as /refund?order=7");
+    options.on_dead = *target;
+    if (auto problem = validate_target(context, options.on_dead, send.arguments.name_of(option::on_dead)))
+      return problem;
+  }
+  message.set_options(std::move(options));
+  return std::nullopt;
+}
+
+std::optional<api::Problem> read_times(const Send& send, WallTime now, Message& message) {
+  const auto delay = send.arguments.get(option::delay), every = send.arguments.get(option::every);
+  auto due = delay ? worker::parse_alarm(*delay, now) : now;
+  if (!due && delay->starts_with('P'))
+    return bad_call(send.arguments.name_of(option::delay) + ": " + due.error());
+  if (!due || *due == WallTime{})
+    return bad_call(send.arguments.name_of(option::delay) +
+                    " must be a duration such as 30s or a time with a zone such as " + rfc3339(now) +
+                    ", not " + quote(*delay));
+  if (*due >= now + duration_max)
+    return bad_call(send.arguments.name_of(option::delay) + " must be less than 200 years");
+  const auto period = every ? parse_duration(*every) : Millis::zero();
+  if (!period) return bad_call(send.arguments.name_of(option::every) + ": " + period.error());
+  if (every && *period < limits::message_every_min)
+    return bad_call(send.arguments.name_of(option::every) + " must be at least " +
+                    print_duration(limits::message_every_min));
+  if (const std::string& cron = message.options().cron; !cron.empty()) {
+    if (every)
+      return bad_call(send.arguments.name_of(option::cron) + " cannot be combined with " +
+                      send.arguments.name_of(option::every));
+    due = calendar::next_time(cron, std::max(*due - Millis(1), now));
+    if (!due) return bad_call(send.arguments.name_of(option::cron) + ": " + due.error());
+  }
+  message.due = *due;
+  message.every = *period;
+  message.keeps_order = !delay && !message.repeats();
+  return std::nullopt;
+}
+
+// Cancels the pending on_dead notices of dead letters that are being retried, so that the app does not
+// compensate for a message that may still succeed.
+void withdraw_notices(std::span<const MessagePtr> revived, const OutboxPtr& outbox,
+                      std::vector<MessageChange>& changes) {
+  for (const MessagePtr& dead : revived) {
+    if (dead->options().on_dead.empty()) continue;
+    const auto living = messages_of(outbox);
+    if (const auto notice = std::ranges::find(living, dead->notice_name(), &Message::name);
+        notice != living.end())
+      changes.push_back({.id = (*notice)->handle()});
+  }
+}
+
+}  // namespace
+
+void inherit_trace_context(MessageOptions& options, const http::RequestHead& head) {
+  const auto inherit = [&head](std::string& list, std::string_view name) {
+    if (!list.empty()) return;
+    for (const http::Field& field : head.fields)
+      if (http::equals_ignore_case(field.name, name))
+        list.append(list.empty() ? "" : ",").append(field.value);
+    // Limit the size, because these headers may come from an untrusted client, and the message would be
+    // dead-lettered if the app rejected its delivery for oversized headers.
+    if (list.size() <= limits::message_context_bytes) return;
+    const std::size_t last = list.rfind(',', limits::message_context_bytes);
+    list.resize(last == list.npos ? 0 : last);
+    list.shrink_to_fit();
+  };
+  inherit(options.tracestate, "tracestate");
+  inherit(options.baggage, "baggage");
+}
+
+Result<Message, api::Problem> read_message(const worker::Context& context, const Send& send) {
+  for (const api::Option& each : {api::content_type, option::delay, option::every, option::cron, option::name,
+                                  option::max_attempts, option::on_dead})
+    if (auto fault = send.arguments.check(each, limits::message_field_bytes))
+      return bad_call(std::move(*fault));
+  Message message{.id = {},
+                  .receiver = std::string(send.receiver),
+                  .name = std::string(send.arguments.get(option::name).value_or("")),
+                  .target = (send.target.starts_with('/') ? "" : "/") + std::string(send.target)};
+  if (const auto span = worker::caller_span(send.traced)) trace::print_traceparent(*span, message.trace);
+  if (message.name == alarm_name)
+    return bad_call(send.arguments.name_of(option::name) +
+                    " cannot be 'alarm', which is reserved for the key's alarm");
+  if (auto problem = validate_target(context, message.target, "the path")) return *problem;
+  if (context.adapter != nullptr && context.adapter->owns(message.receiver))
+    return api::Problem{.code = api::Code::bad_key,
+                        .detail = "the key belongs to an actor, and actors cannot receive messages",
+                        .remedy = "Register a reminder for the actor instead."};
+  if (auto problem = read_options(context, send, message)) return *problem;
+  if (auto problem = read_times(send, context.key_service->now().wall, message)) return *problem;
+  return message;
+}
+
+MessageEdit::MessageEdit(worker::Context& context, std::function<void(const End&)> on_end,
+                         std::function<worker::RowEdit::Handoff()> handoff_test)
+    : context_(context), on_end_(std::move(on_end)), row_(context, std::move(handoff_test)) {}
+
+void MessageEdit::cancel() {
+  row_.cancel();
+  query_.cancel();
+  message_.body.reset();
+}
+
+void MessageEdit::finish(const worker::RowEdit::End& end) {
+  message_.body.reset();
+  if (!end) return on_end_(end.error());
+  if (const auto& earlier = row_.earlier())
+    sent_id_ = {static_cast<std::uint64_t>(earlier->first), static_cast<std::uint64_t>(earlier->second)};
+  else if (refusal_)
+    return on_end_(*refusal_);
+  on_end_(sent_id_);
+}
+
+// --- sends
+
+void MessageEdit::send(const Scope& scope, Message message, keys::ValuePtr body, keys::RepeatId repeat) {
+  scope_ = scope;
+  message_ = std::move(message);
+  message_.id = keys::delivery_id(message_.due, scope.key, context_.rng);
+  message_.has_sender = scope.turn != 0;
+  message_.body = std::move(body);
+  row_.start(
+      scope.key, worker::RowEdit::Kind::change,
+      [this, repeat](const keys::StateSnapshot& snapshot) { return add(snapshot, repeat); },
+      [this](const worker::RowEdit::End& end) { finish(end); },
+      {.rereads = false, .repeat = repeat, .turn = scope.turn, .call = scope.call});
+}
+
+// For an Idempotency-Key, the stored response consists of a digest and the id of the original message. The
+// digest omits the delay, because a caller may recompute it for each retry.
+std::optional<keys::Change> MessageEdit::add(const keys::StateSnapshot& snapshot, keys::RepeatId repeat) {
+  refusal_.reset();
+  const std::string digest =
+      repeat ? security::hex(security::sha256(to_string(repeat) + print_duration(message_.every) +
+                                              message_.options().cron + "\n" + message_.name + "\n" +
+                                              std::string(message_.body->bytes())))
+             : "";
+  if (snapshot.response) {
+    const std::string_view stored = snapshot.response->response;
+    if (const auto id =
+            stored.starts_with(digest) ? keys::parse_repeat_id(stored.substr(digest.size())) : std::nullopt)
+      sent_id_ = *id;
+    else if (stored == keys::erased_response)
+      refusal_ = {api::Code::response_not_stored,
+                  "the message was already sent, and has since been erased with the key's state"};
+    else
+      refusal_ = {
+          api::Code::idempotency_mismatch,
+          "this Idempotency-Key was already used for a message with a different body, name or period"};
+    return std::nullopt;
+  }
+  const OutboxPtr outbox = outbox_of(snapshot.parts);
+  sent_id_ = message_.id;
+  if (message_.repeats())
+    for (const MessagePtr& former : messages_of(outbox))
+      if (message_.has_schedule_of(*former)) sent_id_ = former->id;
+  // This way the id still names the schedule even if the former message is gone by the time of the commit.
+  message_.id.low = sent_id_.low;
+  keys::Change change{.operations = keys::just(MessageChange{.message = message_})};
+  const std::size_t factor = scope_.has_reserve ? limits::outbox_reserve_factor : 1;
+  if (!has_room(outbox, change.operations.of<MessageChange>(), factor)) {
+    refusal_ = {api::Code::outbox_full,
+                "an outbox can hold at most " + std::to_string(factor * limits::outbox_messages) +
+                    " messages with " + print_size(static_cast<std::int64_t>(factor * limits::outbox_bytes)) +
+                    " in total"};
+    return std::nullopt;
+  }
+  if (repeat)
+    change.response = std::make_shared<const keys::StoredResponse>(
+        keys::StoredResponse{repeat, digest + to_string(sent_id_),
+                             context_.key_service->now().wall + context_.config.state.idempotency_ttl});
+  return change;
+}
+
+// --- cancellations and retries
+
+void MessageEdit::change(const Scope& scope, Verb verb, MessageChoice choice) {
+  scope_ = scope;
+  verb_ = verb;
+  choice_ = std::move(choice);
+  fetch_dead_letters();
+}
+
+// Whether dead letters must be fetched from the store. A name refers to dead letters only if no pending
+// message has that name, or if this is a retry.
+bool MessageEdit::needs_dead(const keys::StateSnapshot& snapshot) const {
+  const OutboxPtr outbox = outbox_of(snapshot.parts);
+  if (!outbox || outbox->dead == 0) return false;
+  const auto living =
+      std::ranges::count_if(outbox->messages, [this](const auto& each) { return choice_.has(*each); });
+  return choice_.handles.empty() ? living == 0 || retries() : living < std::ssize(choice_.handles);
+}
+
+// The row is read first. That read completes only when every dead letter it has seen is in the store, so the
+// query cannot miss any.
+void MessageEdit::fetch_dead_letters() {
+  const auto look = [this](const keys::StateSnapshot& snapshot) {
+    needs_dead_letters_ = needs_dead(snapshot);
+    return std::optional<keys::Change>();
+  };
+  const auto then = [this](const worker::RowEdit::End& end) {
+    if (!end) return on_end_(end.error());
+    if (!needs_dead_letters_) return change_with(std::nullopt);
+    query_.run(
+        scope_.key,
+        [key = std::string(scope_.key), choice = choice_](store::Store& store) {
+          return find_dead(store, key, choice);
+        },
+        [this](DeadMessages dead) { change_with(std::move(dead)); });
+  };
+  row_.start(scope_.key, worker::RowEdit::Kind::read, look, then,
+             {.turn = scope_.turn, .call = {.is_repeat = scope_.call.is_repeat}});
+}
+
+void MessageEdit::change_with(std::optional<DeadMessages> dead) {
+  if (dead && dead->messages.size() > limits::chosen_messages)
+    return on_end_(
+        api::Problem{.code = api::Code::conflict,
+                     .detail = "more than " + std::to_string(limits::chosen_messages) +
+                               " dead letters have this name; nothing was changed",
+                     .remedy = "Use `ringside messages KEY --state dead` with --retry-all or --cancel-all."});
+  row_.start(
+      scope_.key, worker::RowEdit::Kind::change,
+      [this, dead = std::move(dead)](const keys::StateSnapshot& snapshot) {
+        return change_of(snapshot, dead);
+      },
+      [this](const worker::RowEdit::End& end) {
+        end&& needs_dead_letters_ && !row_.earlier() ? fetch_dead_letters() : finish(end);
+      },
+      {.turn = scope_.turn, .call = scope_.call});
+}
+
+std::optional<keys::Change> MessageEdit::change_of(const keys::StateSnapshot& snapshot,
+                                                   const std::optional<DeadMessages>& dead) {
+  refusal_.reset();
+  const WallTime now = context_.key_service->now().wall;
+  const OutboxPtr outbox = outbox_of(snapshot.parts);
+  keys::Change change{.callers = scope_.callers};
+  std::vector<MessageChange> changes;
+  const bool names_alarm =
+      choice_.name == alarm_name || std::ranges::count(choice_.handles, alarm_id(snapshot.alarm)) > 0;
+  if (names_alarm && snapshot.alarm != WallTime{} && !retries()) {
+    change.alarm = WallTime{};
+    changes.push_back({.id = alarm_id(snapshot.alarm), .aborts = true});
+  }
+  std::size_t due = 0;
+  for (const MessagePtr& each : messages_of(outbox)) {
+    due += each->due <= now;
+    if (!choice_.has(*each)) continue;
+    if (!retries()) changes.push_back({.id = each->handle(), .aborts = true});
+    if (retries() && each->failures > 0) changes.push_back({each->id, each->retried(now)});
+  }
+  auto revived = dead ? dead->messages : std::vector<MessagePtr>();
+  std::ranges::sort(revived, {}, &Message::id);
+  for (const MessagePtr& each : revived)
+    changes.push_back({.id = each->id,
+                       .message = retries() ? std::optional(each->retried(now)) : std::nullopt,
+                       .dead_since = dead->since});
+  if (retries()) withdraw_notices(revived, outbox, changes);
+
+  needs_dead_letters_ = dead ? !can_remove_all(outbox, changes) : needs_dead(snapshot);
+  if (changes.empty()) refusal_ = no_such_message(choice_, retries());
+  // Retried dead letters must not use up the outbox space that the key needs for new messages.
+  if (retries() && !revived.empty() && (due >= limits::outbox_messages / 4 || !has_room(outbox, changes)))
+    refusal_ = no_room_for(*revived.front());
+  if (needs_dead_letters_ || refusal_) return std::nullopt;
+  for (MessageChange& each : changes) change.operations.add(std::move(each));
+  return change;
+}
+
+// After `outbox_full` a client waits and retries, which is pointless while the path is paused, so that case
+// gets a different error.
+api::Problem MessageEdit::no_room_for(const Message& dead) const {
+  const std::string detail =
+      "the outbox of " + quote(scope_.key) + " is too full to retry dead letters right now";
+  if (node_of(context_).paused().has(dead.path()))
+    return {.code = api::Code::conflict,
+            .detail = detail + ", and their path is paused",
+            .remedy = "Resume the path first."};
+  return {.code = api::Code::outbox_full,
+          .detail = detail,
+          .remedy = "Retry them once the key's other messages have been delivered."};
+}
+
+}  // namespace ringside::messages

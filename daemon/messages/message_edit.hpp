@@ -1,0 +1,77 @@
+// Changes an outbox (messages/model/outbox.hpp) on behalf of an API call or of an effect in a response.
+#pragma once
+
+#include "daemon/api/effects.hpp"
+#include "daemon/messages/tables.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+#include "daemon/worker/state/store_query.hpp"
+
+namespace ringside::messages {
+
+// The options of POST /v1/send and of the effect `send`.
+namespace option {
+inline constexpr api::Option name{"name", "Ringside-Name"}, delay{"delay", "Ringside-Delay"},
+    every{"every", "Ringside-Every"}, cron{"cron", "Ringside-Cron"}, timeout{"timeout", "Ringside-Timeout"},
+    max_attempts{"max_attempts", "Ringside-Max-Attempts"}, on_dead{"on_dead", "Ringside-On-Dead"};
+}  // namespace option
+
+// A request to send a message.
+struct Send {
+  api::Arguments arguments;
+  const http::RequestHead& traced;  // the request whose trace the message continues
+  std::string_view receiver, target;
+  Millis timeout;  // per attempt; 0: forward.timeout
+};
+
+// Validates the options and returns the message, without its id and body.
+[[nodiscard]] Result<Message, api::Problem> read_message(const worker::Context&, const Send&);
+
+// Takes tracestate and baggage from the request, unless the message has its own.
+void inherit_trace_context(MessageOptions&, const http::RequestHead&);
+
+class MessageEdit {
+ public:
+  struct Scope {               // the views must be valid until the edit ends
+    std::string_view key{};    // the key of the outbox
+    std::uint64_t turn = 0;    // see RowEdit::Options
+    keys::OwnCallId call{};    // see RowEdit::Options
+    bool has_reserve = false;  // the turn is a delivery, which may use limits::outbox_reserve_factor
+    std::string_view callers{};
+  };
+  enum class Verb : bool { cancel, retry };
+  using End = Result<keys::RepeatId, api::Problem>;  // after send(): the id of the message
+
+  // `on_end` gets the result of each edit, possibly before the function that starts it returns.
+  MessageEdit(worker::Context&, std::function<void(const End&)> on_end,
+              std::function<worker::RowEdit::Handoff()> handoff_test = {});
+
+  // `repeat` comes from the call's Idempotency-Key; zero: it has none.
+  void send(const Scope&, Message, keys::ValuePtr body, keys::RepeatId repeat = {});
+  void change(const Scope&, Verb, MessageChoice);
+  void cancel();  // `on_end` is not called
+
+ private:
+  [[nodiscard]] std::optional<keys::Change> add(const keys::StateSnapshot&, keys::RepeatId repeat);
+  void fetch_dead_letters();
+  void change_with(std::optional<DeadMessages>);
+  [[nodiscard]] bool needs_dead(const keys::StateSnapshot&) const;
+  [[nodiscard]] std::optional<keys::Change> change_of(const keys::StateSnapshot&,
+                                                      const std::optional<DeadMessages>&);
+  [[nodiscard]] bool retries() const { return verb_ == Verb::retry; }
+  [[nodiscard]] api::Problem no_room_for(const Message& dead) const;
+  void finish(const worker::RowEdit::End&);
+
+  worker::Context& context_;
+  std::function<void(const End&)> on_end_;
+  Scope scope_;
+  Message message_;
+  keys::RepeatId sent_id_;
+  Verb verb_{};
+  MessageChoice choice_;
+  bool needs_dead_letters_ = false;      // the last edit needs dead letters from the store
+  std::optional<api::Problem> refusal_;  // why the last edit was rejected
+  worker::RowEdit row_;
+  worker::StoreQuery query_{context_, on_end_};
+};
+
+}  // namespace ringside::messages

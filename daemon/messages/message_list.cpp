@@ -1,0 +1,155 @@
+#include "daemon/messages/message_list.hpp"
+
+#include "daemon/base/text.hpp"
+#include "daemon/messages/delivery_call.hpp"
+#include "daemon/messages/worker.hpp"
+
+namespace ringside::messages {
+namespace {
+
+using MessagePage = store::Page<KeyedMessage>;
+
+// Returns a key's pending messages (no dead letters), with its alarm first.
+store::Answer<std::vector<MessagePtr>> read_living(store::Store& store, std::string_view key) {
+  const auto rows = store.read({&key, 1});
+  if (!rows) return rows.error();
+  const keys::Row& row = rows->front();
+  std::vector<MessagePtr> all;
+  if (row.alarm != WallTime{})
+    all.push_back(std::make_shared<const Message>(alarm_of(key, row.alarm, row.alarm_trace)));
+  const OutboxPtr outbox = outbox_of(row.parts);
+  std::ranges::copy(messages_of(outbox), std::back_inserter(all));
+  return all;
+}
+
+// When a single key is listed, the first page begins with that key's alarm.
+store::Answer<MessagePage> read_messages(store::Store& store, const MessageScan& scan, int most) {
+  auto page = list_messages(store, scan, most);
+  if (!page || scan.key.empty() || scan.after_number != 0 || scan.only_failed) return page;
+  const auto living = read_living(store, scan.key);
+  if (!living) return living.error();
+  if (!living->empty() && living->front()->is_alarm() && scan.has(*living->front()))
+    page->items.insert(page->items.begin(), {scan.key, living->front()});
+  return page;
+}
+
+store::Answer<MessagePtr> read_chosen(store::Store& store, const std::string& key,
+                                      const MessageChoice& choice) {
+  const auto living = read_living(store, key);
+  if (!living) return living.error();
+  for (const MessagePtr& each : *living)
+    if (choice.has(*each)) return each;
+  const auto dead = find_dead(store, key, choice);
+  if (!dead) return dead.error();
+  return dead->messages.empty() ? nullptr : dead->messages.front();
+}
+
+}  // namespace
+
+void MessageList::start(const worker::IncomingRequest& call, bool) {
+  std::string_view target = call.http().target;
+  if (take_prefix(target, pauses_path)) return serve_pauses(std::string(target));
+  if (!call.is_read())
+    return refuse({.code = api::Code::bad_request,
+                   .detail = "the path does not specify a message; nothing was changed",
+                   .remedy = "Send DELETE /v1/messages/{key}/{id}, or POST /v1/messages/{key}/{id}/retry."});
+  if (!call.key.empty()) return show();
+  const auto query = worker::query_of(target);
+  query ? list(*query) : refuse(query.error());
+}
+
+void MessageList::cancel() {
+  query_.cancel();
+  for (worker::OwnCall& call : calls_) call.cancel();
+}
+
+void MessageList::list(const api::Query& query) {
+  const auto most = worker::page_limit(query);
+  const auto asked = most ? read_message_query(query, *most) : most.error();
+  if (!asked) return refuse(asked.error());
+  query_.run(
+      asked->scan.key, [=](store::Store& store) { return read_messages(store, asked->scan, asked->most); },
+      [=, this](const MessagePage& page) {
+        reply_with_states(page.items, std::bind_front(message_page, page, *asked));
+      });
+}
+
+void MessageList::show() {
+  const auto choice = read_message_choice(request().http().target, {});
+  if (!choice) return refuse(choice.error());
+  const std::string key = request().key;
+  query_.run(
+      key, [=](store::Store& store) { return read_chosen(store, key, *choice); },
+      [=, this](const MessagePtr& message) {
+        if (!message) return refuse(no_such_message(*choice, false));
+        const KeyedMessage found{key, message};
+        reply_with_states({&found, 1}, std::bind_front(whole_message, found));
+      });
+}
+
+// Starting a delivery writes nothing to the store, so we have to ask the members which messages are running.
+void MessageList::reply_with_states(std::span<const KeyedMessage> messages,
+                                    std::function<std::string(const MessageStates&)> render) {
+  const auto then = [this, render](const std::string& running) {
+    MessageStates states{node_of(context_).paused()};
+    for (const std::string& line : split(running, '\n'))
+      if (const auto id = keys::parse_repeat_id(line)) states.running.insert(*id);
+    reply_text(200, render(states));
+  };
+  const auto is_due = [now = context_.key_service->now().wall](const KeyedMessage& each) {
+    return !each.message->is_dead() && each.message->due <= now + limits::alarm_poll;
+  };
+  std::ranges::any_of(messages, is_due) ? ask_members(running_path, then) : then({});
+}
+
+void MessageList::serve_pauses(std::string pattern) {
+  const std::string_view method = request().http().method;
+  const bool pauses = method == "PUT";
+  if (pattern.find('?') != pattern.npos || pattern.size() > limits::message_field_bytes ||
+      pattern.find('*') < pattern.size() - 1)
+    return refuse({api::Code::bad_request,
+                   "the path must have no query, may only have * at the end, and is limited to " +
+                       std::to_string(limits::message_field_bytes) + " bytes"});
+  if (pattern.empty() ? !request().is_read() : !pauses && method != "DELETE")
+    return refuse({api::Code::method_not_allowed, "send GET /v1/pauses, or PUT or DELETE /v1/pauses/{path}"});
+
+  const auto change = [=](store::Store& store) -> store::Answer<bool> {
+    const auto done = set_paused(store, pattern, pauses);
+    return done ? store::Answer<bool>(true) : done.error();
+  };
+  const auto announce = [this](bool) { ask_members(paused_path, [this](const auto&) { reply_text(204); }); };
+  query_.run({}, paused_paths, [=, this](const PausedPaths& paused) {
+    if (pattern.empty()) return reply_text(200, paused_page(paused));
+    const bool is_paused = std::ranges::count(paused.patterns, pattern) > 0;
+    if (!pauses && !is_paused)
+      return refuse({.code = api::Code::not_found,
+                     .detail = "the path " + quote(pattern) + " is not paused",
+                     .remedy = "Use the path exactly as `ringside status` shows it."});
+    if (!is_paused && paused.patterns.size() >= limits::paused_paths)
+      return refuse({.code = api::Code::conflict,
+                     .detail = std::to_string(limits::paused_paths) + " paths are paused, which is the limit",
+                     .remedy = "Resume some paths, or pause their common prefix followed by *."});
+    query_.run({}, change, announce);
+  });
+}
+
+void MessageList::ask_members(std::string_view target, std::function<void(const std::string&)> then) {
+  const worker::OwnCall::Then take =
+      [this, last = std::make_shared<decltype(then)>(std::move(then)),
+       bodies = std::make_shared<std::string>()](const worker::OwnCall::Answer& answer) {
+        if (answer.status == 200) *bodies += answer.body;
+        if (!std::ranges::all_of(calls_, &worker::OwnCall::is_idle)) return;
+        calls_.clear();
+        (*last)(*bodies);
+      };
+  calls_.clear();
+  const auto ask = [&](std::string_view member) {
+    calls_.emplace_back(context_).send(
+        {.method = "GET", .target = target, .timeout = limits::members_ask_time, .node = member}, take);
+  };
+  ask(context_.view->name);
+  for (const api::MemberView& member : context_.view->members)
+    if (api::may_use_keys(member)) ask(member.name);
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,156 @@
+#include "daemon/messages/model/message.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/text.hpp"
+#include "daemon/calendar/cron.hpp"
+#include "daemon/messages/limits.hpp"
+#include "daemon/messages/model/retry_policy.hpp"
+
+namespace ringside::messages {
+namespace {
+
+std::int64_t take_figure(std::string_view& text) {
+  return integer_or(take_until(text, ','), 0);
+}
+
+}  // namespace
+
+std::string to_string(const Attempts& attempts) {
+  std::string text = std::to_string(static_cast<int>(attempts.poison_status));
+  for (const std::int64_t number : {attempts.runs, attempts.crashes, attempts.without_handler.count(),
+                                    attempts.last.time_since_epoch().count(), attempts.closed,
+                                    attempts.waits_since.time_since_epoch().count()})
+    text.append(",").append(std::to_string(number));
+  return text;
+}
+
+Attempts parse_attempts(std::string_view text) {
+  return {static_cast<PoisonStatus>(take_figure(text)),
+          take_figure(text),
+          take_figure(text),
+          Millis(take_figure(text)),
+          WallTime(Millis(take_figure(text))),
+          take_figure(text),
+          WallTime(Millis(take_figure(text)))};
+}
+
+const MessageOptions& Message::options() const {
+  static const MessageOptions none;
+  return own_options ? *own_options : none;
+}
+
+std::string_view Message::order_key() const {
+  const std::string_view event = options().event;
+  return event.empty() ? receiver : event.substr(0, event.find(' ', event.find(' ') + 1));
+}
+
+void Message::set_options(MessageOptions given) {
+  own_options =
+      given == MessageOptions() ? nullptr : std::make_shared<const MessageOptions>(std::move(given));
+}
+
+std::size_t Message::bytes() const {
+  std::size_t sum = sizeof(Message) + receiver.size() + name.size() + target.size() + trace.size() +
+                    body->bytes().size() + body->type().size();
+  if (const MessageOptions* const own = own_options.get())
+    sum += sizeof(*own) + own->cron.size() + own->on_dead.size() + own->tracestate.size() +
+           own->baggage.size() + own->event.size();
+  return sum;
+}
+
+bool Message::replaces(const Message& former) const {
+  return !name.empty() && name == former.name && receiver == former.receiver && !former.is_detached;
+}
+
+bool Message::has_schedule_of(const Message& former) const {
+  return replaces(former) && repeats() && every == former.every && options().cron == former.options().cron;
+}
+
+Message Message::as_dead_letter() const {
+  Message dead = *this;
+  dead.is_detached = is_detached || repeats();
+  dead.every = {};
+  MessageOptions rest = options();
+  rest.cron.clear();
+  dead.set_options(std::move(rest));
+  return dead;
+}
+
+// The message keeps its id, because an attempt whose response was lost may have taken effect. A suspected
+// poison message also remains under suspicion.
+Message Message::retried(WallTime now) const {
+  Message next = *this;
+  next.keeps_order = keeps_order && !is_dead();
+  next.failures = 0;
+  next.failing_since = {};
+  next.cause.clear();
+  next.attempts = {attempts.poison_status};
+  next.due = now;
+  return next;
+}
+
+// Missed repetitions are skipped, because the current one stands in for all of them. The time zone is known
+// here, since the scheduler never sends a message whose zone this host lacks.
+std::optional<Message> Message::next_repetition(WallTime now) const {
+  if (!repeats()) return std::nullopt;
+  // A schedule that keeps crashing the app backs off like an alarm, and each further run gets a single
+  // isolated retry.
+  const bool is_poisoned = is_dead() && needs_isolated_retry(attempts.poison_status) &&
+                           attempts.crashes >= limits::message_crashes;
+  if (is_poisoned) now += backoff_after_crashes(attempts.crashes);
+  const WallTime last = keys::time_of(id), from = std::max(now, last);
+  const auto time = every != Millis::zero() ? last + ((from - last) / every + 1) * every
+                                            : calendar::next_time(options().cron, from);
+  Message next = retried(time ? *time : from + limits::timeout_max);
+  next.id = keys::with_time(id, next.due);
+  if (!is_dead()) next.attempts = {};
+  if (is_poisoned) next.attempts.crashes = attempts.crashes;
+  return next;
+}
+
+// --- alarms
+//
+// Row::alarm_trace holds the alarm's trace. Once the alarm has been suspected of crashing the app, a second
+// line holds its `due` time and its attempts.
+
+keys::RepeatId alarm_id(WallTime time) {
+  return keys::with_time({}, time);
+}
+
+Message alarm_of(std::string_view key, WallTime time, const keys::ValuePtr& alarm_trace) {
+  std::string_view rest = alarm_trace ? alarm_trace->bytes() : "";
+  Message alarm{.id = alarm_id(time),
+                .receiver = std::string(key),
+                .name = std::string(alarm_name),
+                .trace = std::string(take_until(rest, '\n')),
+                .due = time};
+  if (rest.empty()) return alarm;
+  alarm.due = std::max(time, WallTime(Millis(take_figure(rest))));
+  alarm.attempts = parse_attempts(rest);
+  alarm.failures = alarm.attempts.crashes;
+  if (alarm.failures > 0) alarm.cause = "app_ended";
+  return alarm;
+}
+
+keys::ValuePtr alarm_trace_of(const Message& alarm) {
+  return keys::Value::make(alarm.trace + "\n" + std::to_string(alarm.due.time_since_epoch().count()) + "," +
+                           to_string(alarm.attempts));
+}
+
+WallTime alarm_due(const keys::Row& row) {
+  return row.alarm_trace && row.alarm != WallTime{} ? alarm_of({}, row.alarm, row.alarm_trace).due
+                                                    : row.alarm;
+}
+
+// --- paths
+
+bool matches_path(std::string_view pattern, std::string_view path) {
+  return pattern.ends_with('*') ? path.starts_with(pattern.substr(0, pattern.size() - 1)) : path == pattern;
+}
+
+bool PausedPaths::has(std::string_view path) const {
+  return std::ranges::any_of(patterns, [&](const auto& each) { return matches_path(each, path); });
+}
+
+}  // namespace ringside::messages

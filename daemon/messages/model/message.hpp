@@ -1,0 +1,144 @@
+// A message is a stored request that one key sends to another key, or to itself (decisions/0093, 0114). Pure.
+//
+// A message may be delivered more than once. The receiver detects that by a receipt (keys/receipt.hpp).
+#pragma once
+
+#include "daemon/keys/receipt.hpp"
+#include "daemon/messages/limits.hpp"
+
+namespace ringside::messages {
+
+inline constexpr std::string_view alarm_name = "alarm", notice_prefix = "dead:";
+
+// Settings that few messages use. An empty or zero field is unset.
+struct MessageOptions {
+  std::string cron{};                   // a cron expression (calendar/cron.hpp)
+  std::string on_dead{};                // where the outbox's key is notified if the message is dead-lettered
+  Millis timeout{};                     // per attempt; overrides forward.timeout
+  std::int64_t most_runs = 0;           // maximum number of runs; replaces limits::message_retry_time
+  std::string tracestate{}, baggage{};  // the W3C headers of the same names
+  // Set if another feature has stored the message to tell the app about an event (EventProducer). The text is
+  // that feature's own, except that it begins with two words: the kind of the event and what it has happened to.
+  std::string event{};
+
+  friend bool operator==(const MessageOptions&, const MessageOptions&) = default;
+};
+
+// Whether a message is suspected of crashing the app. `watched` and `isolated` are attempt markers: they are
+// stored before an attempt and cleared by its result, so finding one means that the attempt never finished.
+enum class PoisonStatus : std::uint8_t {
+  none,
+  inherited,  // was already due when its key moved to this member, and hasn't run since
+  watched,    // attempt marker: an `inherited` message is running alongside others
+  suspect,    // was in flight when an app or member died. Its next attempt is an isolated retry
+  cut_off,   // lost its connection in its last attempt, maybe due to another request. Gets one isolated retry
+  isolated,  // attempt marker: the app is handling the message in an isolated retry
+};
+
+[[nodiscard]] constexpr bool needs_isolated_retry(PoisonStatus poison_status) {
+  return poison_status > PoisonStatus::inherited;
+}
+
+// The history of a message's delivery attempts.
+struct Attempts {
+  PoisonStatus poison_status = PoisonStatus::none;
+  std::int64_t runs = 0;     // attempts that may have reached an app
+  std::int64_t crashes = 0;  // isolated retries during which the app died
+  Millis without_handler{};  // total backoff after attempts that found no handler
+  WallTime last{};           // when the last failed attempt ended
+  std::int64_t closed = 0;   // consecutive attempts that lost their connection
+  WallTime waits_since{};    // the original due time, if every attempt since then found the receiver busy
+
+  friend bool operator==(const Attempts&, const Attempts&) = default;
+};
+[[nodiscard]] std::string to_string(const Attempts&);  // comma-separated numbers
+[[nodiscard]] Attempts parse_attempts(std::string_view);
+
+struct Message {
+  keys::RepeatId id;
+  std::string receiver{}, name{};  // `name` is empty for an unnamed message
+  // Path and query of the POST; empty for an alarm, or if an adapter delivers the message.
+  std::string target{};
+  keys::ValuePtr body{};     // with its Content-Type; null only for an alarm
+  std::string trace{};       // the W3C traceparent of the span that sent the message; may be empty
+  bool has_sender = false;   // the message was sent by a turn of the outbox's key
+  bool keeps_order = false;  // waits for earlier ordered messages with the same order_key()
+  bool is_detached = false;  // a dead-lettered repetition, whose schedule has continued without it
+  Millis every{};            // the repeat interval; 0: none
+  WallTime due{};            // time of the next attempt; the epoch: the message is dead-lettered
+  std::int64_t failures = 0;
+  WallTime failing_since{};  // moved forward by any time during which no attempt was possible
+  std::string cause{};       // the reason for the last failure
+  std::int64_t number = 0;   // the position in the outbox; set by Outbox::with()
+  Attempts attempts{};
+  std::shared_ptr<const MessageOptions> own_options{};  // null: all options are unset
+
+  [[nodiscard]] const MessageOptions& options() const;
+  void set_options(MessageOptions);
+  [[nodiscard]] std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
+  // Identifies the sequence within which messages keep their order: the first two words of an event, and
+  // otherwise the receiver.
+  [[nodiscard]] std::string_view order_key() const;
+  [[nodiscard]] bool is_alarm() const { return id.low == 0; }
+  [[nodiscard]] bool is_dead() const { return due == WallTime{}; }
+  [[nodiscard]] WallTime due_since() const {
+    return attempts.waits_since == WallTime{} ? due : attempts.waits_since;
+  }
+  [[nodiscard]] bool repeats() const { return every != Millis::zero() || !options().cron.empty(); }
+  [[nodiscard]] std::size_t bytes() const;  // memory usage
+
+  // The id that the API shows. The id of any repetition refers to the whole schedule, so the handle of a
+  // detached repetition differs from its id in the last bit.
+  [[nodiscard]] keys::RepeatId handle() const { return {id.high, id.low - is_detached}; }
+  [[nodiscard]] bool has_handle(keys::RepeatId other) const {
+    return is_detached ? handle() == other : id.low == other.low;
+  }
+  // The name of the message that notifies MessageOptions::on_dead when this message is dead-lettered.
+  [[nodiscard]] std::string notice_name() const { return std::string(notice_prefix) + to_string(handle()); }
+  [[nodiscard]] bool replaces(const Message& former) const;
+  [[nodiscard]] bool has_schedule_of(const Message& former) const;
+
+  // Each of these returns a modified copy that replaces this message.
+  [[nodiscard]] Message as_dead_letter() const;  // the dead letter, with its schedule removed
+  [[nodiscard]] Message retried(WallTime now) const;
+  [[nodiscard]] std::optional<Message> next_repetition(WallTime now) const;  // nullopt: it does not repeat
+};
+using MessagePtr = std::shared_ptr<const Message>;
+
+// A key's alarm is treated as a message from the key to itself, named alarm_name. It is stored in Row::alarm
+// and Row::alarm_trace instead of the outbox.
+[[nodiscard]] keys::RepeatId alarm_id(WallTime time);
+[[nodiscard]] Message alarm_of(std::string_view key, WallTime time, const keys::ValuePtr& alarm_trace);
+[[nodiscard]] keys::ValuePtr alarm_trace_of(const Message& alarm);
+[[nodiscard]] WallTime alarm_due(const keys::Row&);  // the alarm's Message::due; the epoch: no alarm
+
+// Whether the path equals the pattern. A `*` at the end of the pattern matches any suffix.
+[[nodiscard]] bool matches_path(std::string_view pattern, std::string_view path);
+
+// A feature that stores its events as messages, so that they are delivered reliably and in order.
+struct EventProducer {
+  std::string_view field{};  // the header in which the receiving member gets MessageOptions::event
+  // Whether clients are waiting for this event, so that it should go ahead of a backlog.
+  bool (*is_urgent)(const Message&) = [](const Message&) { return false; };
+};
+
+// The path patterns for which deliveries are paused across the cluster.
+struct PausedPaths {
+  std::vector<std::string> patterns{};
+
+  [[nodiscard]] bool has(std::string_view path) const;
+  friend bool operator==(const PausedPaths&, const PausedPaths&) = default;
+};
+
+// A message whose cancellation has been stored, so any delivery in progress must be aborted.
+struct Cancelled {
+  keys::RepeatId id;
+  bool tells_others = false;  // the receiver is another key, and the other members must still be told
+  // The Access::callers of the cancelling call, so that a handler that cancels its own message isn't aborted.
+  std::string callers{};
+  std::string alarm_key{};  // only set for an alarm, because alarms of different keys can have the same id
+
+  [[nodiscard]] bool is_for(std::string_view key) const { return alarm_key.empty() || alarm_key == key; }
+};
+
+}  // namespace ringside::messages

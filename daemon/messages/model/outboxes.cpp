@@ -1,0 +1,154 @@
+#include "daemon/messages/model/outboxes.hpp"
+
+#include "daemon/base/text.hpp"
+
+namespace ringside::messages {
+
+namespace {
+
+// A delivery is only aborted once its cancellation is stored, because the cancellation could still be dropped.
+class AbortDelivery final : public keys::Action {
+ public:
+  AbortDelivery(const Outboxes::Abort& abort, Cancelled message)
+      : abort_(abort), message_(std::move(message)) {}
+  void run(keys::Key&, keys::Version) override { abort_(message_); }
+
+ private:
+  const Outboxes::Abort& abort_;
+  Cancelled message_;
+};
+
+// Removing a message is stale if it has since been delivered, cancelled or replaced, unless the request itself has
+// erased it. Sends from a read in a shared turn are stale if other requests have since filled the outbox.
+bool is_stale(const keys::Draft& draft, std::span<const MessageChange> changes) {
+  const keys::TurnQueue::Running& request = draft.commit->request;
+  return !can_remove_all(outbox_of(request.has_erased() ? request.erased_parts : draft.before), changes) ||
+         (request.may_share && !has_room(outbox_of(draft.before), changes));
+}
+
+// Removes the message or alarm that the committing request has delivered, if the key still has it.
+void complete_delivery(keys::Draft& draft, keys::RepeatId id) {
+  keys::Commit& commit = *draft.commit;
+  if (id == alarm_id(commit.alarm)) commit.alarm = {};
+  const OutboxPtr outbox = outbox_of(draft.parts);
+  if (const MessagePtr message = find_message(outbox, id))
+    draft.set(Outbox::after_delivery(outbox, *message, draft.now, draft.version, commit.key.stored));
+}
+
+}  // namespace
+
+// --- commits
+
+bool Outboxes::apply(keys::Draft& draft) const {
+  const auto changes = draft.operations.of<MessageChange>();
+  keys::Commit* const commit = draft.commit;
+  if (commit != nullptr && (!changes.empty() || commit->change.erases)) {
+    if (is_stale(draft, changes)) return false;
+    abort_cancelled(draft, changes);
+    // A change with the alarm's id updates the alarm's attempts.
+    for (const MessageChange& each : changes)
+      if (each.message && each.id && each.id == alarm_id(commit->alarm))
+        commit->alarm_trace = alarm_trace_of(*each.message);
+    if (!changes.empty() && changes.front().message) {
+      const keys::RepeatId id = changes.front().message->id;
+      commit->call_result = {static_cast<std::int64_t>(id.high), static_cast<std::int64_t>(id.low)};
+    }
+  }
+  if (!changes.empty()) draft.set(Outbox::with(outbox_of(draft.parts), changes, draft.now, draft.version));
+  if (commit != nullptr && commit->change.delivered) complete_delivery(draft, commit->change.delivered);
+  return true;
+}
+
+void Outboxes::abort_cancelled(keys::Draft& draft, std::span<const MessageChange> changes) const {
+  keys::Commit& commit = *draft.commit;
+  const std::string& key = commit.key.name;
+  const auto abort = [&](const Message& message) {
+    const std::string callers =
+        std::string(commit.change.callers) + " " + hex(commit.request.transaction_id, 16);
+    commit.actions.push_back(std::make_unique<AbortDelivery>(
+        abort_, Cancelled{message.id, message.receiver != key, callers, message.is_alarm() ? key : ""}));
+  };
+  const OutboxTimer* const timer = commit.key.attached<OutboxTimer>();
+  const auto in_flight = timer != nullptr ? timer->in_flight() : std::span<const MessagePtr>();
+  if (commit.change.erases)
+    for (const MessagePtr& sent : in_flight) abort(*sent);
+
+  for (const MessageChange& each : changes) {
+    if (!each.aborts) continue;
+    if (each.id == alarm_id(commit.alarm)) abort(alarm_of(key, commit.alarm, nullptr));
+    const OutboxPtr outbox = outbox_of(draft.parts);
+    for (const MessagePtr& message : messages_of(outbox)) {
+      if (!message->has_handle(each.id)) continue;
+      if (message->due <= draft.now) abort(*message);
+      // Also abort a delivery whose message was replaced while it ran, since there is no other way to refer
+      // to it.
+      for (const MessagePtr& sent : in_flight)
+        if (sent->id != message->id && message->replaces(*sent)) abort(*sent);
+    }
+  }
+}
+
+// A message that the turn has replaced or cancelled still counts, because it is still in memory.
+std::string Outboxes::add_usage(keys::TurnUsage& used, const keys::Operations& operations) const {
+  for (const MessageChange& each : operations.of<MessageChange>()) {
+    ++used.count;
+    if (!each.id) used.bytes += each.message->bytes();
+  }
+  if (used.count <= limits::turn_messages && used.bytes <= limits::outbox_bytes) return {};
+  return "send at most " + std::to_string(limits::turn_messages) + " messages with " +
+         print_size(limits::outbox_bytes) + " in total";
+}
+
+// --- timers
+
+// Calls `use` with the key's timer, creating the timer if necessary. Afterwards the timer is kept only if it
+// is still needed, so this may remove the key's record.
+void Outboxes::use_timer(keys::Table& table, keys::Key& key, const std::function<void(OutboxTimer&)>& use) {
+  OutboxTimer* timer = key.attached<OutboxTimer>();
+  if (timer == nullptr)
+    timer = &table.attach(key, std::make_unique<OutboxTimer>(table.timers(), key, timers_));
+  use(*timer);
+  const bool has_room = !timer->has_failed() || timers_.failing - timer->counts_as_failing() < failing_max_;
+  const bool is_kept = timer->is_busy() || timer->awaits_release() || (timer->queued() && has_room);
+  timer->recount(is_kept);
+  if (!is_kept) table.detach(key, *timer);
+}
+
+void Outboxes::on_written(keys::Table& table, keys::Key& key, Now now) {
+  const WallTime alarm = key.row.alarm;
+  const bool may_be_due = key.row.parts.find(type_tag<Outbox>) != nullptr ||
+                          (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);
+  if (may_be_due || key.attached<OutboxTimer>() != nullptr)
+    use_timer(table, key, [now](OutboxTimer& timer) { timer.stored(now); });
+}
+
+void Outboxes::on_take_over(keys::Table& table, keys::Key& key, Now now) {
+  if (const OutboxTimer* const timer = key.attached<OutboxTimer>();
+      timer != nullptr && timer->awaits_release())
+    use_timer(table, key, [now](OutboxTimer& waiting) { waiting.resume(now); });
+}
+
+void Outboxes::listed(keys::Table& table, const keys::Alarm& alarm, Now now) {
+  use_timer(table, table.record(alarm.key), [&](OutboxTimer& timer) { timer.listed(alarm.due, now); });
+}
+
+MessagePtr Outboxes::claim(keys::Table& table, std::string_view name, Now now) {
+  MessagePtr message;
+  table.use(name, [&](keys::Key& key) {
+    use_timer(table, key, [&](OutboxTimer& timer) { message = timer.claim(now); });
+    if (message && message->receiver == name) key.activity->queue.has_own_delivery = true;
+  });
+  return message;
+}
+
+void Outboxes::ended(keys::Table& table, const Due& due, DueEnd end, Now now) {
+  const auto end_timer = [&](OutboxTimer& timer) { timer.ended(due, end, now); };
+  if (!due.message || due.message->receiver != due.key)
+    return use_timer(table, table.record(due.key), end_timer);
+  table.use(due.key, [&](keys::Key& key) {
+    use_timer(table, key, end_timer);
+    key.activity->queue.has_own_delivery = false;
+  });
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,44 @@
+// Connects messages to the table of keys. It applies MessageChanges when a key commits, and keeps an OutboxTimer
+// for each key that has a message due soon. Pure: no clock, I/O or threads.
+#pragma once
+
+#include "daemon/keys/table.hpp"
+#include "daemon/messages/model/outbox_timer.hpp"
+
+namespace ringside::messages {
+
+class Outboxes final : public keys::PartType {
+ public:
+  using Abort = std::function<void(const Cancelled&)>;
+
+  // Both functions are called on any thread, while a shard is locked. At most `failing_max` keys keep a timer for
+  // their next retry. Any others wait for a later poll of the store.
+  Outboxes(std::function<PausedPaths()> paused, Abort abort, std::size_t failing_max = limits::failing_timers)
+      : timers_{std::move(paused)}, abort_(std::move(abort)), failing_max_(failing_max) {}
+
+  void set_event_producer(EventProducer source) { timers_.events = source; }  // call before the first request
+  [[nodiscard]] const EventProducer& event_producer() const { return timers_.events; }
+  [[nodiscard]] PausedPaths paused() const { return timers_.paused(); }
+  // Counts the keys with messages scheduled or in flight, unless they are backing off after a failure.
+  [[nodiscard]] std::size_t untried() const { return timers_.untried; }
+
+  // These three call OutboxTimer::listed(), claim() and ended(). The table must be the key's, and be locked.
+  void listed(keys::Table&, const keys::Alarm&, Now);
+  [[nodiscard]] MessagePtr claim(keys::Table&, std::string_view key, Now);
+  void ended(keys::Table&, const Due&, DueEnd, Now);
+
+  [[nodiscard]] bool apply(keys::Draft&) const override;
+  [[nodiscard]] std::string add_usage(keys::TurnUsage&, const keys::Operations&) const override;
+  void on_written(keys::Table&, keys::Key&, Now) override;
+  void on_take_over(keys::Table&, keys::Key&, Now) override;
+
+ private:
+  void abort_cancelled(keys::Draft&, std::span<const MessageChange>) const;
+  void use_timer(keys::Table&, keys::Key&, const std::function<void(OutboxTimer&)>& use);
+
+  TimerContext timers_;
+  const Abort abort_;
+  const std::size_t failing_max_;
+};
+
+}  // namespace ringside::messages

@@ -1,0 +1,91 @@
+#include "daemon/messages/model/retry_policy.hpp"
+
+#include <algorithm>
+
+#include "daemon/base/retry_after.hpp"
+#include "daemon/messages/limits.hpp"
+
+namespace ringside::messages {
+namespace {
+
+// `status` is the message's current status in the outbox, which may be an attempt marker. A timeout doesn't
+// clear a suspicion, because the handler may still go on to crash the app.
+PoisonStatus poison_status_after(const FailedAttempt& attempt, PoisonStatus status) {
+  using enum FailedAttempt::Outcome;
+  using enum PoisonStatus;
+  if (attempt.outcome == busy || attempt.outcome == unavailable)
+    return attempt.before == none && status == watched ? inherited : attempt.before;
+  return attempt.outcome == app_ended ||
+                 (attempt.outcome == timed_out && needs_isolated_retry(attempt.before))
+             ? suspect
+             : none;
+}
+
+// The counters in `message` must already include this attempt.
+bool is_last_attempt(const Message& message, const FailedAttempt& attempt) {
+  using enum FailedAttempt::Outcome;
+  const Attempts& attempts = message.attempts;
+  if (message.target.empty() || attempt.outcome == unavailable) return false;
+  if (attempt.outcome == app_ended) return attempts.crashes >= limits::message_crashes;
+  if (attempt.outcome == refused) return true;
+  if (attempt.outcome == no_handler && attempts.without_handler >= limits::message_rollout_time) return true;
+  if (const std::int64_t most = message.options().most_runs; most > 0) return attempts.runs >= most;
+  return attempt.ended - message.failing_since >= limits::message_retry_time;
+}
+
+}  // namespace
+
+Millis backoff_after(std::int64_t failures) {
+  return std::min<Millis>(std::chrono::seconds(1 << std::clamp<std::int64_t>(failures - 1, 0, 10)),
+                          limits::message_pause_max);
+}
+
+Millis backoff_after_crashes(std::int64_t crashes) {
+  return std::chrono::seconds(2 << 2 * std::min<std::int64_t>(crashes - 1, 5));
+}
+
+Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, const EventProducer& events) {
+  using enum FailedAttempt::Outcome;
+  Attempts& attempts = message.attempts;
+  const auto outcome = attempt.outcome;
+  const bool has_run = outcome != busy && outcome != unavailable;
+  const bool is_crash = outcome == app_ended && attempts.poison_status == PoisonStatus::isolated;
+  const bool is_failure = outcome == app_ended ? is_crash : outcome != busy;
+
+  attempts.poison_status = poison_status_after(attempt, attempts.poison_status);
+  attempts.waits_since = outcome == busy ? message.due_since() : WallTime{};
+  if (has_run) attempts.closed = outcome == closed ? attempts.closed + 1 : 0;
+  attempts.runs += has_run;
+  attempts.crashes += is_crash;
+  if (message.failures > 0) message.failing_since += std::max(attempt.began - message.due, Millis::zero());
+  if (is_failure) {
+    if (message.failures++ == 0) message.failing_since = has_run ? attempt.ended : attempt.began;
+    message.cause = attempt.cause.substr(0, limits::message_field_bytes);
+    attempts.last = attempt.ended;
+  }
+  if (is_failure && is_last_attempt(message, attempt)) {
+    if (outcome != closed || attempt.before == PoisonStatus::cut_off) {
+      message.due = {};
+      return message;
+    }
+    attempts.poison_status = PoisonStatus::cut_off;
+  }
+
+  // A busy receiver gets no exponential backoff, because the app would then sit idle between bursts of
+  // attempts. Neither does an urgent event: clients are waiting for it, so it
+  // must be delivered soon after the app is back.
+  const Millis usual = events.is_urgent(message) ? backoff_after(1)
+                       : is_crash                ? backoff_after_crashes(attempts.crashes)
+                       : is_failure              ? backoff_after(message.failures)
+                       : outcome == busy         ? backoff_after(1) + Millis(rng.below(600))
+                                                 : Millis::zero();
+  // A closed connection may mean that one of the app server's workers died, along with all its requests.
+  const Millis for_workers = outcome == closed ? backoff_after_crashes(attempts.closed) / 2 : Millis::zero();
+  const Millis pause = with_jitter(std::max({usual, for_workers, attempt.retry_after}), rng);
+  message.due = attempt.ended + pause;
+  if (outcome == no_handler) attempts.without_handler += pause;
+  if (!has_run && message.failures > 0) message.failing_since += message.due - attempt.began;
+  return message;
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,42 @@
+// Decides what happens after a failed attempt to deliver a message, alarm or reminder: when to retry it, or
+// whether to dead-letter it (decisions/0114). Pure.
+#pragma once
+
+#include "daemon/messages/model/message.hpp"
+
+namespace ringside::messages {
+
+struct FailedAttempt {
+  enum class Outcome : std::uint8_t {
+    // --- the request didn't reach an app
+    busy,         // the receiving key, its app or its member was at capacity
+    unavailable,  // the app, its member or the store could not be reached
+    // --- an app may have run the request
+    failed,     // another attempt may succeed
+    timed_out,  // like `failed`, but the handler may still be running, and crash the app later
+    // Like `failed`, but without a valid response, because the handler panicked or one of the app server's
+    // workers died.
+    closed,
+    no_handler,  // the app has no such path, for example an old version during a rollout
+    refused,     // the app would refuse it again
+    app_ended,   // the app or its member died before responding
+  };
+
+  Outcome outcome;
+  std::string_view cause{};
+  WallTime began{}, ended{};
+  Millis retry_after{};                      // the delay that the app has asked for
+  PoisonStatus before = PoisonStatus::none;  // the message's status before the attempt marker was stored
+};
+
+// Returns the message either with the time of its next attempt, or as a dead letter. Pass the message as it
+// currently is in the outbox. Alarms and reminders are never dead-lettered.
+[[nodiscard]] Message after_attempt(Message message, const FailedAttempt&, Rng&, const EventProducer& = {});
+
+// The backoff after this many consecutive failures, before jitter is added: 1, 2, 4 ... 240 seconds.
+[[nodiscard]] Millis backoff_after(std::int64_t failures);
+// The backoff after this many crashes. A crash affects all of the app's keys, so this backoff grows faster
+// and has a higher cap: 2 s, 8 s ... 34 minutes.
+[[nodiscard]] Millis backoff_after_crashes(std::int64_t crashes);
+
+}  // namespace ringside::messages

@@ -1,0 +1,82 @@
+// Limits how many deliveries a member has in flight: in total, and to each key and member. Pure: no clock, I/O
+// or threads.
+#pragma once
+
+#include <list>
+#include <map>
+#include <set>
+#include <span>
+#include <string>
+
+#include "daemon/messages/model/outbox_timer.hpp"
+
+namespace ringside::messages {
+
+// Limits the number of requests in flight for one lane. A request that has no response after
+// limits::alarm_slow_time is considered slow and gives up its slot, so that hanging handlers don't block the
+// timers of other keys. Slots aren't freed in this way while the app is working through a queue of requests,
+// because additional requests would only time out in that queue.
+class SendWindow {
+ public:
+  using Slot = std::pair<Instant, std::uint64_t>;
+
+  SendWindow(std::size_t slots, std::size_t slow_max) : slots_(slots), slow_max_(slow_max) {}
+
+  // Returns when the next request may begin. `never`: not until end() has been called.
+  [[nodiscard]] Instant opens_at() const;
+  [[nodiscard]] Slot begin(Instant now);  // requires opens_at() <= now
+  void end(Slot, Instant now);
+  void resize(std::size_t slots) { slots_ = slots; }  // requires that `slow_max` is 0
+
+  [[nodiscard]] std::size_t in_flight() const { return in_flight_; }
+  [[nodiscard]] std::size_t slow() const { return in_flight_ - recent_.size(); }
+
+ private:
+  std::size_t slots_, slow_max_, in_flight_ = 0;
+  std::uint64_t last_ = 0;
+  Instant queue_moved_ = Instant::min();  // when the oldest request last ended after a long wait
+  std::set<Slot> recent_;                 // the requests that are in flight and not slow yet
+};
+
+// Limits the concurrent deliveries to each key and to each member. A delivery that waits here doesn't occupy
+// a SendWindow slot, so a destination that hangs only delays its own messages.
+//
+// A delivery first takes a permit for its receiving key. A key handles one message at a time, so any further
+// concurrent deliveries to it are *extra*. They allow commits to be batched, but spend most of their time
+// waiting for the key's turn, so all receivers share a small pool of them.
+class Destinations {
+ public:
+  struct Limit {
+    std::string name;
+    std::size_t in_flight;
+  };
+  enum class Taken : std::uint8_t { all, waits, too_many_wait };
+
+  explicit Destinations(std::size_t extra) : extra_left_(extra) {}
+
+  // Takes the permits that `due` doesn't have yet, in order. If the result is `waits`, resume() later returns
+  // a copy of `due` that has one more permit.
+  [[nodiscard]] Taken take(Due& due, std::span<const Limit>);
+  void release(const Due&);
+  [[nodiscard]] bool can_resume() const { return !resumed_.empty(); }
+  [[nodiscard]] Due resume();
+  // Call once per limits::alarm_poll. Counts the deliveries that would wait over a minute at the present rates.
+  [[nodiscard]] std::size_t count_stalled();
+
+ private:
+  struct Destination {
+    std::size_t in_flight = 0, most = 0;
+    std::size_t released = 0;  // permits released since the last count_stalled()
+    std::size_t polled = 0;    // `in_flight` at the last count_stalled()
+    bool is_slow = false;      // a slow destination gets no extra deliveries, so it can't use up the pool
+    std::list<Due> waiting;
+  };
+
+  [[nodiscard]] bool grant(const std::string& name, Destination&, Due&);
+
+  std::map<std::string, Destination> all_;
+  std::list<Due> resumed_;
+  std::size_t extra_left_, waiting_ = 0;
+};
+
+}  // namespace ringside::messages

@@ -1,0 +1,95 @@
+#include "daemon/messages/node.hpp"
+
+#include "daemon/base/joined.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/key_service/store_health.hpp"
+#include "daemon/messages/worker.hpp"
+#include "daemon/obs/log.hpp"
+
+namespace ringside::messages {
+
+Node::Node(keys::KeyService& service, obs::StateMetrics& metrics)
+    : FeatureNode(type_tag<Node>),
+      outboxes([this] { return paused(); }, [this](const Cancelled& message) { deliveries.cancel(message); }),
+      metrics_(metrics) {
+  service.add_store_poll(*this);
+}
+
+std::unique_ptr<worker::FeatureWorker> Node::make_worker(worker::WorkerSetup setup) {
+  return std::make_unique<Worker>(*this, std::move(setup));
+}
+
+PausedPaths Node::paused() const {
+  if (!has_paused_) return {};
+  const std::lock_guard lock(paused_mutex_);
+  return paused_;
+}
+
+store::Answer<void> Node::read_paused(store::Sql& db, keys::StoreHealth& health) {
+  const auto found = paused_paths(db);
+  if (!found) return found.error();
+  {
+    const std::lock_guard lock(paused_mutex_);
+    if (std::exchange(paused_, *found) == *found) return {};
+    has_paused_ = !found->patterns.empty();
+  }
+  obs::log(obs::Level::info, "messages_paused", {{"paths", joined(found->patterns, " ")}});
+  const std::lock_guard lock(counts_mutex_);
+  publish(health);
+  return {};
+}
+
+// A starting member must not deliver to a paused path.
+store::Answer<void> Node::on_open(store::Sql& db, keys::StoreHealth& health) {
+  return read_paused(db, health);
+}
+
+// Counts the due, failing and dead-lettered messages.
+store::Answer<void> Node::poll(store::Sql* db, keys::ServerId server, const ring::Slices& slices,
+                               WallTime now, keys::StoreHealth& health) {
+  if (auto read = server == 0 ? read_paused(*db, health) : store::Answer<void>(); !read) return read;
+  const auto counts = db != nullptr ? count_messages(*db, slices, now) : MessageCounts();
+  if (!counts) return counts.error();
+  const std::lock_guard lock(counts_mutex_);
+  counts_[server] = *counts;
+  publish(health);
+  return {};
+}
+
+// Updates the metrics and the warnings of `ringside status`. Requires counts_mutex_.
+void Node::publish(keys::StoreHealth& health) {
+  MessageCounts all;
+  for (const MessageCounts& each : counts_) {
+    all.due += each.due;
+    all.failing += each.failing;
+    all.dead += each.dead;
+    all.oldest_due = std::max(all.oldest_due, each.oldest_due);
+  }
+  const std::vector<std::string> patterns = paused().patterns;
+  metrics_.messages_due.set(all.due);
+  metrics_.messages_failing.set(all.failing);
+  metrics_.messages_dead.set(all.dead);
+  metrics_.oldest_due.set(all.oldest_due / std::chrono::seconds(1));
+  metrics_.paused_paths.set(std::ssize(patterns));
+
+  const auto are = [](std::int64_t count) {
+    return std::to_string(count) + (count == 1 ? " message is" : " messages are");
+  };
+  keys::StoreHealth::Warnings warnings;
+  if (all.dead > 0)
+    warnings.emplace_back(
+        "messages_dead",
+        are(all.dead) + " dead-lettered; see `ringside messages --state dead`, then retry or cancel");
+  if (all.oldest_due >= limits::message_late)
+    warnings.emplace_back("messages_late",
+                          are(all.due) + " due and not finished, the oldest for " +
+                              print_duration(std::chrono::floor<std::chrono::minutes>(all.oldest_due)) +
+                              "; see `ringside messages --state running` and `ringside alarms`");
+  if (!patterns.empty())
+    warnings.emplace_back("messages_paused",
+                          "messages to " + joined(patterns, ", ") +
+                              " are paused; resume them with `ringside messages --resume PATH`");
+  health.set_warnings("messages", std::move(warnings));
+}
+
+}  // namespace ringside::messages

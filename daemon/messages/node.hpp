@@ -1,0 +1,45 @@
+// The state of messages that all threads of a member share: the outboxes' timers, the deliveries in progress, the
+// paused paths, and the size of the backlog.
+#pragma once
+
+#include <atomic>
+#include <mutex>
+
+#include "daemon/key_service/key_service.hpp"
+#include "daemon/messages/delivery_guard.hpp"
+#include "daemon/messages/model/outboxes.hpp"
+#include "daemon/messages/tables.hpp"
+#include "daemon/worker/exchange/feature.hpp"
+
+namespace ringside::messages {
+
+class Node final : public worker::FeatureNode, keys::StorePoll {
+ public:
+  Node(keys::KeyService&, obs::StateMetrics&);
+
+  [[nodiscard]] keys::PartType& part_type() override { return outboxes; }
+  [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup) override;
+
+  [[nodiscard]] PausedPaths paused() const;
+  // Reads the paused paths and applies them. Messages that this unpauses are picked up by a later poll of the
+  // store. Call only on the maintenance thread of server 0.
+  [[nodiscard]] store::Answer<void> read_paused(store::Sql&, keys::StoreHealth&);
+
+  SharedDeliveries deliveries;
+  Outboxes outboxes;
+
+ private:
+  store::Answer<void> on_open(store::Sql&, keys::StoreHealth&) override;
+  store::Answer<void> poll(store::Sql*, keys::ServerId, const ring::Slices&, WallTime now,
+                           keys::StoreHealth&) override;
+  void publish(keys::StoreHealth&);
+
+  obs::StateMetrics& metrics_;
+  std::mutex counts_mutex_;  // also guards the metrics, which allow only one writer at a time
+  std::array<MessageCounts, keys::most_servers> counts_{};
+  std::atomic<bool> has_paused_ = false;  // saves taking the lock, since usually nothing is paused
+  mutable std::mutex paused_mutex_;       // may be taken while a shard is locked
+  PausedPaths paused_;
+};
+
+}  // namespace ringside::messages

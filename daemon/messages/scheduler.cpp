@@ -1,0 +1,567 @@
+#include "daemon/messages/scheduler.hpp"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+
+#include "daemon/base/text.hpp"
+#include "daemon/calendar/cron.hpp"
+#include "daemon/key_service/store_threads.hpp"
+#include "daemon/messages/delivery_call.hpp"
+#include "daemon/messages/wire.hpp"
+#include "daemon/obs/log.hpp"
+#include "daemon/worker/request/grpc.hpp"
+#include "daemon/worker/state/adapter.hpp"
+#include "daemon/worker/state/placement.hpp"
+
+namespace ringside::messages {
+namespace {
+
+using keys::Lane;
+
+// Deliveries beyond the app's concurrency would only wait in its queue, ahead of client requests.
+std::size_t deliveries_at_once(const config::Config& config) {
+  const auto most = static_cast<std::size_t>(config.app.max_concurrency);
+  return most == 0 ? limits::alarms_at_once : std::min(most, limits::alarms_at_once);
+}
+
+// Whether the app is handling only the requests that let moved keys be released. Otherwise some slots must
+// remain free for the calls of running turns.
+bool serves_only_moves(const worker::Context& context) {
+  const api::View& view = *context.view;
+  return api::awaits_app(view.drain) && !view.ring->find_address(view.address) &&
+         context.all_metrics.sum(&obs::WorkerMetrics::at_app) == context.moves_at_app &&
+         !(view.routes && routes::has_pinning_route(*view.routes));
+}
+
+// Leaves half of the app's slots for other requests.
+std::size_t moves_at_once(const config::Config& config) {
+  const auto most = static_cast<std::size_t>(config.app.max_concurrency);
+  return most == 0 ? limits::alarms_at_once : std::clamp<std::size_t>(most / 2, 1, limits::alarms_at_once);
+}
+
+// Uses half of forward.in_flight. The other half is for the calls with which these handlers save their state,
+// which would otherwise be rejected.
+std::size_t awaited_moves_at_once(const config::Config& config) {
+  return static_cast<std::size_t>(std::max(1, config.forward.in_flight / 2));
+}
+
+// Returns the value of Ringside-Trial, or an empty string if the attempt is not an isolated retry.
+std::string isolated_retry_of(const Due& due) {
+  const Attempts& attempts = due.message->attempts;
+  if (!needs_isolated_retry(attempts.poison_status)) return {};
+  const auto kind = attempts.poison_status == PoisonStatus::isolated ? lost_isolated_retry
+                    : attempts.poison_status == PoisonStatus::cut_off
+                        ? isolated_retry_words.back()
+                        : isolated_retry_words[std::min(static_cast<std::size_t>(attempts.crashes),
+                                                        isolated_retry_words.size() - 1)];
+  return std::string(kind) + " " + http::percent_encode(due.key);
+}
+
+// Builds the on_dead message, which tells the outbox's key that one of its messages has been dead-lettered.
+Message on_dead_message(const std::string& key, const Message& dead, Rng& rng) {
+  const std::string body = whole_message({key, std::make_shared<const Message>(dead)}, {});
+  Message notice{.id = keys::delivery_id(dead.attempts.last, key, rng),
+                 .receiver = key,
+                 .name = dead.notice_name(),
+                 .target = dead.options().on_dead,
+                 .body = keys::Value::make(body, "application/json"),
+                 .trace = dead.trace,
+                 .due = dead.attempts.last};
+  notice.set_options({.baggage = dead.options().baggage});
+  return notice;
+}
+
+// Every run of a schedule can add an on_dead notice, so the outbox may fill up. A notice that does not fit is
+// dead-lettered at once, so that an operator can retry it.
+void add_notice(keys::Operations& changes, const OutboxPtr& outbox, Message notice) {
+  changes.add(MessageChange{.message = notice});
+  if (has_room(outbox, changes.of<MessageChange>(), limits::outbox_reserve_factor)) return;
+  notice.attempts.last = std::exchange(notice.due, {});
+  notice.failures = 1;
+  notice.cause = api::row(api::Code::outbox_full).name;
+  changes.add(MessageChange{notice.id, notice});
+}
+
+}  // namespace
+
+// --- Delivery: sends the request for one due timer
+
+void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResult&)> then,
+                    std::string_view field) {
+  request.key = due.key;
+  request.completes_move = lane_ == Lane::moved || lane_ == Lane::awaited;
+  const std::string id = due.message ? to_string(due.message->id) : "";
+  const std::int64_t runs = due.message ? due.message->attempts.runs : 0;
+  const std::string attempt = runs > 0 ? std::to_string(runs + 1) : std::string(),
+                    isolated_retry = due.message ? isolated_retry_of(due) : std::string();
+  if (due.message) {
+    request.delivery = id;
+    request.feature_fields = {
+        {{attempt_field, attempt},
+         {isolated_retry_field, isolated_retry},
+         {scheduler_.node_.outboxes.event_producer().field, due.message->options().event}}};
+    request.receiver = due.message->receiver;
+    request.link = due.message->trace;
+    if (due.message->has_sender) request.sender = due.key;
+  }
+  unsent_ = request.body;
+  field_ = field;
+  then_ = std::move(then);
+  result_ = {};
+  exchange_->start_from_node(request);
+  more_body();
+}
+
+// Frees the delivery's slot before its commit completes. Otherwise the app would be idle during each commit,
+// and commit batches would be small.
+void Delivery::app_is_done() {
+  if (!slot_ || scheduler_.committing_ == limits::deliveries_committing) return;
+  is_committing_ = true;
+  ++scheduler_.committing_;
+  leave_window();
+}
+
+void Delivery::send_reply(const http::ResponseHead& head, bool end) {
+  result_ = result_of(head, [this] { return scheduler_.service_.now().wall; });
+  awaits_status_ = result_.end == OwnResult::End::done && worker::is_grpc(head.fields);
+  if (awaits_status_) result_ = end ? result_of_grpc(worker::grpc_status_of(head, {})) : OwnResult{};
+  if (!field_.empty()) result_.field = http::find(head.fields, field_).value_or("");
+  if (end) report();
+}
+
+void Delivery::send_reply_end(const http::Trailers& trailers) {
+  if (awaits_status_) result_ = result_of_grpc(worker::grpc_status_of({}, trailers));
+  report();
+}
+
+// Defers `then_`, which may send another request, because the exchange is still ending its response.
+void Delivery::report() {
+  boost::asio::post(scheduler_.context_.io,
+                    [this] { std::exchange(then_, nullptr)(OwnResult(std::move(result_))); });
+}
+
+void Delivery::finish(DueEnd end) {
+  if (lane_ == Lane::stored)
+    scheduler_.service_.with_key(due.key, [&](keys::Table& table) {
+      scheduler_.node_.outboxes.ended(table, due, end, scheduler_.service_.now());
+    });
+  scheduler_.destinations_.release(due);
+  release();
+}
+
+void Delivery::finish(const OwnResult& result) {
+  scheduler_.message_ended(*this, result);
+}
+
+void Delivery::leave_window() {
+  if (slot_) window_->end(*std::exchange(slot_, std::nullopt), Clock::now());
+  scheduler_.run_soon();
+}
+
+void Delivery::release() {
+  snapshot = {};
+  due.message.reset();
+  scheduler_.committing_ -= std::exchange(is_committing_, false);
+  scheduler_.spare_.push_back(this);
+  leave_window();
+}
+
+// --- which timers are due
+
+Scheduler::Scheduler(worker::Context& context, Node& node, WorkerDeliveries& received)
+    : context_(context),
+      service_(*context.key_service),
+      node_(node),
+      received_(received),
+      destinations_(deliveries_at_once(context.config) / 4),
+      windows_{{SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
+                SendWindow(limits::alarms_at_once, 0), SendWindow(moves_at_once(context.config), 0),
+                SendWindow(awaited_moves_at_once(context.config), 0)}},
+      next_poll_(context.timers, [this] { poll(); }),
+      next_due_(context.timers, [this] { run(); }) {
+  service_.on_sooner([this] { boost::asio::post(context_.io, [this] { run_soon(); }); });
+  received_.on_cancelled = std::bind_front(&Scheduler::on_cancelled, this);
+}
+
+// Removes the callbacks, because other threads may use the service after this worker has ended.
+Scheduler::~Scheduler() {
+  service_.on_sooner(nullptr);
+  received_.on_cancelled = nullptr;
+}
+
+void Scheduler::start() {
+  if (context_.store != nullptr) poll();
+  run_soon();
+}
+
+void Scheduler::on_ring() {
+  if (context_.store == nullptr) return;
+  ring_changed_ = service_.now().wall;
+  gained_ =
+      gained_.after(*context_.view->ring, context_.self_address, ring_changed_.time_since_epoch().count(), 0);
+}
+
+void Scheduler::cut(worker::Cut what) {
+  for (const Delivery& delivery : deliveries_) delivery.exchange_->cut(what);
+}
+
+// Returns the slices that may contain keys served by this node: those in its ring ranges and those with keys
+// pinned here. This node also serves actors in place of members whose apps lack those actor types.
+ring::Slices Scheduler::own_slices() const {
+  const api::View& view = *context_.view;
+  const api::MemberView* const self = api::member_at(view, view.address);
+  const auto may_be_skipped = [&](std::string_view address) {
+    if (self == nullptr || self->actor_types.empty()) return false;
+    const api::MemberView* const other = api::member_at(view, address);
+    return other == nullptr || other->actor_types != self->actor_types;
+  };
+  return ring::slices_at(*view.ring, view.address, may_be_skipped) | service_.slices_with_pins();
+}
+
+void Scheduler::poll() {
+  next_poll_.after(limits::alarm_poll);
+  stalled_ = destinations_.count_stalled();
+  if (context_.view->app.state == api::AppState::up) {
+    ring::Slices rest = own_slices();
+    std::map<keys::ServerId, ring::Slices> slices;
+    for (keys::ServerId server = 0; server < keys::most_servers && rest.any(); ++server) {
+      const ring::Slices its = rest & service_.store.slices_of(server);
+      if (its.any()) slices[server] = its;
+      rest ^= its;
+    }
+    for (const auto& [server, its] : slices)
+      for (const bool of_messages : {false, true}) polls_.try_emplace({server, of_messages});
+    if (const PausedPaths paused = node_.paused();
+        !polls_.empty() && std::exchange(paused_, paused) != paused)
+      for (auto& [id, polls] : polls_) polls.set_slow(id.second && !paused.patterns.empty());
+    const Now now = service_.now();
+    for (auto& [id, polls] : polls_) polls.tick(now, slices[id.first], service_.peek_due(Lane::stored));
+  }
+  read_pages();
+}
+
+// Stalled deliveries are left out of the backlog, so that a hung receiver or member cannot stop the polling.
+void Scheduler::read_pages() {
+  const std::size_t untried = node_.outboxes.untried();
+  for (auto& [source, polls] : polls_) {
+    auto scan = polls.next(untried - std::min(untried, stalled_));
+    if (!scan) continue;
+    if (source.second) scan->column = next_due_column;
+    context_.store->scan_alarms(
+        source.first, std::move(*scan), [this, id = source](store::Answer<keys::AlarmPage> result) {
+          boost::asio::post(context_.io, [this, id, page = std::move(result)]() mutable {
+            if (!page)
+              return polls_[id].failed();  // the store's thread logs it, and the next poll tries again
+            std::ranges::sort(page->alarms, {}, &keys::Alarm::due);
+            add(page->alarms);
+            polls_[id].read(*page);
+            read_pages();
+          });
+        });
+  }
+}
+
+void Scheduler::add(std::span<const keys::Alarm> alarms) {
+  const std::string_view self = context_.self_address;
+  for (const keys::Alarm& alarm : alarms) {
+    const ownership::Place place = worker::place_of(context_, alarm.key);
+    const auto owner = [&] {
+      return worker::place_of(context_, alarm.key, ring::fingerprint32(alarm.key), {}, {}).member;
+    };
+    if (place.member.address == self ||
+        (place.rule == ownership::Place::Rule::holder && owner().address == self))
+      service_.with_key(alarm.key,
+                        [&](keys::Table& table) { node_.outboxes.listed(table, alarm, service_.now()); });
+  }
+}
+
+// Defers run(), because the delivery that has just finished may still be in use further up the stack.
+void Scheduler::run_soon() {
+  if (std::exchange(runs_soon_, true)) return;
+  boost::asio::post(context_.io, [this] {
+    runs_soon_ = false;
+    run();
+  });
+}
+
+std::optional<Due> Scheduler::take_due(Lane lane, Now now) {
+  auto fired = service_.take_due(lane, now);
+  if (!fired) return std::nullopt;
+  return Due{.key = std::move(fired->key), .what = std::move(fired->what)};
+}
+
+// Resumed deliveries and due timers alternate, so that a backlog of either does not starve the other.
+std::optional<Due> Scheduler::take_next(Lane lane, Now now) {
+  if (lane != Lane::stored || !destinations_.can_resume()) return take_due(lane, now);
+  auto due = has_resumed_ ? take_due(lane, now) : std::nullopt;
+  has_resumed_ = !due;
+  return due ? std::move(due) : destinations_.resume();
+}
+
+void Scheduler::run() {
+  if (on_idle_ && idle()) on_idle_();
+  if (on_idle_) return;
+  const Now now = service_.now();
+  if (const auto& config = context_.config; config.app.max_concurrency > 0)
+    windows_.of(Lane::moved)
+        .resize(serves_only_moves(context_) ? deliveries_at_once(config) : moves_at_once(config));
+  while (reserve_.opens_at() <= now.steady && service_.peek_due(Lane::stored) == urgent_time) {
+    auto due = take_due(Lane::stored, now);
+    if (!due) break;
+    deliver(Lane::stored, reserve_, std::move(*due), now);
+  }
+  Instant wake_at = never;
+  for (const Lane lane : keys::lanes) {
+    SendWindow& window = windows_.of(lane);
+    while (auto due = window.opens_at() <= now.steady ? take_next(lane, now) : std::nullopt)
+      deliver(lane, window, std::move(*due), now);
+    const Instant next =
+        lane == Lane::stored && destinations_.can_resume() ? now.steady : service_.next_due(lane);
+    wake_at = std::min(wake_at, std::max(next, window.opens_at()));
+  }
+  if (wake_at != never) next_due_.at(wake_at);
+  read_pages();
+
+  if (const std::size_t slow = windows_.of(Lane::stored).slow(); slow > 0 && slow_.due(now.steady))
+    obs::log(
+        obs::Level::warn, "alarms_slow",
+        {{"count", std::uint64_t{slow}},
+         {"cause", "the app has not responded to these within " + print_duration(limits::alarm_slow_time) +
+                       ", so other alarms and messages are late"},
+         {"remedy",
+          "make the handler respond sooner; if the app can only handle a few requests at once, set "
+          "app.max_concurrency"}});
+}
+
+void Scheduler::deliver(Lane lane, SendWindow& window, Due due, Now now) {
+  if (spare_.empty()) spare_.push_back(&deliveries_.emplace_back(*this, context_));
+  Delivery& delivery = *spare_.back();
+  spare_.pop_back();
+  delivery.due = std::move(due);
+  delivery.lane_ = lane;
+  delivery.window_ = &window;
+  delivery.slot_ = window.begin(now.steady);
+  delivery.began_ = now.wall;
+  delivery.has_attempt_marker_ = delivery.is_gone_ = false;
+  if (lane != Lane::stored) return adapter_->deliver(delivery);
+  const keys::ServerId server = service_.store.server_of(ring::fingerprint32(delivery.due.key));
+  if (serves(delivery.due.key) && service_.member_lease.is_valid(server)) return look(delivery);
+  if (!delivery.due.message && is_pinned_elsewhere(delivery.due.key)) return ask_holder(delivery);
+  delivery.finish(DueEnd::elsewhere);
+}
+
+// --- messages
+
+// Reads the key's row and sends its next message. A message that has waited for a permit may have been
+// cancelled or paused in the meantime. The row is opened for a change, so that nothing is sent while the
+// store would be unable to record the result.
+void Scheduler::look(Delivery& delivery) {
+  Due& due = delivery.due;
+  const auto claim = [this, &delivery, &due](const keys::StateSnapshot& snapshot) {
+    delivery.snapshot = snapshot;
+    if (!due.message)
+      due.message = service_.with_key(
+          due.key, [&](keys::Table& table) { return node_.outboxes.claim(table, due.key, service_.now()); });
+    return std::optional<keys::Change>();
+  };
+  const auto then = [this, &delivery, &due](const worker::RowEdit::End& end) {
+    if (!end) return delivery.finish(DueEnd::failed);
+    if (!due.message) return delivery.release();
+    if (!due.permits.empty() &&
+        (!has_message(delivery.snapshot, due.message->id) || node_.paused().has(due.message->path())))
+      return delivery.finish();
+    due.message->receiver == due.key ? begin_attempt(delivery) : take_permits(delivery);
+  };
+  delivery.row.start(due.key, worker::RowEdit::Kind::change, claim, then,
+                     {.awaits_store = false, .rereads = false});
+}
+
+// The send window protects this node's app, so a delivery to another member gives up its slot in the window.
+void Scheduler::take_permits(Delivery& delivery) {
+  const std::string& receiver = delivery.due.message->receiver;
+  const std::string member(worker::place_of(context_, receiver).member.address);
+  const bool is_local = member == context_.self_address;
+  const Destinations::Limit permits[] = {{"k" + receiver, limits::receiver_in_flight},
+                                         {"m" + member, limits::member_in_flight},
+                                         {"", limits::members_in_flight}};
+  using enum Destinations::Taken;
+  const auto taken = destinations_.take(delivery.due, std::span(permits).first(is_local ? 1 : 3));
+  if (taken == waits) return delivery.release();
+  if (taken == too_many_wait) return message_ended(delivery, {.outcome = OwnResult::Outcome::busy});
+  if (!is_local) delivery.leave_window();
+  begin_attempt(delivery);
+}
+
+// Whether the message was already due before its key moved to this member. If so, it may have crashed the
+// former owner.
+bool Scheduler::is_inherited(const Due& due) const {
+  if (due.message->attempts.poison_status == PoisonStatus::inherited) return true;
+  if (due.message->due >= ring_changed_) return false;
+  const std::int64_t since = gained_.since(ring::fingerprint32(due.key));  // 0: here by pin or actor type
+  return since == 0 || due.message->due < WallTime(Millis(since));
+}
+
+void Scheduler::begin_attempt(Delivery& delivery) {
+  const Due& due = delivery.due;
+  const bool is_suspect = needs_isolated_retry(due.message->attempts.poison_status);
+  delivery.has_attempt_marker_ = is_suspect || is_inherited(due);
+  if (is_suspect || !delivery.has_attempt_marker_) return send_message(delivery);
+  delivery.row.start(due.key, worker::RowEdit::Kind::change,
+                     store_attempt_marker(due.key, due.message->id, PoisonStatus::watched, delivery.is_gone_),
+                     [this, &delivery](const worker::RowEdit::End& end) {
+                       if (!end) return delivery.finish(DueEnd::failed);
+                       delivery.is_gone_ ? delivery.finish() : send_message(delivery);
+                     });
+}
+
+// A message without a delay continues its sender's trace. Any other message starts a new trace that links to
+// the sender's.
+void Scheduler::send_message(Delivery& delivery) {
+  if (context_.adapter != nullptr && context_.adapter->owns(delivery.due.key))
+    return adapter_->deliver(delivery);
+  const Message& message = *delivery.due.message;
+  const MessageOptions& options = message.options();
+  const auto give_up = [&](std::string cause, std::string_view remedy) {
+    message_ended(delivery,
+                  {.cause = std::move(cause), .remedy = remedy, .outcome = OwnResult::Outcome::unavailable});
+  };
+  if (!message.is_alarm() && message.target.empty())
+    return give_up("it is an actor's reminder", "enable actors on this member, or cancel it");
+  if (!options.cron.empty())
+    if (const auto next = calendar::next_time(options.cron, delivery.began_); !next)
+      return give_up(next.error(), "give all members the same tzdata");
+
+  worker::OwnRequest request{.method = "POST", .target = message.target};
+  if (options.timeout != Millis::zero()) request.timeout = options.timeout;
+  const std::string time = message.is_alarm() ? rfc3339(keys::time_of(message.id)) : "";
+  if (message.is_alarm()) {
+    const auto& app = context_.view->app_settings;
+    request.target = app.alarm_path;
+    request.fields[0] = {"Ringside-Alarm", time, http::Name::ringside_alarm};
+    if (app.protocol == config::AppProtocol::h2c && worker::is_grpc_method(app.alarm_path))
+      std::tie(request.body, request.type) = std::pair(worker::empty_grpc_message, "application/grpc");
+  } else {
+    std::tie(request.body, request.type) = std::pair(message.body->bytes(), message.body->type());
+    request.fields[0] = {"baggage", options.baggage};
+    if (message.keeps_order && !message.trace.empty()) {
+      request.fields[1] = {"traceparent", message.trace, http::Name::traceparent};
+      request.fields[2] = {"tracestate", options.tracestate, http::Name::tracestate};
+    }
+  }
+  delivery.snapshot = {};
+  delivery.send(
+      request, [this, &delivery](const OwnResult& result) { message_ended(delivery, result); },
+      "ringside-forward-attempts");
+}
+
+// Records the result in the outbox. The next message need not wait until a success is stored, because if that
+// write is lost, the receiver's receipt prevents a second run.
+void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
+  Due& due = delivery.due;
+  const Message& message = *due.message;
+  switch (end_of_delivery(due.key, message, result, delivery.has_attempt_marker_,
+                          [&] { return serves(due.key); })) {
+    case DeliveryEnd::cancelled: return delivery.finish();
+    case DeliveryEnd::cancelled_after_attempt:
+      log_.failed(due.key, message, message,
+                  {.cause = "an attempt stored nothing, and the message was cancelled or erased meanwhile",
+                   .remedy = "a handler that erases its own key must not set state or an alarm"});
+      return delivery.finish();
+    case DeliveryEnd::elsewhere: return delivery.finish(DueEnd::elsewhere);
+    case DeliveryEnd::removed_by_turn: log_.delivered(message); return delivery.finish();
+    case DeliveryEnd::alarm_failed:
+      log_.failed(due.key, message, message, result);
+      due.pause = after_attempt(delivery, message, result).due - service_.now().wall;
+      return delivery.finish(DueEnd::failed);
+    case DeliveryEnd::record_failure: return record_failure(delivery, result);
+    case DeliveryEnd::remove: log_.delivered(message);
+  }
+  delivery.row.start(
+      due.key, worker::RowEdit::Kind::change,
+      [id = message.id](const keys::StateSnapshot&) { return keys::Change{.delivered = id}; },
+      [&delivery](const worker::RowEdit::End& end) {
+        delivery.finish(end ? DueEnd::goes_on : DueEnd::failed);
+      },
+      {.awaits_store = false});
+}
+
+Message Scheduler::after_attempt(const Delivery& delivery, Message message, const OwnResult& result) {
+  return messages::after_attempt(std::move(message),
+                                 {result.outcome, result.cause, delivery.began_, service_.now().wall,
+                                  result.retry_after, delivery.due.message->attempts.poison_status},
+                                 context_.rng, node_.outboxes.event_producer());
+}
+
+// Works on the outbox's current version of the message, which may since have been given an attempt marker,
+// retried or redeclared.
+void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
+  const auto edit = [this, &delivery, result, is_logged = false](
+                        const keys::StateSnapshot& snapshot) mutable -> std::optional<keys::Change> {
+    const Due& due = delivery.due;
+    const auto before = message_in(snapshot, due.key, due.message->id);
+    if (!before) return std::nullopt;
+    Message after = after_attempt(delivery, *before, result);
+    if (after.is_dead())
+      std::tie(after.target, after.body) = std::tie(due.message->target, due.message->body);
+    keys::Change change{.operations = keys::just(MessageChange{after.id, after})};
+    if (after.is_dead()) after = after.as_dead_letter();
+    if (after.is_dead() && !after.options().on_dead.empty())
+      add_notice(change.operations, outbox_of(snapshot.parts), on_dead_message(due.key, after, context_.rng));
+    if (!std::exchange(is_logged, true)) log_.failed(due.key, *before, after, result);
+    return change;
+  };
+  delivery.row.start(
+      delivery.due.key, worker::RowEdit::Kind::change, edit,
+      [&delivery](const worker::RowEdit::End& end) {
+        delivery.finish(end && !delivery.due.message->is_alarm() ? DueEnd::goes_on : DueEnd::failed);
+      },
+      {.rereads = false});
+}
+
+// Former owners of the outbox may have sent the message, possibly to former owners of the receiver. So all
+// members are told to abort it, even if this node has not sent it, unless too many aborts are already in
+// flight.
+void Scheduler::on_cancelled(const Cancelled& message) {
+  bool is_in_flight = false;
+  for (Delivery& each : deliveries_)
+    if (each.due.message && each.due.message->id == message.id && message.is_for(each.due.key))
+      is_in_flight = each.is_gone_ = true;
+  if (!message.tells_others) return;
+  const auto& members = context_.view->members;
+  const std::size_t most = is_in_flight ? 2 * limits::members_in_flight : limits::outbox_in_flight;
+  if (aborts_.size() >= most * members.size()) return;
+  const std::string target = std::string(abort_path) + "?id=" + to_string(message.id) +
+                             "&callers=" + http::percent_encode(message.callers);
+  for (const api::MemberView& member : members) {
+    if (!api::may_use_keys(member)) continue;
+    const auto call = aborts_.emplace(aborts_.end(), context_);
+    call->send({.method = "POST", .target = target, .timeout = limits::store_timeout, .node = member.name},
+               [this, call](const worker::OwnCall::Answer&) { aborts_.erase(call); });
+  }
+}
+
+// Uses HEAD /v1/state to ask the pin holder whether the key is still pinned there. If it is not, this node
+// handles the key's messages itself.
+void Scheduler::ask_holder(Delivery& delivery) {
+  delivery.send(
+      {.method = "HEAD", .target = "/v1/state/", .is_state_call = true}, [this, &delivery](const OwnResult&) {
+        delivery.finish(is_pinned_elsewhere(delivery.due.key) ? DueEnd::elsewhere : DueEnd::goes_on);
+      });
+}
+
+bool Scheduler::serves(std::string_view key) const {
+  const ownership::Place place = worker::place_of(context_, key);
+  if (place.rule == ownership::Place::Rule::holder &&
+      service_.holder(key, ownership::PinUse::visit, Clock::now()).is_unannounced)
+    return false;
+  return place.member.address == context_.self_address && !place.awaits_handover &&
+         !context_.view->awaits_lease &&
+         (!service_.awaits_releases() || service_.former_owner_of(key).empty());
+}
+
+bool Scheduler::is_pinned_elsewhere(std::string_view key) const {
+  const ownership::Place place = worker::place_of(context_, key);
+  return place.rule == ownership::Place::Rule::holder && place.member.address != context_.self_address;
+}
+
+}  // namespace ringside::messages

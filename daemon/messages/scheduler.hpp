@@ -1,0 +1,149 @@
+// Turns the due timers of this node's keys (keys/timers.hpp) into requests. Only one worker has a Scheduler.
+//
+// The store holds the messages of all keys, including alarms and reminders. The scheduler polls the store,
+// and sets timers for those of this node's keys that have a message due soon. A message is delivered as a
+// POST to its receiver, which is routed, waits for its turn and changes state like any other request. The
+// adapter sends the requests for its own keys.
+//
+// The messages of a pinned key are sent by the member that it is pinned to (ownership/pin.hpp). The ring owner is
+// not notified when a pin expires. So when a message is due, the owner asks the pin holder, and sends the
+// message itself if the key is no longer pinned there.
+#pragma once
+
+#include <deque>
+#include <list>
+#include <map>
+
+#include "daemon/messages/delivery_log.hpp"
+#include "daemon/messages/model/alarm_polls.hpp"
+#include "daemon/messages/model/send_limits.hpp"
+#include "daemon/messages/node.hpp"
+#include "daemon/worker/exchange/exchange_handle.hpp"
+#include "daemon/worker/state/own_call.hpp"
+#include "daemon/worker/state/row_edit.hpp"
+
+namespace ringside::messages {
+
+class Scheduler;
+
+// The handling of one due timer. The objects are reused, to avoid allocations for each timer.
+class Delivery final : worker::Downstream {
+ public:
+  Delivery(Scheduler& scheduler, worker::Context& context)
+      : row(context), scheduler_(scheduler), exchange_(context, *this) {}
+
+  // Sends a request for the timer's key. `then` is always called asynchronously, and the request body must
+  // remain valid until then. `field` names a response header to copy into OwnResult::field.
+  void send(worker::OwnRequest, std::function<void(const OwnResult&)> then, std::string_view field = {});
+  // Ends the delivery; call it exactly once. `end` matters only for Lane::stored.
+  void finish(DueEnd end = DueEnd::goes_on);
+  void finish(const OwnResult&);  // likewise, but applies the retry policy (messages/model/retry_policy.hpp)
+
+  Due due;
+  keys::StateSnapshot snapshot;  // for Lane::stored: the key's state, containing `due.message`
+  worker::RowEdit row;           // lets the adapter read or change the key's row
+  std::string body;              // storage for the body of the adapter's request
+
+ private:
+  friend class Scheduler;
+
+  void app_is_done() override;
+  void send_reply(const http::ResponseHead&, bool end) override;
+  void send_reply_end(const http::Trailers&) override;
+  void abort_reply() override { report(); }
+  void more_body() override { exchange_.send_body(unsent_); }
+  void report();
+  void leave_window();
+  void release();  // makes the object available for the next timer
+
+  Scheduler& scheduler_;
+  keys::Lane lane_{};
+  SendWindow* window_ = nullptr;  // the window that `slot_` belongs to
+  // nullopt if the request is not, or no longer, for this node's app.
+  std::optional<SendWindow::Slot> slot_;
+  bool is_committing_ = false;
+  bool has_attempt_marker_ = false;  // the attempt may have stored an attempt marker (PoisonStatus)
+  bool is_gone_ = false;             // the message was cancelled or replaced before it was sent
+  WallTime began_{};
+  std::string_view unsent_, field_;
+  std::function<void(const OwnResult&)> then_;
+  OwnResult result_;
+  bool awaits_status_ = false;  // the result is in the gRPC status, which is still to come
+  worker::ExchangeHandle exchange_;
+};
+
+// An adapter (worker/state/adapter.hpp) sends the requests for its own keys.
+class TimerAdapter {
+ public:
+  virtual void deliver(Delivery&) = 0;  // a timer or a message of one of the adapter's keys is due
+
+ protected:
+  ~TimerAdapter() = default;
+};
+
+class Scheduler {
+ public:
+  Scheduler(worker::Context&, Node&, WorkerDeliveries&);
+  ~Scheduler();
+
+  void set_adapter(TimerAdapter& adapter) { adapter_ = &adapter; }  // required if Context::adapter is set
+  void start();
+  void on_ring();  // call when the view has a new ring
+  void cut(worker::Cut);
+  // Stops starting deliveries. `on_idle` is called when all deliveries in flight have ended.
+  void drain(std::function<void()> on_idle) { on_idle_ = std::move(on_idle); }
+  [[nodiscard]] bool idle() const { return spare_.size() == deliveries_.size(); }
+
+ private:
+  friend class Delivery;
+
+  [[nodiscard]] ring::Slices own_slices() const;
+  void poll();
+  void read_pages();
+  void add(std::span<const keys::Alarm>);
+  void run_soon();
+  void run();
+  [[nodiscard]] std::optional<Due> take_due(keys::Lane, Now);
+  [[nodiscard]] std::optional<Due> take_next(keys::Lane, Now);
+  void deliver(keys::Lane, SendWindow&, Due, Now);
+  void look(Delivery&);
+  void take_permits(Delivery&);
+  void begin_attempt(Delivery&);
+  [[nodiscard]] bool is_inherited(const Due&) const;
+  void send_message(Delivery&);
+  void message_ended(Delivery&, const OwnResult&);
+  [[nodiscard]] Message after_attempt(const Delivery&, Message, const OwnResult&);
+  void record_failure(Delivery&, const OwnResult&);
+  void on_cancelled(const Cancelled&);
+  void ask_holder(Delivery&);
+  [[nodiscard]] bool is_pinned_elsewhere(std::string_view key) const;
+  [[nodiscard]] bool serves(std::string_view key) const;
+
+  worker::Context& context_;
+  keys::KeyService& service_;
+  Node& node_;
+  WorkerDeliveries& received_;  // the deliveries that this worker receives
+  TimerAdapter* adapter_ = nullptr;
+  std::map<std::pair<keys::ServerId, bool>, AlarmPolls>
+      polls_;  // by server, and whether it is of messages rather than alarms
+  Destinations destinations_;
+  keys::PerLane<SendWindow> windows_;
+  // Slots reserved for urgent messages, so that long jobs cannot hold up the clients that are waiting for
+  // them.
+  SendWindow reserve_{limits::urgent_at_once, 0};
+  std::deque<Delivery> deliveries_;  // grows to the peak number in flight
+  std::vector<Delivery*> spare_;
+  std::size_t committing_ = 0;  // deliveries that have left their window to wait for the store
+  std::size_t stalled_ = 0;     // Destinations::count_stalled() at the last poll
+  bool runs_soon_ = false, has_resumed_ = false;
+  std::function<void()> on_idle_;  // null: not draining
+  std::list<worker::OwnCall> aborts_;
+  PausedPaths paused_;             // the paused paths last applied to polls_
+  ring::OwnershipHistory gained_;  // like View::ownership, but by the store's clock
+  WallTime ring_changed_{};
+  DeliveryLog log_{context_};
+  obs::LogThrottle slow_;
+  net::Timer next_poll_, next_due_;
+};
+
+}  // namespace ringside::messages

@@ -1,0 +1,258 @@
+// The two stages of a request that delivers a message, an alarm or a reminder (decisions/0114). DeliveryStage
+// runs before TurnStage, and IsolatedRetryStage runs after it.
+#pragma once
+
+#include "daemon/messages/delivery_call.hpp"
+#include "daemon/messages/node.hpp"
+#include "daemon/worker/stages/app.hpp"
+#include "daemon/worker/stages/turn.hpp"
+#include "daemon/worker/state/own_call.hpp"
+
+namespace ringside::messages {
+
+[[nodiscard]] inline api::Problem app_has_ended() {
+  return {api::Code::app_ended, "the app or its member stopped while the message was in flight"};
+}
+
+[[nodiscard]] inline api::Problem attempt_is_late() {
+  return {api::Code::timeout, "no response within the message's timeout"};
+}
+
+// Waits until this member's DeliveryLimiter admits the delivery. Ends the request if its message is
+// cancelled or if the app dies. The message may have caused the crash, so it must not be passed on to another
+// app instance.
+class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
+ public:
+  DeliveryStage(worker::HttpExchange& exchange, const keys::Turn& turn, WorkerDeliveries& deliveries)
+      : Stage(exchange), turn_(turn), guard_(deliveries, *this) {}
+
+  // Buffers the whole body, because we can only tell that the app has died by trying to resend the request.
+  worker::Next on_start() override {
+    exchange_.request_body().raise_limit(request_.http().framing.length + 1);
+    guard_.begin(keys::parse_repeat_id(request_.metadata.delivery).value_or(keys::RepeatId()));
+    return worker::Next::go;
+  }
+
+  worker::Next on_app() override {
+    if (enter()) return worker::Next::go;
+    forwarding_.key_awaited(Clock::now());
+    exchange_.set_timer();
+    return worker::Next::stop;
+  }
+
+  void on_send(worker::UpstreamHead& head) override {
+    sent_ = Sent::to_app;
+    guard_.note_sent();
+    const std::string_view attempt = request_.feature_field(attempt_field);
+    head.add(attempt_field, attempt.empty() ? "1" : attempt);
+  }
+
+  void on_forward(worker::UpstreamHead& head) override {
+    sent_ = Sent::to_member;
+    for (const std::string_view name : {attempt_field, isolated_retry_field})
+      if (const std::string_view value = request_.feature_field(name); !value.empty()) head.add(name, value);
+  }
+
+  worker::Next on_timeout(const forward::Facts& facts) override {
+    if (!forwarding_.is<forward::Attempting>() || facts.now < forwarding_.deadline() ||
+        !exchange_.attempt().sent())
+      return worker::Next::go;
+    // A handler in an endless loop makes the app unavailable for all keys, so it is treated like a crash.
+    if (forwarding_.at_app() && context_.view->app.state == api::AppState::down)
+      return answer(app_has_ended());
+    // A handler may ignore a short timeout and crash the app later. An isolated retry is therefore watched
+    // for at least as long as a normal turn may last.
+    const Millis own = request_.response_time(context_), usual = context_.config.forward.timeout;
+    const Millis watched = request_.feature_field(isolated_retry_field).empty() ? own : std::max(own, usual);
+    waited_ += own;
+    // A remote member allows the full timeout once for queueing, and again for the turn.
+    if (waited_ >= (forwarding_.at_app() ? watched : own + watched))
+      return forwarding_.at_app() && own < usual ? answer(attempt_is_late()) : worker::Next::go;
+    forwarding_.renew_deadline(facts.now);
+    exchange_.set_timer();
+    return worker::Next::stop;
+  }
+
+  worker::Next on_action(const forward::Action& action) override {
+    if (forwarding_.routing().executed_maybe() && !turn_.has_had_conflict() && shows_app_died(action)) {
+      if (sent_ == Sent::to_app) guard_.note_end_of_app();
+      return answer(app_has_ended());
+    }
+    // An isolated retry keeps other deliveries out while it backs off before trying the same app again.
+    if (worker::leaves_app(action) &&
+        (sent_ != Sent::to_app || !std::holds_alternative<forward::Wait>(action)))
+      leave();
+    return worker::Next::go;
+  }
+
+  void on_failure(forward::Failure why, api::Problem& problem) override {
+    using enum forward::Failure;
+    if ((why == handover || why == timed_out || why == body_late) && !forwarding_.routing().executed_maybe())
+      problem.code = api::Code::overloaded;  // `timeout` would count as an attempt
+    // Being cut off by a drain does not count as an attempt either. The key has been released by then, so
+    // recording a failure from here would invalidate the next attempt.
+    if (why == leaving_busy)
+      problem.code = request_.from_member ? api::Code::overloaded : api::Code::not_owner;
+  }
+
+  // Only a response from the local app ends the delivery. Another member's response may be a refusal, after
+  // which the request continues and must remain cancellable.
+  worker::Next on_response(worker::Response&) override {
+    if (forwarding_.routing().local()) on_end();
+    sent_ = Sent::nowhere;
+    waited_ = {};
+    return worker::Next::go;
+  }
+
+  void on_end() override {
+    timer_.cancel();
+    guard_.end();
+    sent_ = Sent::nowhere;
+    waited_ = {};
+  }
+
+ private:
+  enum class Sent : std::uint8_t { nowhere, to_app, to_member };  // where the last attempt went
+
+  // Call after an attempt was lost, to find out whether the app has died. A closed connection proves nothing,
+  // because Go's server, for example, closes it after a panic. The app counts as dead only if it cannot
+  // accept the request again.
+  [[nodiscard]] bool shows_app_died(const forward::Action& action) const {
+    using enum forward::Failure;
+    const auto* const end = std::get_if<forward::GiveUp>(&action);
+    const bool is_lost = std::holds_alternative<forward::Wait>(action) ||
+                         std::holds_alternative<forward::SendToApp>(action) ||
+                         (end != nullptr && end->why == maybe_executed);
+    if (is_lost) return sent_ == Sent::to_member || context_.view->app.state != api::AppState::up;
+    if (end == nullptr) return worker::leaves_app(action);
+    return std::ranges::count(std::array{app_down, unreachable, kept_here, not_owner, no_owner}, end->why) >
+           0;
+  }
+
+  [[nodiscard]] bool enter() {
+    using enum DeliveryLimiter::Kind;
+    const std::string_view asked = request_.feature_field(isolated_retry_field);
+    const auto& [first, second, last] = isolated_retry_words;
+    const auto kind = asked.starts_with(first)    ? first_isolated
+                      : asked.starts_with(second) ? second_isolated
+                      : asked.starts_with(last)   ? last_isolated
+                                                  : usual;
+    // With a longer wait, the request would time out first and start over, indefinitely.
+    Duration max_wait = std::min(request_.response_time(context_), context_.config.forward.timeout) / 2;
+    if (kind == first_isolated) max_wait = std::min<Duration>(max_wait, limits::isolated_retry_time);
+    const Instant now = Clock::now(), opens = guard_.enter(kind, max_wait, now);
+    if (opens > now && opens != never) timer_.at(opens);
+    return opens == now;
+  }
+
+  void leave() {
+    timer_.cancel();
+    guard_.leave();
+  }
+
+  void on_limiter_change() override {
+    if (!guard_.is_waiting()) return;
+    const forward::Facts facts = exchange_.facts();
+    if (!forwarding_.routing().is_ours(facts.cluster))
+      leave();
+    else if (!enter())
+      return;
+    act(forwarding_.key_free(facts));
+  }
+
+  void on_cancelled(const Cancelled& message) override {
+    if (message.is_for(request_.key) && !forwarding_.has_response() &&
+        !turn_.is(keys::Turn::State::committing) &&
+        !keys::is_caller(turn_.request().transaction_id, message.callers))
+      answer(message_is_gone());
+  }
+
+  const keys::Turn& turn_;
+  DeliveryGuard guard_;
+  Sent sent_ = Sent::nowhere;
+  Millis waited_{};  // the sum of the timeouts that have expired so far
+  net::Timer timer_{context_.timers, [this] { on_limiter_change(); }};
+};
+
+// Starts the attempt's timeout. Before an isolated retry, it has the outbox store an attempt marker, which
+// survives a crash of this member. By now the message has passed the limiter, holds the turn and has no
+// receipt, so the marker cannot blame a message that was only waiting or has already succeeded.
+class IsolatedRetryStage final : public worker::Stage {
+ public:
+  IsolatedRetryStage(worker::HttpExchange& exchange, const keys::Turn& turn, const Node& node)
+      : Stage(exchange), turn_(turn), node_(node) {}
+
+  worker::Next on_app() override {
+    // A message that the key has sent to itself gets no receipt, so it must still be in the outbox.
+    if (turn_.request().is_own_delivery && !has_message(*turn_.snapshot(), turn_.request().delivery))
+      return answer(message_is_gone());
+    if (is_paused()) return postpone();
+    renew_deadline();
+    std::string_view isolated_retry = request_.feature_field(isolated_retry_field);
+    if (isolated_retry.empty() || std::exchange(has_attempt_marker_, true)) return worker::Next::go;
+    if (take_until(isolated_retry, ' ') == lost_isolated_retry) return answer(app_has_ended());
+
+    forwarding_.slots_taken(never);
+    exchange_.set_timer();
+    if (!call_) call_ = std::make_unique<worker::OwnCall>(context_);
+    const std::string outbox = http::percent_decode(isolated_retry).value_or(""),
+                      target = std::string(isolated_retry_path) + "?id=" + request_.metadata.delivery;
+    call_->send({.key = outbox, .method = "POST", .target = target, .timeout = limits::store_timeout},
+                [this](const worker::OwnCall::Answer& marked) { on_marked(marked.status); });
+    return worker::Next::stop;
+  }
+
+  void on_send(worker::UpstreamHead&) override {
+    if (context_.config.app.max_concurrency > 0) renew_deadline();  // it may have waited for a slot
+  }
+
+  // If an isolated retry leaves this app without having run, it fails, so that the sender clears its attempt
+  // marker.
+  worker::Next on_action(const forward::Action& action) override {
+    return has_attempt_marker_ && !forwarding_.routing().executed_maybe() && worker::leaves_app(action)
+               ? postpone()
+               : worker::Next::go;
+  }
+
+  worker::Next on_response(worker::Response&) override {
+    return has_attempt_marker_ && Clock::now() > deadline_ ? answer(attempt_is_late()) : worker::Next::go;
+  }
+
+  void on_end() override {
+    if (std::exchange(has_attempt_marker_, false) && call_) call_->cancel();
+  }
+
+ private:
+  void renew_deadline() {
+    forwarding_.renew_deadline(Clock::now());
+    deadline_ = forwarding_.deadline();
+    exchange_.set_timer();
+  }
+
+  // The sender has already checked for a paused path, but the message may have waited a long time since then.
+  // Alarms and reminders cannot be paused.
+  [[nodiscard]] bool is_paused() const {
+    const PausedPaths paused = node_.paused();
+    if (paused.patterns.empty() || forwarding_.routing().executed_maybe()) return false;
+    const std::string_view target = request_.http().target;
+    return paused.has(target.substr(0, target.find('?'))) &&
+           routes::find_callback(context_.view->callbacks, request_.http().method, target) == nullptr;
+  }
+
+  worker::Next postpone() { return answer({api::Code::overloaded, "the delivery cannot start right now"}); }
+
+  void on_marked(int status) {
+    if (status == 412) return void(answer(message_is_gone()));
+    if (status != 204 || !forwarding_.routing().is_ours(exchange_.facts().cluster)) return void(postpone());
+    forwarding_.slot_free(exchange_.facts());
+    act(forward::Proceed{forward::Proceed::From::limits});
+  }
+
+  const keys::Turn& turn_;
+  const Node& node_;
+  bool has_attempt_marker_ = false;  // the attempt marker has been stored or requested
+  Instant deadline_{};               // DeliveryStage lets an isolated retry run past this deadline
+  std::unique_ptr<worker::OwnCall> call_;
+};
+
+}  // namespace ringside::messages

@@ -1,0 +1,288 @@
+// The `request` column consists of four lines followed by the body. The fields of a line are separated by
+// spaces, and percent-encoded like keys. Most messages have only the first field of each line.
+//
+//   1  the flags `s` (has_sender), `o` (keeps_order) and `d` (is_detached); attempts; timeout; most_runs; cron; on_dead
+//   2  the target
+//   3  the Content-Type
+//   4  the traceparent; tracestate; baggage; event
+#include "daemon/messages/tables.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "daemon/base/text.hpp"
+
+namespace ringside::messages {
+
+namespace {
+
+using Type = store::Column::Type;
+
+// One Message per row. A write never updates a row, but deletes it and inserts the new version.
+const store::TableSchema message_table({
+    .name = "ringside_messages",
+    .columns = {{"number", Type::number},
+                {"id", Type::sorted_text},
+                {.name = "name", .type = Type::text, .constraint = ""},
+                {"receiver", Type::sorted_text},
+                {"request", Type::bytes},
+                {"due", Type::number},
+                {"every", Type::number},
+                {"failures", Type::number},
+                {"failing_since", Type::number},
+                {.name = "cause", .type = Type::text, .constraint = ""}},
+    .primary_key = {"key", "slice", "number"},
+    .indexes = {{"ringside_messages_id", "(id)"},
+                {"ringside_messages_failing", "(key, slice, number, due, failures) WHERE failures > 0"}},
+});
+
+const std::string is_living_sql = "number < " + std::to_string(first_dead_number),
+                  is_dead_sql = "number >= " + std::to_string(first_dead_number);
+
+std::string take_text(std::string_view& line) {
+  return store::key_of(take_until(line, ' '));
+}
+
+std::string request_column(const Message& message) {
+  const MessageOptions& options = message.options();
+  std::string text;
+  text.reserve(message.target.size() + message.body->bytes().size() + 128);
+  if (message.has_sender) text += 's';
+  if (message.keeps_order) text += 'o';
+  if (message.is_detached) text += 'd';
+  if (message.own_options || message.attempts != Attempts())
+    text += " " + to_string(message.attempts) + " " + std::to_string(options.timeout.count()) + " " +
+            std::to_string(options.most_runs) + " " + store::key_text(options.cron) + " " +
+            store::key_text(options.on_dead);
+  text.append("\n").append(message.target).append("\n").append(message.body->type());
+  text.append("\n").append(message.trace);
+  if (message.own_options)
+    text += " " + store::key_text(options.tracestate) + " " + store::key_text(options.baggage) + " " +
+            store::key_text(options.event);
+  text.append("\n").append(message.body->bytes());
+  return text;
+}
+
+KeyedMessage message_of(const store::ResultRow& row) {
+  std::string_view rest = row.text(6);
+  auto words = take_until(rest, '\n'), target = take_until(rest, '\n'), type = take_until(rest, '\n'),
+       context = take_until(rest, '\n');
+  const auto flags = take_until(words, ' ');
+  Message message{.id = keys::parse_repeat_id(row.text(3)).value_or(keys::RepeatId{0, 1}),
+                  .receiver = store::key_of(row.text(5)),
+                  .name = store::key_of(row.text(4)),
+                  .target = std::string(target),
+                  .body = keys::Value::make(rest, type),
+                  .trace = std::string(take_until(context, ' ')),
+                  .has_sender = flags.find('s') != flags.npos,
+                  .keeps_order = flags.find('o') != flags.npos,
+                  .is_detached = flags.find('d') != flags.npos,
+                  .every = Millis(row.number(8)),
+                  .due = row.time(7),
+                  .failures = row.number(9),
+                  .failing_since = row.time(10),
+                  .cause = store::key_of(row.text(11)),
+                  .number = row.number(2)};
+  if (!words.empty()) {
+    message.attempts = parse_attempts(take_until(words, ' '));
+    const Millis timeout(integer_or(take_until(words, ' '), 0));
+    const std::int64_t most_runs = integer_or(take_until(words, ' '), 0);
+    message.set_options({take_text(words), take_text(words), timeout, most_runs, take_text(context),
+                         take_text(context), take_text(context)});
+  }
+  return {store::key_of(row.text(0)), std::make_shared<const Message>(std::move(message))};
+}
+
+void insert_message(const Message& message, store::PartRows& rows) {
+  const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
+  rows.insert(message_table, {message.number, rows.keep(to_string(message.id)), text(message.name),
+                              text(message.receiver), store::Bytes{rows.keep(request_column(message))},
+                              store::millis(message.due), message.every.count(), message.failures,
+                              store::millis(message.failing_since), text(message.cause)});
+}
+
+class MessageTables final : public store::PartTables {
+ public:
+  // SQLite doesn't need the index by slice, because only a few members share a file.
+  MessageTables()
+      : PartTables({.part = type_tag<Outbox>,
+                    .contents = "messages",
+                    .summary = {.column = next_due_column,
+                                .indexes = {{"ringside_state_next",
+                                             "(next_message, key, slice) WHERE next_message > 0"},
+                                            {"ringside_state_sends",
+                                             "(slice, next_message, key) WHERE next_message > 0",
+                                             store::Index::In::postgres}}},
+                    .tables = {&message_table},
+                    .store_column = "paused"}) {}
+
+  [[nodiscard]] std::int64_t summarise(const keys::Part& part) const override {
+    return store::millis(next_due(static_cast<const Outbox*>(&part)));
+  }
+
+  // Dead letters are only counted.
+  [[nodiscard]] store::Answer<std::vector<keys::PartPtr>> load(
+      store::Sql& db, const store::WantedParts& wanted) const override {
+    static const std::string
+        count_dead =
+            "SELECT key, (SELECT count(*) FROM ringside_messages AS own WHERE own.key = ringside_state.key "
+            "AND own.slice = ringside_state.slice AND " +
+            is_dead_sql + ") FROM ringside_state WHERE ",
+        select_living = "SELECT " + message_table.column_names + " FROM ringside_messages WHERE " +
+                        is_living_sql + " AND ";
+    std::map<std::string, std::int64_t> dead;
+    std::map<std::string, std::vector<MessagePtr>> living;
+    auto done = db.select_of_keys(count_dead, wanted.keys, [&](const store::ResultRow& row) {
+      dead[store::key_of(row.text(0))] = row.number(1);
+    });
+    if (done)
+      done = db.select_of_keys(select_living, wanted.keys, [&](const store::ResultRow& row) {
+        auto [key, message] = message_of(row);
+        living[std::move(key)].push_back(std::move(message));
+      });
+    if (!done) return std::move(done).error();
+
+    std::vector<keys::PartPtr> parts;
+    for (std::size_t i = 0; i < wanted.keys.size(); ++i) {
+      const std::string key(wanted.keys[i]);
+      std::ranges::sort(living[key], {}, &Message::number);
+      parts.push_back(Outbox::make(living[key], dead[key], wanted.versions[i]));
+    }
+    return parts;
+  }
+
+  void write(const keys::Write& write, store::PartRows& rows) const override {
+    const OutboxPtr had = outbox_of(write.had), has = outbox_of(write.row.parts);
+    for (const MessagePtr& each : only_in(had, has)) rows.remove_by_id(message_table, each->id);
+    for (const MessagePtr& each : only_in(has, had)) insert_message(*each, rows);
+    if (!has) return;
+    for (const Outbox::DeadChange& each : has->dead_changes) {
+      rows.remove_by_id(message_table, each.id);
+      if (each.message) insert_message(*each.message, rows);
+    }
+  }
+
+  [[nodiscard]] store::Answer<std::set<keys::RepeatId>> undelivered(
+      store::Sql& db, std::span<const keys::RepeatId> ids) const override {
+    std::set<keys::RepeatId> found;
+    auto done =
+        db.select_of_ids("SELECT id FROM ringside_messages WHERE ", ids, [&](const store::ResultRow& row) {
+          if (const auto id = keys::parse_repeat_id(row.text(0))) found.insert(*id);
+        });
+    if (!done) return std::move(done).error();
+    return found;
+  }
+};
+
+}  // namespace
+
+const store::PartTables& tables() {
+  static const MessageTables all;
+  return all;
+}
+
+store::Answer<DeadMessages> find_dead(store::Sql& db, std::string_view key, const MessageChoice& choice) {
+  const std::string of_key = " WHERE key = $1 AND slice = $2", encoded = store::key_text(key),
+                    messages = "SELECT " + message_table.column_names + " FROM ringside_messages" + of_key;
+  const std::int64_t slice = ring::slice_of(key);
+  DeadMessages found;
+  const auto add = [&](const store::ResultRow& row) {
+    if (auto message = message_of(row).message; choice.has(*message)) found.messages.push_back(message);
+  };
+  auto done = db.select("SELECT version FROM ringside_state" + of_key, {encoded, slice},
+                        [&](const store::ResultRow& row) { found.since = {row.number(0)}; });
+  for (const keys::RepeatId handle : choice.handles)
+    if (done) done = db.select(messages + " AND number = $3", {encoded, slice, dead_number(handle)}, add);
+  if (done && found.messages.empty() && choice.handles.size() <= 1)
+    done =
+        db.select(messages + " AND " + is_dead_sql + " AND name = $3 AND ($4 = '' OR receiver = $4) LIMIT " +
+                      std::to_string(limits::chosen_messages + 1),
+                  {encoded, slice, store::key_text(choice.name), store::key_text(choice.receiver)}, add);
+  if (!done) return std::move(done).error();
+  return found;
+}
+
+bool MessageChoice::has(const Message& message) const {
+  return (receiver.empty() || receiver == message.receiver) &&
+         (message.name == name ||
+          std::ranges::any_of(handles, [&](keys::RepeatId each) { return message.has_handle(each); }));
+}
+
+// All these statements use partial indexes, so messages scheduled for later add no cost.
+store::Answer<MessageCounts> count_messages(store::Sql& db, const ring::Slices& slices, WallTime now) {
+  MessageCounts counts;
+  auto done =
+      db.select_in(slices, {"SELECT count(*), count(nullif(due, 0)) FROM ringside_messages", "failures > 0"},
+                   std::nullopt, [&](const store::ResultRow& row) {
+                     counts.dead += row.number(0) - row.number(1);
+                     counts.failing += row.number(1);
+                   });
+  if (!done) return std::move(done).error();
+  const store::ShardSql due{
+      "SELECT CAST(sum(count) AS bigint), min(next_message) FROM (SELECT next_message, (SELECT count(*) FROM "
+      "ringside_messages AS own WHERE own.key = ringside_state.key AND own.slice = ringside_state.slice "
+      "AND " +
+          is_living_sql + " AND due <= $2) AS count FROM ringside_state",
+      "next_message > 0 AND next_message <= $2 ORDER BY next_message LIMIT " +
+          std::to_string(limits::counted_outboxes) + ") AS outboxes"};
+  const store::ShardSql alarms{"SELECT count(*), min(alarm) FROM (SELECT alarm FROM ringside_state",
+                               "alarm > 0 AND alarm <= $2 ORDER BY alarm LIMIT " +
+                                   std::to_string(limits::counted_outboxes) + ") AS alarms"};
+  const auto add_due = [&](const store::ResultRow& row) {
+    if (row.is_null(1)) return;
+    counts.due += row.number(0);
+    counts.oldest_due = std::max(counts.oldest_due, now - row.time(1));
+  };
+  done = db.select_in(slices, due, now, add_due);
+  if (done) done = db.select_in(slices, alarms, now, add_due);
+  if (!done) return std::move(done).error();
+  return counts;
+}
+
+// In the `paused` column, each pattern is surrounded by spaces.
+store::Answer<PausedPaths> paused_paths(store::Sql& db) {
+  PausedPaths paused;
+  auto done = db.select("SELECT paused FROM ringside_store", {}, [&](const store::ResultRow& row) {
+    for (const std::string& word : split(row.text(0), ' '))
+      if (!word.empty() && std::ranges::count(paused.patterns, store::key_of(word)) == 0)
+        paused.patterns.push_back(store::key_of(word));
+  });
+  if (!done) return std::move(done).error();
+  return paused;
+}
+
+store::Answer<void> set_paused(store::Sql& db, std::string_view pattern, bool is_paused) {
+  const std::string sql = "UPDATE ringside_store SET paused = replace(paused, $1, '') || $2",
+                    word = " " + store::key_text(pattern) + " ";
+  auto done = db.modify(std::array{store::SqlCall{sql, {word, is_paused ? std::string_view(word) : ""}}});
+  const auto paused = done ? paused_paths(db) : done.error();
+  if (!paused) return paused.error();
+  if ((std::ranges::count(paused->patterns, pattern) > 0) == is_paused) return {};
+  return store::Failure{"another change of ringside_store came at the same time; try again"};
+}
+
+// Reads only the start of `request`, which is enough for its first three lines. Listing a single key names
+// its slice, so that Citus needs only one worker.
+store::Answer<store::Page<KeyedMessage>> list_messages(store::Sql& db, const MessageScan& scan, int most) {
+  const bool is_of_key = !scan.key.empty();
+  const std::string sql =
+      "SELECT key, slice, number, id, name, receiver, substr(request, 1, 4096), due, every, failures, "
+      "failing_since, cause FROM ringside_messages WHERE " +
+      std::string(is_of_key ? "key = $1 AND slice = $2 AND number > $3"
+                            : "(key, slice, number) > ($1, $2, $3)") +
+      " AND key < $4 " + (scan.only_failed ? "AND failures > 0 " : "") +
+      "ORDER BY key, slice, number LIMIT $5";
+  const std::string& first = is_of_key                             ? scan.key
+                             : scan.after.starts_with(scan.prefix) ? scan.after
+                                                                   : scan.prefix;
+  const auto read = [&](int rows, const store::OnRow& on_row) {
+    return db.select(sql,
+                     {store::key_text(first), ring::slice_of(first), scan.after_number,
+                      store::key_text(scan.prefix) + "\x7f", rows},
+                     on_row);
+  };
+  return store::read_page(most, read, message_of,
+                          [&](const store::ResultRow& row) { return scan.has(*message_of(row).message); });
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,58 @@
+// Stores outboxes in the table ringside_messages, and queries it for the API and the metrics. The paused paths
+// are in a column of ringside_store. All functions run on a store thread, and may block.
+#pragma once
+
+#include "daemon/messages/model/outbox.hpp"
+#include "daemon/store/part_tables.hpp"
+
+namespace ringside::messages {
+
+[[nodiscard]] const store::PartTables& tables();
+// The column of ringside_state that holds next_due() of each key's outbox, for keys::AlarmScan.
+inline constexpr std::string_view next_due_column = "next_message";
+
+struct KeyedMessage {
+  std::string key;  // the key whose outbox holds the message
+  MessagePtr message;
+};
+
+// Selects the messages to list. The result is ordered by encoded key, then by message number.
+struct MessageScan {
+  std::string key{};  // the outbox's key; empty: all keys that begin with `prefix`
+  std::string prefix{};
+  std::string after{};  // the page starts after message `after_number` of this key
+  std::int64_t after_number = 0;
+  bool only_failed = false;  // only failing and dead-lettered messages; uses an index
+  std::function<bool(const Message&)> has = [](const Message&) { return true; };
+};
+// Returns up to `most` messages. Their bodies and baggage may be truncated.
+[[nodiscard]] store::Answer<store::Page<KeyedMessage>> list_messages(store::Sql&, const MessageScan&,
+                                                                     int most);
+
+// Selects the messages of one outbox that match this name or one of these handles.
+struct MessageChoice {
+  std::string name;  // not empty
+  std::vector<keys::RepeatId> handles{};
+  std::string receiver{};  // empty: any
+
+  [[nodiscard]] bool has(const Message&) const;
+};
+struct DeadMessages {
+  std::vector<MessagePtr> messages{};
+  keys::Version since{};  // the row version to pass as MessageChange::dead_since
+};
+// Returns the key's matching dead letters, at most limits::chosen_messages + 1 of them.
+[[nodiscard]] store::Answer<DeadMessages> find_dead(store::Sql&, std::string_view key, const MessageChoice&);
+
+struct MessageCounts {
+  std::int64_t due = 0, failing = 0, dead = 0;
+  Millis oldest_due{};  // how long the oldest due message has been due
+};
+// With several servers, only the shards of these slices are counted.
+[[nodiscard]] store::Answer<MessageCounts> count_messages(store::Sql&, const ring::Slices&, WallTime now);
+
+// Read and change the paths to which deliveries are paused. Call both only on server 0.
+[[nodiscard]] store::Answer<PausedPaths> paused_paths(store::Sql&);
+[[nodiscard]] store::Answer<void> set_paused(store::Sql&, std::string_view pattern, bool is_paused);
+
+}  // namespace ringside::messages

@@ -1,0 +1,154 @@
+#include "daemon/messages/wire.hpp"
+
+#include "daemon/api/json_body.hpp"
+#include "daemon/base/joined.hpp"
+#include "daemon/base/text.hpp"
+#include "daemon/messages/limits.hpp"
+#include "proto/http/message.hpp"
+
+namespace ringside::messages {
+namespace {
+
+constexpr std::array<std::string_view, 5> message_states{"waiting", "running", "paused", "failing", "dead"};
+
+// An alarm is never shown as running, because its id is just its due time, which alarms of other keys may
+// share.
+std::string_view state_of(const Message& message, const MessageStates& states) {
+  if (message.is_dead()) return "dead";
+  if (!message.is_alarm() && states.running.contains(message.id)) return "running";
+  return states.paused.has(message.path()) ? "paused" : message.failures > 0 ? "failing" : "waiting";
+}
+
+api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
+  const Message& message = *keyed.message;
+  const MessageOptions& options = message.options();
+  api::Json json;
+  api::put_key(json, keyed.key);
+  json["id"] = to_string(message.handle());
+  if (message.is_detached) json["delivered_as"] = to_string(message.id);
+  const api::KeyText receiver = api::key_text(message.receiver);
+  json["receiver"] = receiver.text;
+  if (receiver.percent) json["receiver_encoding"] = "percent";
+  json["state"] = state_of(message, states);
+  // Omit the query from an event's path. It comes from a client's handshake, where a browser has to put its token.
+  if (!message.target.empty())
+    json["path"] = options.event.empty() ? message.target : std::string(message.path());
+  if (!message.name.empty()) json["name"] = message.name;
+  if (!message.is_dead()) json["due"] = rfc3339(message.due_since());
+  if (message.every != Millis::zero()) json["every"] = print_duration(message.every);
+  if (!options.cron.empty()) json["cron"] = options.cron;
+  if (options.timeout != Millis::zero()) json["timeout"] = print_duration(options.timeout);
+  if (options.most_runs > 0) json["max_attempts"] = options.most_runs;
+  if (!options.on_dead.empty()) json["on_dead"] = options.on_dead;
+  if (!options.event.empty()) json["socket_event"] = options.event.substr(0, options.event.find(' '));
+  if (message.attempts.runs > 0) json["attempts"] = message.attempts.runs;
+  if (message.failures > 0) json["failures"] = message.failures;
+  if (message.attempts.crashes > 0) json["crashes"] = message.attempts.crashes;
+  if (!message.cause.empty()) json["cause"] = message.cause;
+  if (const WallTime last = message.attempts.last; last != WallTime{})
+    json[message.is_dead() ? "died" : "failed"] = rfc3339(last);
+  return json;
+}
+
+}  // namespace
+
+Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, int most) {
+  const std::vector<std::string_view> known{"limit",    "failing",         "state", "key",   "prefix",
+                                            "receiver", "receiver_prefix", "path",  "cause", "after"};
+  if (auto problem = api::refuse_other_parameters(query, known, {"failing"})) return std::move(*problem);
+  const auto text = [&query](std::string_view name) { return std::string(query.get(name).value_or("")); };
+  const std::string state = text("state"), receiver = text("receiver"), receivers = text("receiver_prefix"),
+                    path = text("path"), cause = text("cause");
+  if (!state.empty() && std::ranges::count(message_states, state) == 0)
+    return api::Problem{api::Code::bad_request,
+                        "state must be one of " + joined(message_states, ", ") + ", not " + quote(state)};
+  if (!path.empty() && (!path.starts_with('/') || path.find('?') != path.npos))
+    return api::Problem{api::Code::bad_request, "path must begin with a slash and have no query"};
+  if (query.get("key") && query.get("prefix"))
+    return api::Problem{api::Code::bad_request, "key and prefix cannot be combined"};
+  std::string_view after = query.get("after").value_or("0-");
+  const auto number = parse_integer(take_until(after, '-'));
+  if (!number)
+    return api::Problem{api::Code::bad_request,
+                        "after must be a number and a key, as in a page's `next` link"};
+
+  const auto has = [=](const Message& message) {
+    return (state.empty() || (state == "dead") == message.is_dead()) &&
+           (receiver.empty() || message.receiver == receiver) && message.receiver.starts_with(receivers) &&
+           (path.empty() || matches_path(path, message.path())) && message.cause.find(cause) != cause.npos;
+  };
+  const bool only_failed = query.flag("failing") || state == "failing" || state == "dead" || !cause.empty();
+  // When one key is listed, the default page is large enough for all of its messages, not counting dead
+  // letters.
+  MessageQuery asked{{text("key"), text("prefix"), std::string(after), *number, only_failed, has},
+                     query.get("key") && !query.get("limit") ? limits::state_list_rows : most,
+                     state};
+  for (const auto& [name, value] : query.parts())
+    if (name != "after") asked.parameters += name + "=" + http::percent_encode(value) + "&";
+  return asked;
+}
+
+Result<MessageChoice, api::Problem> read_message_choice(std::string_view target, std::string_view suffix) {
+  std::string_view path = take_until(target, '?');
+  const auto query = api::Query::parse(target);
+  if (!query) return api::Problem{api::Code::bad_request, query.error()};
+  if (auto problem = api::refuse_other_parameters(*query, {"receiver"})) return std::move(*problem);
+  path.remove_suffix(suffix.size());
+  take_prefix(path, "/v1/messages/");
+  take_until(path, '/');
+  return message_choice(http::percent_decode(path).value_or(""), query->get("receiver").value_or(""));
+}
+
+Result<MessageChoice, api::Problem> message_choice(std::string_view name, std::string_view receiver) {
+  MessageChoice choice{.name = std::string(name), .receiver = std::string(receiver)};
+  if (name.empty()) return api::Problem{api::Code::bad_request, "the message's id or name is missing"};
+  std::set<keys::RepeatId> handles;
+  for (const std::string& part : split(choice.name, ',')) {
+    const auto id = keys::parse_repeat_id(part);
+    if (!id) return choice;
+    handles.insert(*id);
+  }
+  if (handles.size() > limits::chosen_messages)
+    return api::Problem{api::Code::bad_request,
+                        "one call accepts at most " + std::to_string(limits::chosen_messages) + " ids"};
+  choice.handles.assign(handles.begin(), handles.end());
+  return choice;
+}
+
+api::Problem no_such_message(const MessageChoice& choice, bool must_have_failed) {
+  return {.code = api::Code::not_found,
+          .detail = "the key has no " + std::string(must_have_failed ? "failing or dead-lettered " : "") +
+                    "message " + quote(choice.name),
+          .remedy =
+              "Use the key whose outbox holds the message, which may be the sender. `ringside inspect KEY` "
+              "lists both."};
+}
+
+std::string message_page(const store::Page<KeyedMessage>& page, const MessageQuery& asked,
+                         const MessageStates& states) {
+  api::Json messages = api::Json::array();
+  for (const KeyedMessage& each : page.items)
+    if (asked.state.empty() || asked.state == state_of(*each.message, states))
+      messages.push_back(message_json(each, states));
+  api::Json body{{"messages", std::move(messages)}};
+  if (page.last)
+    body["next"] = "/v1/messages?" + asked.parameters +
+                   "after=" + std::to_string(page.last->message->number) + "-" +
+                   http::percent_encode(page.last->key);
+  return api::dump(body) + "\n";
+}
+
+std::string whole_message(const KeyedMessage& keyed, const MessageStates& states) {
+  api::Json json = message_json(keyed, states);
+  if (const keys::ValuePtr& body = keyed.message->body) {
+    if (!body->type().empty()) json["type"] = body->type();
+    api::put_bytes(json, "body", body->bytes());
+  }
+  return api::dump(json) + "\n";
+}
+
+std::string paused_page(const PausedPaths& paused) {
+  return api::dump(api::Json{{"paths", paused.patterns}}) + "\n";
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,55 @@
+#include "daemon/messages/worker.hpp"
+
+#include "daemon/messages/message_edit.hpp"
+#include "daemon/messages/stages.hpp"
+#include "daemon/worker/stages/feature_stages.hpp"
+
+namespace ringside::messages {
+
+Worker::Worker(Node& shared, worker::WorkerSetup setup)
+    : FeatureWorker(type_tag<Worker>),
+      node(shared),
+      deliveries(shared.deliveries,
+                 [&batch = setup.context.batch](std::function<void()> task) { batch.post(std::move(task)); }),
+      on_idle_(std::move(setup.on_idle)) {
+  if (setup.index == 0) scheduler_.emplace(setup.context, node, deliveries);
+}
+
+void Worker::choose_stages(worker::FeatureStages& stages) {
+  if (!stages.has_turn() || !stages.request().is_delivery()) return;
+  using enum worker::FeatureStages::Position;
+  const keys::Turn& turn = stages.turn_stage().turn();
+  stages.add<DeliveryStage>(before_turn, turn, deliveries);  // also at the sender
+  stages.add<IsolatedRetryStage>(in_turn, turn, node);
+}
+
+// The messages that a turn sends continue the turn's own span, rather than that of the call that sent them.
+void Worker::before_commit(const worker::IncomingRequest& request, keys::Change& change) {
+  if (change.span.empty()) return;
+  for (MessageChange& sent : change.operations.of<MessageChange>()) {
+    if (sent.id) continue;
+    sent.message->trace = change.span;
+    MessageOptions options = sent.message->options();
+    inherit_trace_context(options, request.http());
+    sent.message->set_options(std::move(options));
+  }
+}
+
+void Worker::start() {
+  if (scheduler_) scheduler_->start();
+}
+
+void Worker::on_view(const worker::ViewChange& change) {
+  if (scheduler_ && change.has_new_ring) scheduler_->on_ring();
+  if (change.keys_may_move) deliveries.wake();
+}
+
+void Worker::drain() {
+  if (scheduler_) scheduler_->drain(on_idle_);
+}
+
+void Worker::cut(worker::Cut what) {
+  if (scheduler_) scheduler_->cut(what);
+}
+
+}  // namespace ringside::messages

@@ -1,0 +1,1 @@
+ringside_library(ringside_sockets LINK ringside_messages ringside_cli ringside_streams proto_websocket)

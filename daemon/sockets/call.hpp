@@ -1,0 +1,44 @@
+// Serves /v1/sockets at the key's owner, and the internal calls that members make for held sockets
+// (decisions/0116).
+#pragma once
+
+#include "daemon/sockets/wire.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::sockets {
+
+// The status with which an owner says that a socket is closed, or an entry member says that a push was meant
+// for another process. It is not an error status, because like any normal response it has to wait for the
+// store. A 205 from the app is changed to 204.
+inline constexpr int socket_is_gone = 205;
+
+class SocketCall final : public worker::KeyCall, keys::AccessGuard::Listener {
+ public:
+  explicit SocketCall(worker::HttpExchange& owner) : worker::KeyCall(owner), row_(context_, handoff_test()) {}
+
+ private:
+  void start(const worker::IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override {}
+  void send_end(const http::Trailers&) override;
+  void cancel() override;
+
+  void take_push(const api::Query&);
+  void take_report(const api::Query&);
+  void hold_opens(SocketId closing);
+  void defer(SocketId, const api::Query&);
+  void list(const api::Query&, std::string_view path);
+  void send(const api::Query&, std::string_view id);
+  void change(SocketChange, bool needs_socket);
+
+  // Callbacks for announcement_, which only needs to be held and does no work.
+  void on_granted(keys::StateSnapshot&&) override {}
+  void on_store_unavailable() override { refuse(worker::store_unavailable(context_, request().key)); }
+  void on_settled(const keys::Settled&) override {}
+
+  SocketRegistryPtr registry_;   // the socket registry that the last edit saw
+  bool is_outbox_full_ = false;  // the last edit found the outbox full
+  worker::RowEdit row_;
+  keys::AccessGuard announcement_{*context_.access_guards, *this};  // see closing_marker()
+};
+
+}  // namespace ringside::sockets

@@ -1,0 +1,10 @@
+// The effects `socket`, `broadcast` and `disconnect`, which do the same as POST and DELETE /v1/sockets.
+#pragma once
+
+#include "daemon/worker/exchange/feature.hpp"
+
+namespace ringside::sockets {
+
+[[nodiscard]] std::span<const worker::EffectType> effects();
+
+}  // namespace ringside::sockets

@@ -1,0 +1,72 @@
+#include "daemon/sockets/feature.hpp"
+
+#include "daemon/sockets/call.hpp"
+#include "daemon/sockets/commands.hpp"
+#include "daemon/sockets/effects.hpp"
+#include "daemon/sockets/open_event.hpp"
+#include "daemon/sockets/worker.hpp"
+
+namespace ringside::sockets {
+
+namespace {
+
+using worker::Endpoint;
+
+// Calls stay out of the key's history, because a busy room would push all turns out of it.
+constexpr Endpoint of_apps(Endpoint::Paths paths) {
+  return {.path = sockets_path,
+          .paths = paths,
+          .make_call = worker::make_call<SocketCall>,
+          .usage = "/{key}/{id}",
+          .body_max = limits::socket_message_bytes,
+          .joins = Endpoint::Joins::only_own_key,
+          .other_key_error = "a turn can reach only the sockets of its own key",
+          .other_key_remedy = "Send that key a message, or omit Ringside-Call-Chain to send immediately."};
+}
+
+constexpr Endpoint endpoints[] = {
+    of_apps(Endpoint::Paths::exact_or_key),
+    of_apps(Endpoint::Paths::key_segment),
+    {.path = push_path,
+     .paths = Endpoint::Paths::exact,
+     .make_call = worker::make_call<SocketCall>,
+     .body_max = limits::push_queue_bytes,
+     .is_internal = true,
+     .may_be_relayed = true,
+     .is_continuation = true,
+     .is_traced = false},
+    {.path = report_path,
+     .paths = Endpoint::Paths::exact,
+     .make_call = worker::make_call<SocketCall>,
+     .body_max = limits::socket_message_bytes,
+     .is_internal = true,
+     .is_continuation = true},
+};
+
+// Only the response to an open or a message goes to the socket's entry member, which keeps the time.
+bool reaches_entry(const worker::IncomingRequest& request, int) {
+  return request.event && !request.is_delivery();
+}
+
+constexpr worker::ResponseField response_fields[] = {{ttl_field, reaches_entry}};
+
+std::unique_ptr<worker::FeatureNode> start(worker::NodeSetup& setup) {
+  return std::make_unique<Node>(setup);
+}
+
+}  // namespace
+
+const worker::Feature& feature() {
+  static const worker::Feature all{.tables = tables(),
+                                   .start = start,
+                                   .endpoints = endpoints,
+                                   .effects = effects(),
+                                   .response_fields = response_fields,
+                                   .response_fields_hint =
+                                       "; one that accepts a socket or a socket message can also set "
+                                       "Ringside-Socket-State and Ringside-Socket-TTL",
+                                   .command_line = &command_line()};
+  return all;
+}
+
+}  // namespace ringside::sockets

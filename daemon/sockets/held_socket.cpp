@@ -1,0 +1,431 @@
+#include "daemon/sockets/held_socket.hpp"
+
+#include "daemon/base/utf8.hpp"
+#include "daemon/sockets/call.hpp"
+#include "daemon/sockets/held_sockets.hpp"
+#include "daemon/sockets/model/registries.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/request/reconnect.hpp"
+
+namespace ringside::sockets {
+namespace {
+
+// Buffers up to this size are not counted, because every connection has them and limits::worker_sockets
+// bounds their total.
+constexpr std::size_t usual_buffer_bytes = 4096;
+
+Connection::Attempt attempt_of(const MessageRequest::Answer& answer) {
+  using enum Connection::Attempt;
+  using enum api::Code;
+  if (!answer.error)
+    return answer.status == 503                           ? declined
+           : answer.status == 502 || answer.status == 504 ? unanswered
+                                                          : answered;
+  constexpr std::array lasting{effect_refused, bad_request, bad_key, reserved_path};
+  if (std::ranges::count(lasting, *answer.error) > 0) return answered;
+  return answer.error == app_error   ? app_lost
+         : answer.error == app_ended ? member_lost
+         : answer.error == timeout   ? unanswered
+                                     : postponed;
+}
+
+}  // namespace
+
+HeldSocket::HeldSocket(HeldSockets& all, worker::Downstream& client, Handshake of)
+    : handshake(std::move(of)),
+      all_(all),
+      context_(all.context_),
+      client_(&client),
+      timer_(context_.timers, [this] { schedule(); }) {}
+
+// --- events
+
+void HeldSocket::accept(const AcceptedSocket& accepted) {
+  accepted_at_ = Clock::now();
+  core_.accepted(accepted_at_, {context_.config.ingress.ping_interval, handshake.heartbeat.every});
+  set_ttl(accepted_at_, accepted.ttl);
+  context_.metrics.sockets_open.add(1);
+  http::ResponseHead head = worker::head_of(accepted.head);
+  if (!handshake.is_websocket) head.framing.kind = http::BodyKind::chunked;
+  client_->send_reply(head, false);
+  const bool is_closed =
+      !core_.takes_frames() && core_.ending().cause == Cause::app;  // the owner's close arrived first
+  if (accepted.feed) follow(*accepted.feed, accepted.feed_awaits_body);
+  if (is_closed) closed_by_owner(core_.ending());
+  is_blocked_ = true;  // frames may have come with the handshake
+  schedule();
+}
+
+// The close is not reported to the owner, which would double the cost of each refusal. If the open was
+// committed after all, the periodic audit finds the socket.
+void HeldSocket::refused() {
+  core_.unlisted(Clock::now(), {Cause::unlisted, websocket::abnormal_closure});
+  client_left();
+}
+
+std::size_t HeldSocket::input_room() const {
+  return limits::socket_input_bytes - std::min(limits::socket_input_bytes, input_.size());
+}
+
+void HeldSocket::input(std::string_view data) {
+  if (data.empty()) return;
+  input_ += data;
+  is_blocked_ = input_room() == 0;
+  core_.heard();
+  schedule();
+}
+
+void HeldSocket::input_ended() {
+  has_input_ended_ = true;
+  schedule();
+}
+
+void HeldSocket::client_reset() {
+  was_reset_ = true;
+  schedule();
+}
+
+void HeldSocket::drained() {
+  if (!output_.empty() || memory_ > usual_buffer_bytes) schedule();
+}
+
+void HeldSocket::client_left() {
+  client_ = nullptr;
+  core_.client_left(Clock::now());
+  input_ended();
+}
+
+void HeldSocket::end(Connection::End why) {
+  core_.end(std::move(why));
+  schedule();
+}
+
+void HeldSocket::end_when_idle() {
+  core_.set_leaving();
+  schedule();
+}
+
+void HeldSocket::closed_by_owner(Connection::End why) {
+  const bool waits = why.cause == Cause::app && feed_ && takes_feed() && feed_->end_at_tail();
+  core_.unlisted(Clock::now() + (waits ? Duration(limits::socket_close_time) : Duration()), std::move(why));
+  schedule();
+}
+
+void HeldSocket::send(ClientOutput::Item item) {
+  if (!core_.takes_output()) return;
+  output_.add(std::move(item));
+  schedule();
+}
+
+void HeldSocket::send_own(std::string bytes, bool is_paced) {
+  send({std::make_shared<const OutputBytes>(std::move(bytes), context_.metrics.sockets_bytes), is_paced});
+}
+
+// Skips the heartbeat if the client is behind, because its backlog already shows that the connection is
+// alive.
+void HeldSocket::send_heartbeat(const std::string& text) {
+  if (text.empty() || output_.backlog() > limits::socket_input_bytes) return;
+  send_own(encode_for_client({Payload::Kind::text, keys::Value::make(text)}, handshake.is_websocket));
+}
+
+void HeldSocket::set_ttl(Instant now, Millis ttl) {
+  core_.expire_at(ttl == Millis::zero() ? never : now + ttl);
+}
+
+// An EventSource cannot respond to a ping, so TCP acknowledgements count as signs of life. For a WebSocket
+// they count only while its ping may be stuck behind other output, because a proxy keeps acknowledging long
+// after its client has vanished.
+void HeldSocket::measure_progress(Instant now) {
+  const std::int64_t acknowledged = client_->reply_progress(output_.sent());
+  const bool was_congested = std::cmp_greater(unacknowledged_, usual_buffer_bytes);
+  if (acknowledged > acknowledged_ && (was_congested || !handshake.is_websocket)) core_.client_read(now);
+  acknowledged_ = acknowledged;
+  unacknowledged_ = output_.sent() - acknowledged + static_cast<std::int64_t>(output_.backlog());
+}
+
+void HeldSocket::schedule() {
+  if (!std::exchange(is_scheduled_, true)) all_.schedule(*this);
+}
+
+// --- processing
+
+bool HeldSocket::advance(Instant now) {
+  using Step = Connection::Step;
+  // The state machine is about to check the client's timeouts, so it needs to know what the client has read.
+  if ((!timer_.pending() || now >= timer_.due()) && client_ != nullptr && !core_.is_opening())
+    measure_progress(now);
+  if (const auto answer = request_ ? request_->answer() : std::nullopt) handle_response(now, *answer);
+  if (!core_.is_sending()) release_slot();
+  pass_output(now);
+  read_frames();
+  if (core_.is_leaving() && !core_.has_messages() && !has_unread_input()) core_.end(HeldSockets::leaving());
+  core_.set_backpressure(!input_.empty() && !takes_data());
+  for (Step step; (step = core_.poll(now)) != Step::none; carry_out(now, step))
+    if (step == Step::remove) return false;
+
+  if (!core_.is_sending()) release_slot();
+  if (!request_) core_.free_dropped_message();
+  if (const Instant wake = core_.wake_at(); wake < (timer_.pending() ? timer_.due() : never)) timer_.at(wake);
+  if (client_ != nullptr && input_room() > 0 && std::exchange(is_blocked_, false)) {
+    client_->more_body();
+    if (core_.is_leaving()) schedule();  // there may be no more input, and then the socket is idle
+  }
+  count_memory();
+  return true;
+}
+
+// After a 3xx or 4xx the owner has already closed the socket, and the close reason arrives as socket output.
+void HeldSocket::handle_response(Instant now, MessageRequest::Answer answer) {
+  using enum Connection::Attempt;
+  all_.bytes_in_flight_ -= core_.message().data.size();
+  all_.give_back(std::move(request_));
+  const auto attempt = attempt_of(answer);
+  core_.attempt_ended(now, attempt, context_.rng, answer.retry_after);
+  // A message keeps its limiter slot during a short backoff, but gives it up if the wait may be long.
+  if (attempt == declined || attempt == unanswered || !core_.takes_frames() ||
+      limiter_ == &all_.last_attempts_)
+    release_slot();
+  if (answer.ttl) set_ttl(now, *answer.ttl);
+  if (answer.status == socket_is_gone) return core_.give_up(HeldSockets::unlisted());
+  if (attempt != answered || answer.status / 100 == 2) return;
+  if (answer.status / 100 == 3) return core_.give_up({Cause::app, websocket::internal_error});
+  if (answer.status / 100 == 4 && !answer.error)
+    return core_.give_up({Cause::app, websocket::policy_violation});
+  core_.give_up({Cause::failed, websocket::internal_error, "the app failed to handle a message"});
+}
+
+// Reading ahead lets us see pings and the Close frame behind queued messages. Beyond these limits we stop
+// reading, and TCP applies backpressure.
+bool HeldSocket::takes_data() const {
+  if (has_input_ended_ || was_reset_) return true;  // the rest is at most what the kernel has buffered
+  if (core_.message_bytes() < limits::socket_input_bytes) return true;
+  return core_.message_bytes() < limits::socket_queue_bytes &&
+         context_.metrics.sockets_bytes.value() < limits::sockets_bytes / 4;
+}
+
+bool HeldSocket::has_unread_input() const {
+  return client_ != nullptr && (!input_.empty() || is_blocked_ || frames_.bytes() > 0);
+}
+
+void HeldSocket::read_frames() {
+  std::string_view rest = input_;
+  while (core_.takes_frames()) {
+    answer_ping();
+    auto received = frames_.next(rest, takes_data());
+    if (!received && has_input_ended_) core_.end({Cause::vanished, websocket::abnormal_closure});
+    if (!received) break;
+    take(std::move(*received));
+  }
+  input_.erase(0, input_.size() - (core_.takes_frames() ? rest.size() : 0));
+  if (input_.empty()) input_.shrink_to_fit();
+  if (!core_.takes_frames()) std::exchange(frames_, websocket::FrameReader(limits::socket_message_bytes));
+}
+
+// A client that does not read its pongs gets only the one for its last ping (RFC 6455 5.5.3).
+void HeldSocket::answer_ping() {
+  if (ping_ && output_.takes_control())
+    send_control(websocket::frame(websocket::Opcode::pong, *std::exchange(ping_, std::nullopt)));
+}
+
+void HeldSocket::send_control(std::string_view frame) {
+  if (!core_.takes_output() || !output_.takes_control()) return;
+  output_.add_control(frame);
+  schedule();
+}
+
+void HeldSocket::take(websocket::Received received) {
+  using enum websocket::Opcode;
+  if (received.opcode == pong) return;
+  if (received.opcode == ping) return void(ping_ = std::move(received.data));
+  if (received.opcode != binary && !is_utf8(received.data))
+    return core_.end({Cause::invalid, websocket::invalid_data, "a text message is not valid UTF-8"});
+  if (received.opcode == close)
+    return core_.end(
+        {received.is_error ? Cause::invalid : Cause::client, received.code, std::move(received.data)});
+  const routes::Heartbeat& heartbeat = handshake.heartbeat;
+  if (received.opcode == text && !heartbeat.receive.empty() && received.data == heartbeat.receive)
+    return send_heartbeat(heartbeat.reply);
+  context_.metrics.socket_messages_in.add();
+  core_.add_message({std::move(received.data), received.opcode == text}, handshake.timeout);
+}
+
+void HeldSocket::carry_out(Instant now, Connection::Step step) {
+  using enum Connection::Step;
+  switch (step) {
+    case send_message: return acquire_slot(now);
+    case ping:
+      return send_control(handshake.is_websocket ? websocket::frame(websocket::Opcode::ping, {}) : ":\n");
+    case heartbeat: return send_heartbeat(handshake.heartbeat.send);
+    case drop_output: return output_.drop();
+    case announce_close: return all_.announcements_.add(handshake.key, handshake.id, handshake.timeout);
+    case withdraw_announcement: return all_.announcements_.withdraw(handshake.id.number);
+    case report_end: return all_.report_close(handshake.key, handshake.id, core_.ending());
+    case close_client: {
+      const Payload close{Payload::Kind::close, keys::Value::make(core_.ending().reason),
+                          core_.ending().code};
+      output_.add({std::make_shared<const OutputBytes>(encode_for_client(close, handshake.is_websocket),
+                                                       context_.metrics.sockets_bytes)});
+      return pass_output(now);
+    }
+    case abort_client: return client_->abort_reply();
+    case none:
+    case remove: return;
+  }
+}
+
+// Last attempts run one at a time, so that a message that crashes the app does not also use up the last
+// attempts of other messages.
+void HeldSocket::acquire_slot(Instant now) {
+  MessageLimiter& limiter = core_.is_last_attempt() ? all_.last_attempts_ : all_.messages_;
+  if (limiter_ == &limiter) return send_message(now);
+  release_slot();
+  limiter_ = &limiter;
+  limiter.enter(handshake.key, handshake.id.number);
+}
+
+void HeldSocket::release_slot() {
+  if (limiter_ != nullptr) std::exchange(limiter_, nullptr)->leave(handshake.key);
+}
+
+void HeldSocket::send_message(Instant now) {
+  const Connection::Message& message = core_.message();
+  const Millis time = core_.time_for_attempt(now);
+  if (time == Millis::zero() || !all_.has_room_in_flight(message.data.size())) {
+    core_.attempt_ended(now, Connection::Attempt::postponed, context_.rng);
+    return schedule();
+  }
+  all_.bytes_in_flight_ += message.data.size();
+  request_ = all_.take_request();
+  worker::OwnRequest request{
+      .key = handshake.key,
+      .method = "POST",
+      .target = handshake.target,
+      .body = message.data,
+      .type = message.is_text ? "text/plain; charset=utf-8" : "application/octet-stream",
+      .timeout = time == context_.config.forward.timeout ? std::nullopt : std::optional(time)};
+  std::string text;  // the request points into it
+  if (all_.defers_messages()) {
+    const Connection::Deferral deferral = core_.defer(now);
+    request.is_state_call = true;
+    request.target = text = std::string(report_path) + "?defer=" + to_string(handshake.id) +
+                            "&number=" + std::to_string(core_.message_number()) +
+                            "&timeout=" + std::to_string(handshake.timeout.count()) +
+                            "&delay=" + std::to_string(deferral.delay.count()) +
+                            "&crashes=" + std::to_string(deferral.crashes) +
+                            (deferral.is_awaited ? "&awaited=true" : "");
+  } else {
+    request.feature_fields[0].name = event_field;
+    request.feature_fields[0].value = text =
+        to_string(SocketEvent{SocketEvent::Kind::message, handshake.id, core_.message_number()});
+  }
+  request_->send(request, [this] { schedule(); });
+}
+
+void HeldSocket::pass_output(Instant now) {
+  if (core_.is_opening()) return;
+  if (feed_ && !takes_feed()) feed_.reset();
+  if (client_ == nullptr) return void(output_ = {});
+  output_.send(*client_);
+  if (core_.set_backlog(now, output_.backlog())) measure_progress(now);
+  if (!output_.empty()) return;
+  if (feed_) feed_->drained();
+  if (core_.is_closing()) end_connection(now);
+}
+
+// SSE clients that are built on fetch(), such as Datastar, reconnect only if the response is aborted. So if
+// the client should reconnect, we abort the response, but only after the client and any proxy in between have
+// received all output.
+void HeldSocket::end_connection(Instant now) {
+  const std::uint16_t code = core_.ending().code;
+  const bool should_return = code == websocket::service_restart || code == websocket::try_again_later ||
+                             code == websocket::abnormal_closure;
+  if (handshake.is_websocket || !should_return) return client_->send_reply_end({});
+  if (client_->reply_progress(output_.sent()) >= output_.sent())
+    return core_.abort_at(now + limits::event_stream_break_time);
+  timer_.after(limits::event_stream_break_time);
+}
+
+std::size_t HeldSocket::queued_bytes() const {
+  return frames_.memory() + core_.message_bytes() + output_.own_memory();
+}
+
+void HeldSocket::count_memory() {
+  const std::size_t buffers = client_ == nullptr ? 0 : client_->buffer_bytes();
+  const std::size_t bytes = queued_bytes() + (input_.empty() ? 0 : input_.capacity()) +
+                            (buffers > usual_buffer_bytes ? buffers : 0);
+  context_.metrics.sockets_bytes.add(static_cast<std::int64_t>(bytes - std::exchange(memory_, bytes)));
+}
+
+// --- the stream
+
+void HeldSocket::follow(const Result<streams::StreamRead, api::Problem>& read, bool awaits_body) {
+  if (!read) {
+    const api::CodeRow& error = api::row(read.error().code);
+    const std::string name(error.name);
+    if (worker::is_transient(error.status, error.code))
+      return end({Cause::overloaded, websocket::try_again_later, name});
+    return error.status >= 500 ? end({Cause::failed, websocket::internal_error, name})
+                               : end({Cause::invalid, websocket::policy_violation, name});
+  }
+  if (read->offset == streams::last_event)
+    return end({Cause::app, websocket::normal_closure, "the stream is closed"});
+  feed_ = std::make_unique<Feed>(*this, *read, awaits_body);
+}
+
+// Whether stream data is still sent to the client. The socket must have been accepted. A socket that is
+// missing from the registry qualifies, because the app's close may still arrive.
+bool HeldSocket::takes_feed() const {
+  if (core_.takes_frames()) return true;
+  return core_.takes_output() && !core_.has_expired() &&
+         (core_.ending().cause == Cause::app || core_.ending().cause == Cause::unlisted);
+}
+
+// The reader starts at once, because `offset=now` must include everything appended after the handshake.
+HeldSocket::Feed::Feed(HeldSocket& socket, streams::StreamRead read, bool awaits_body)
+    : socket_(socket), reader_(socket.context_, *this, std::move(read)) {
+  reader_.set_paused(awaits_body);
+  if (awaits_body) body_timer_.after(limits::socket_close_time);
+}
+
+void HeldSocket::Feed::resume() {
+  body_timer_.cancel();
+  reader_.set_paused(false);
+  reader_.drained();
+}
+
+void HeldSocket::Feed::drained() {
+  socket_.has_owners_output_ ? resume() : reader_.drained();
+}
+
+bool HeldSocket::Feed::end_at_tail() {
+  return ends_at_tail_ = reader_.end_at_tail();
+}
+
+void HeldSocket::Feed::end(Connection::End why) {
+  if (std::exchange(ends_at_tail_, false)) socket_.core_.unlisted(Clock::now(), socket_.core_.ending());
+  socket_.end(std::move(why));
+}
+
+void HeldSocket::Feed::send_reply(const http::ResponseHead& head, bool) {
+  if (head.status != 200)
+    end({Cause::invalid, websocket::policy_violation,
+         std::string(http::find(head.fields, "ringside-error").value_or(""))});
+}
+
+void HeldSocket::Feed::send_reply_body(std::string_view data) {
+  if (socket_.takes_feed()) socket_.send_own(std::string(data), true);
+}
+
+void HeldSocket::Feed::send_reply_end(const http::Trailers&) {
+  if (socket_.context_.draining) return end(HeldSockets::leaving());
+  end({Cause::app, websocket::normal_closure, "the stream is closed"});
+}
+
+void HeldSocket::Feed::abort_reply() {
+  if (socket_.context_.draining) return end(HeldSockets::leaving());
+  if (reader_.was_too_slow())
+    return end({Cause::overloaded, websocket::try_again_later, "the client reads too slowly"});
+  end({Cause::invalid, websocket::policy_violation, "the stream cannot be read from this offset"});
+}
+
+}  // namespace ringside::sockets

@@ -1,0 +1,304 @@
+#include "daemon/sockets/held_sockets.hpp"
+
+#include "daemon/net/clock.hpp"
+#include "daemon/obs/log.hpp"
+#include "daemon/worker/exchange/connection_limiter.hpp"
+#include "daemon/worker/request/handshake.hpp"
+
+namespace ringside::sockets {
+
+HeldSockets::HeldSockets(worker::Context& context, OutputRouter& router, std::size_t worker,
+                         std::function<void()> on_progress)
+    : context_(context),
+      router_(router),
+      worker_(worker),
+      first_(std::uint64_t{worker} << SocketId::worker_shift | 1),
+      // Leave most of the capacity for other requests and for other entry members.
+      messages_(static_cast<std::size_t>(context.config.forward.queue_per_key) / 4 + 1,
+                static_cast<std::size_t>(context.config.forward.in_flight + 1) / 2),
+      pusher_(context, std::move(on_progress)) {
+  router_.connect(worker_, [this] { context_.batch.post([this] { take_outputs(); }); });
+}
+
+HeldSockets::~HeldSockets() {
+  router_.connect(worker_, nullptr);
+}
+
+// --- sockets
+
+std::optional<api::Problem> HeldSockets::validation_error() const {
+  if (!takes_sockets_ || gives_up_sockets(*context_.view))
+    return api::Problem{api::Code::draining, "this member is leaving"};
+  if (worker::descriptors_are_scarce(context_))
+    return api::Problem{api::Code::overloaded, "this member is running out of file descriptors (ulimit -n)"};
+  if (sockets_.size() < limits::worker_sockets) return std::nullopt;
+  return api::Problem{api::Code::overloaded,
+                      "this worker already has " + std::to_string(sockets_.size()) + " sockets"};
+}
+
+Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head, const worker::Route& route,
+                                                   worker::Downstream& client) {
+  if (auto refusal = validation_error()) return std::move(*refusal);
+  if (next_ == first_) {
+    ++router_.workers_with_sockets;
+    audit_timer_.after(limits::socket_audit);
+  }
+  const Millis timeout = route.matched->rule.timeout.value_or(context_.config.forward.timeout);
+  HeldSocket::Handshake handshake{{router_.self, next_},
+                                  route.key,
+                                  route.target,
+                                  timeout == Millis::zero() ? limits::timeout_max : timeout,
+                                  worker::asks_for_websocket(head),
+                                  route.matched->rule.heartbeat};
+  return &sockets_.try_emplace(next_++, *this, client, std::move(handshake)).first->second;
+}
+
+// The write batch flushes links before connections, so registering as a link lets the output of all sockets
+// go out together. If a key has a backlog of messages, each one waits for many turns anyway, so its
+// completion is delayed briefly and processed in a batch, which is cheaper.
+void HeldSockets::schedule(HeldSocket& socket) {
+  scheduled_.push_back(socket.handshake.id.number);
+  const bool may_wait = socket.request_ && scheduled_.size() < limits::socket_batch &&
+                        socket.limiter_->has_backlog_for(socket.handshake.key);
+  if (!may_wait) return context_.batch.flush_link(*this);
+  if (!batch_timer_.pending()) batch_timer_.after(limits::socket_batch_time);
+}
+
+void HeldSockets::flush() {
+  const Instant now = Clock::now();
+  for (const std::uint64_t number : std::exchange(scheduled_, {})) {
+    const auto at = sockets_.find(number);
+    if (at == sockets_.end()) continue;
+    at->second.is_scheduled_ = false;
+    if (!at->second.advance(now)) remove(at->second);
+  }
+  for (MessageLimiter* limiter : {&messages_, &last_attempts_})
+    while (const auto number = limiter->next()) sockets_.at(*number).send_message(now);
+  if (context_.metrics.sockets_bytes.value() > limits::sockets_bytes) limit_memory();
+}
+
+void HeldSockets::remove(HeldSocket& socket) {
+  using W = obs::WorkerMetrics;
+  static constexpr std::array by_cause{&W::sockets_by_client, &W::sockets_by_app,  &W::sockets_vanished,
+                                       &W::sockets_invalid,   &W::sockets_failed,  &W::sockets_overloaded,
+                                       &W::sockets_leaving,   &W::sockets_unlisted};
+  if (socket.accepted_at_ != never) {
+    context_.metrics.sockets_open.add(-1);
+    (context_.metrics.*by_cause[static_cast<std::size_t>(socket.core_.ending().cause)]).add();
+  }
+  context_.metrics.sockets_bytes.add(-static_cast<std::int64_t>(socket.memory_));
+  socket.release_slot();
+  sockets_.erase(sockets_.find(socket.handshake.id.number));
+}
+
+// Closes the sockets that use the most memory first, so that one greedy client cannot push out modest ones.
+void HeldSockets::limit_memory() {
+  const Instant now = Clock::now();
+  if (now < limited_at_ + limits::socket_pause) return;
+  limited_at_ = now;
+  std::multimap<std::size_t, HeldSocket*, std::greater<>> largest;
+  for (auto& [number, socket] : sockets_)
+    if (const std::size_t bytes = socket.memory_ + socket.output_.shared_memory();
+        bytes > limits::sockets_bytes / limits::worker_sockets)
+      largest.emplace(bytes, &socket);
+  std::int64_t excess = context_.metrics.sockets_bytes.value() - limits::sockets_bytes / 8 * 7;
+  for (auto next = largest.begin(); next != largest.end() && excess > 0; ++next) {
+    HeldSocket& socket = *next->second;
+    // The memory of a message in flight stays in use.
+    const std::size_t kept = socket.request_ ? socket.core_.message().data.size() : 0;
+    const std::size_t freed = socket.queued_bytes() - kept + socket.output_.shared_memory();
+    if (socket.request_ && freed <= limits::socket_input_bytes) continue;
+    excess -= static_cast<std::int64_t>(next->first - std::min(next->first, kept));
+    socket.core_.shed(
+        now, {HeldSocket::Cause::overloaded, websocket::try_again_later, "the server is low on memory"});
+    socket.schedule();
+  }
+}
+
+// limit_memory() cannot free messages in flight, so they get only a part of the memory. The larger a message is, the
+// more room it must leave to others.
+bool HeldSockets::has_room_in_flight(std::size_t message_bytes) const {
+  constexpr auto quarter = static_cast<std::size_t>(limits::sockets_bytes / 4);
+  const std::size_t reserve = quarter / limits::socket_message_bytes * message_bytes;
+  return message_bytes <= limits::socket_input_bytes || bytes_in_flight_ + reserve <= 3 * quarter;
+}
+
+std::unique_ptr<MessageRequest> HeldSockets::take_request() {
+  if (spare_.empty()) return std::make_unique<MessageRequest>(context_);
+  auto request = std::move(spare_.back());
+  spare_.pop_back();
+  return request;
+}
+
+void HeldSockets::give_back(std::unique_ptr<MessageRequest> request) {
+  constexpr std::size_t spare_requests = 128;
+  if (spare_.size() < spare_requests) spare_.push_back(std::move(request));
+}
+
+void HeldSockets::cut(worker::Cut what) {
+  std::uint64_t unfinished = 0;
+  for (auto& [number, socket] : sockets_) {
+    if (socket.request_) socket.request_->cut(what);
+    if (what == worker::Cut::hanging || !context_.view->drain.leaving) continue;
+    unfinished += socket.core_.has_messages();
+    socket.core_.shed(Clock::now(), leaving());
+    socket.schedule();
+  }
+  if (unfinished > 0)
+    obs::log(
+        obs::Level::warn, "socket_messages_dropped",
+        {{"sockets", unfinished},
+         {"cause", "the drain ended before these sockets' remaining messages could be handled or stored"},
+         {"remedy", "check that the store and the keys' owners are reachable, or raise drain.timeout"}});
+}
+
+// --- output
+
+void HeldSockets::take_outputs() {
+  for (Output& output : router_.take(worker_))
+    output.process == router_.self ? deliver(output) : pusher_.add(std::move(output));
+  pusher_.flush();
+}
+
+void HeldSockets::deliver(const Output& output) {
+  using enum OutputFilter::Verdict;
+  const Payload& payload = output.payload;
+  std::array<std::shared_ptr<const OutputBytes>, 2> encoded;  // by Handshake::is_websocket
+  for (const std::uint64_t number : output.sockets) {
+    if (payload.kind == Payload::Kind::close) announcements_.withdraw(number);
+    const auto at = sockets_.find(number);
+    if (at == sockets_.end()) continue;
+    HeldSocket& socket = at->second;
+    const auto verdict = socket.filter_.judge(output);
+    if (verdict == lost || verdict == rolled_back) note_loss(socket.handshake.key);
+    if (verdict == lost || verdict == repeated) continue;
+    socket.has_owners_output_ = true;
+    if (payload.kind == Payload::Kind::close) {
+      const auto cause =
+          payload.code == websocket::abnormal_closure ? unlisted().cause : HeldSocket::Cause::app;
+      socket.closed_by_owner({cause, payload.code, std::string(payload.data->bytes())});
+      continue;
+    }
+    if (socket.core_.has_expired()) continue;
+    auto& bytes = encoded[socket.handshake.is_websocket];
+    if (!bytes)
+      bytes = std::make_shared<const OutputBytes>(encode_for_client(payload, socket.handshake.is_websocket),
+                                                  context_.metrics.sockets_bytes);
+    context_.metrics.socket_messages_out.add();
+    socket.send({bytes});
+  }
+}
+
+// Right after a rollback, new output looks late and is dropped. If the app were told at once, its snapshot would be
+// dropped too, which would cause another resume, and so on.
+void HeldSockets::note_loss(const std::string& key) {
+  keys_with_loss_.insert(key);
+  if (!loss_timer_.pending()) loss_timer_.after(limits::output_clock_skew);
+}
+
+void HeldSockets::report_losses() {
+  for (const std::string& key : std::exchange(keys_with_loss_, {})) reports_.add(key, "loss");
+}
+
+// --- keeping the socket registries in sync
+
+Connection::End HeldSockets::unlisted() {
+  return {HeldSocket::Cause::unlisted, websocket::service_restart, "the socket is no longer known"};
+}
+
+Connection::End HeldSockets::leaving() {
+  return {HeldSocket::Cause::leaving, websocket::service_restart, "this member is leaving"};
+}
+
+void HeldSockets::report_close(const std::string& key, SocketId id, const Connection::End& end) {
+  reports_.add(key, "closed=" + to_string(id),
+               "&code=" + std::to_string(end.code) + "&reason=" + http::percent_encode(end.reason));
+}
+
+// Repairs any difference between the socket registries and the actual connections, whether caused by a lost
+// response, by this member being wrongly declared dead, or by a restored backup.
+void HeldSockets::audit() {
+  scan_.run({router_.self, first_}, {router_.self, next_},
+            [this, began = Clock::now()](const std::optional<SocketScanner::Found>& listed) {
+              if (listed) compare(*listed, began);
+              audit_timer_.after(listed ? limits::socket_audit : limits::socket_sweep);
+            });
+}
+
+// A socket that is missing from the store is not closed at once, because its close code may still arrive from
+// the owner.
+void HeldSockets::compare(const SocketScanner::Found& listed, Instant read_at) {
+  for (const auto& [id, key] : listed)
+    if (!sockets_.contains(id.number))
+      report_close(key, id, {HeldSocket::Cause::vanished, websocket::abnormal_closure});
+  for (auto& [number, socket] : sockets_)
+    if (socket.accepted_at_ < read_at &&
+        !std::ranges::binary_search(listed, socket.handshake.id, {},
+                                    &SocketScanner::Found::value_type::first)) {
+      socket.core_.missing(Clock::now(), unlisted());
+      socket.schedule();
+    }
+}
+
+// --- draining this member
+
+void HeldSockets::on_view(bool have_members_changed) {
+  if (worker_ == 0 && have_members_changed) {
+    orphans_.on_members();
+    sender_records_.on_members();
+  }
+  if (gives_up_sockets(*context_.view)) return begin_to_leave();
+  // With a short drain.timeout, the notice period would leave no time for the sockets.
+  if (context_.view->drain.leaving && !half_time_.pending())
+    half_time_.after((context_.view->drain.deadline - net::wall_now()) / 2);
+}
+
+void HeldSockets::begin_to_leave() {
+  if (!std::exchange(takes_sockets_, false) || next_ == first_) return;
+  // The sockets are closed in the first half of the time, and messages that are left are deferred after that.
+  const Duration time = context_.view->drain.deadline - net::wall_now();
+  const Duration step = limits::socket_leave_step * std::ssize(context_.all_metrics.workers);
+  leaving_ = {Clock::now(), std::clamp(time / 2 / (std::ssize(sockets_) + 1), Duration(), step),
+              Clock::now() + time / 8 * 5, Clock::now() + time / 4 * 3, Clock::now() + time / 8 * 7};
+  leave();
+}
+
+// Closes the sockets gradually, because clients reconnect at once and each open needs a turn.
+void HeldSockets::leave() {
+  const Instant now = Clock::now();
+  auto next = sockets_.lower_bound(leaving_->next);
+  for (; next != sockets_.end() && leaving_->next_at <= now; ++next) {
+    next->second.end_when_idle();
+    leaving_->next = next->first + 1;
+    leaving_->next_at += leaving_->step;
+  }
+  // An attempt that is about to end is not abandoned at once, because its handler would then run twice.
+  const auto has_come = [now](Instant& time) {
+    if (now < time) return false;
+    time = never;
+    return true;
+  };
+  const bool defers = has_come(leaving_->defer_at), abandons = has_come(leaving_->abandon_at),
+             closes = has_come(leaving_->close_at);
+  if (defers || abandons || closes) {
+    for (auto& [number, socket] : sockets_) {
+      if (abandons && socket.request_) socket.request_->abandon();
+      if (closes && socket.input_.empty()) socket.core_.end(leaving());
+      socket.core_.skip_backoff(now);
+      socket.schedule();
+    }
+  }
+  const auto is_open = [](const auto& each) {
+    return each.second.core_.takes_output() || each.second.core_.has_messages();
+  };
+  if (std::ranges::none_of(sockets_, is_open)) {
+    leaving_->until = std::min(leaving_->until, now + limits::socket_close_time);
+    if (reports_.idle() || now >= leaving_->until) {
+      announcements_.withdraw_all();
+      return void(--router_.workers_with_sockets);
+    }
+  }
+  leave_timer_.after(limits::socket_leave_step);
+}
+
+}  // namespace ringside::sockets

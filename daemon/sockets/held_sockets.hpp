@@ -1,0 +1,96 @@
+// One worker's share of the work for held sockets (decisions/0116). It manages the sockets whose connections
+// are on this worker, and pushes part of this member's output to other entry members.
+#pragma once
+
+#include <set>
+
+#include "daemon/sockets/held_socket.hpp"
+#include "daemon/sockets/output_router.hpp"
+#include "daemon/sockets/pusher.hpp"
+#include "daemon/sockets/sweeps.hpp"
+
+namespace ringside::sockets {
+
+class HeldSockets final : net::Flushable {
+ public:
+  // Requires a store. `on_progress` is called when idle() may have become true.
+  HeldSockets(worker::Context&, OutputRouter&, std::size_t worker, std::function<void()> on_progress);
+  ~HeldSockets() override;
+
+  // Adds a socket for a handshake. The pointer remains valid until the connection calls refused() or
+  // client_left().
+  [[nodiscard]] Result<HeldSocket*, api::Problem> add(const http::RequestHead&, const worker::Route&,
+                                                      worker::Downstream&);
+  void on_view(bool have_members_changed);
+  void cut(worker::Cut);
+  [[nodiscard]] bool idle() const { return pusher_.idle(); }
+
+ private:
+  friend class HeldSocket;
+
+  // --- used by HeldSocket
+  [[nodiscard]] static Connection::End unlisted();
+  [[nodiscard]] static Connection::End leaving();
+  void schedule(HeldSocket&);
+  [[nodiscard]] bool has_room_in_flight(std::size_t message_bytes) const;
+  [[nodiscard]] std::unique_ptr<MessageRequest> take_request();
+  void give_back(std::unique_ptr<MessageRequest>);
+  // Whether this member is about to exit, and therefore asks the owners to store the remaining messages for
+  // later delivery.
+  [[nodiscard]] bool defers_messages() const { return leaving_ && leaving_->defer_at == never; }
+  void report_close(const std::string& key, SocketId, const Connection::End&);
+
+  [[nodiscard]] std::optional<api::Problem> validation_error() const;
+  void take_outputs();
+  void deliver(const Output&);
+  void note_loss(const std::string& key);
+  void report_losses();
+  void flush() override;
+  void remove(HeldSocket&);
+  void limit_memory();
+  void audit();
+  void compare(const SocketScanner::Found&, Instant read_at);
+  void begin_to_leave();
+  void leave();
+
+  worker::Context& context_;
+  OutputRouter& router_;
+  const std::size_t worker_;
+  const std::uint64_t first_;  // the number of this worker's first socket
+  std::uint64_t next_ = first_;
+  std::map<std::uint64_t, HeldSocket> sockets_;
+  std::vector<std::uint64_t> scheduled_;
+  std::vector<std::unique_ptr<MessageRequest>> spare_;
+  MessageLimiter messages_, last_attempts_{1, 1};
+  std::size_t bytes_in_flight_ = 0;  // total size of the messages in flight
+  Instant limited_at_{};
+  std::set<std::string> keys_with_loss_;  // keys whose lost output has not been reported yet
+
+  struct Leaving {
+    Instant next_at;
+    Duration step;  // interval between closing two sockets
+    // Each of these three times is set to `never` once it has passed.
+    Instant defer_at;    // from then on, new attempts defer their messages
+    Instant abandon_at;  // attempts that are still in flight are abandoned
+    // Sockets stop waiting for an idle moment, unless backpressure has kept their input unread.
+    Instant close_at;
+    std::uint64_t next = 0;  // sockets with lower numbers have been told to close
+    Instant until = never;   // when to stop waiting for pending reports
+  };
+  std::optional<Leaving> leaving_;  // only if this worker has had sockets
+  bool takes_sockets_ = true;
+
+  Pusher pusher_;
+  SocketReports reports_{context_, SocketReports::Repeats::until_confirmed};
+  CloseAnnouncements announcements_{context_};
+  SocketScanner scan_{context_};
+  OrphanSweep orphans_{context_};
+  SenderRecordSweep sender_records_{context_};
+  net::Timer batch_timer_{context_.timers, [this] { context_.batch.flush_link(*this); }};
+  net::Timer audit_timer_{context_.timers, [this] { audit(); }};
+  net::Timer loss_timer_{context_.timers, [this] { report_losses(); }};
+  net::Timer half_time_{context_.timers, [this] { begin_to_leave(); }};
+  net::Timer leave_timer_{context_.timers, [this] { leave(); }};
+};
+
+}  // namespace ringside::sockets

@@ -1,0 +1,34 @@
+#include "daemon/sockets/model/process_watch.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/sockets/limits.hpp"
+
+namespace ringside::sockets {
+
+std::vector<ProcessId> ProcessWatch::judge(Instant now, const Round& round) {
+  // Only count time during which this member was watching and the store was accepting lease renewals.
+  if (std::exchange(own_beat_, round.own_beat) == round.own_beat) return {};
+  auto before = std::exchange(watched_, {});
+  const Duration elapsed = now - std::exchange(judged_at_, now);
+  if (elapsed >= 3 * limits::socket_sweep) before.clear();
+
+  std::vector<ProcessId> dead;
+  for (const LifeSigns& sign : round.others) {
+    Watched& each = watched_[sign.process] =
+        before.try_emplace(sign.process, Watched{sign.beat, now, now}).first->second;
+    if (std::exchange(each.beat, sign.beat) != sign.beat) each.beat_since = now;
+    // Time during which this member suspects others doesn't count as silence. The count is paused rather than
+    // restarted, because new suspicions may keep coming.
+    if (round.has_suspects) each.heard_at = std::min(now, each.heard_at + elapsed);
+    if (sign.is_heard) each.heard_at = now;
+    const bool lacks_lease =
+        now - each.beat_since >= (sign.beat ? limits::socket_lease_time : limits::socket_sweep);
+    const bool is_cut_off = now - each.heard_at >= limits::socket_silence_time;
+    if (lacks_lease || is_cut_off) dead.push_back(sign.process);
+  }
+  return dead;
+}
+
+}  // namespace ringside::sockets

@@ -1,0 +1,42 @@
+// Decides which of the processes that appear in socket registries are dead (decisions/0116). Pure.
+//
+// A wrong verdict only closes sockets, and doesn't violate any guarantee about state. So this class is
+// simpler than ownership::LeaseArbiter, and uses longer timeouts.
+#pragma once
+
+#include <map>
+#include <span>
+
+#include "daemon/sockets/model/output.hpp"
+
+namespace ringside::sockets {
+
+class ProcessWatch {
+ public:
+  // The signs of life of one process.
+  struct LifeSigns {
+    ProcessId process = 0;
+    std::optional<std::int64_t> beat{};  // its lease's renewal counter; nullopt: no lease
+    bool is_heard = false;               // gossip hasn't given up on the process
+  };
+  struct Round {
+    std::vector<LifeSigns> others{};
+    std::optional<std::int64_t> own_beat{};
+    bool has_suspects = false;  // this member suspects others, so it may be the one that is cut off
+  };
+
+  // Call once per limits::socket_sweep. Returns the processes that are considered dead.
+  [[nodiscard]] std::vector<ProcessId> judge(Instant now, const Round&);
+
+ private:
+  struct Watched {
+    std::optional<std::int64_t> beat;
+    Instant beat_since, heard_at;
+  };
+
+  std::map<ProcessId, Watched> watched_;
+  std::optional<std::int64_t> own_beat_;
+  Instant judged_at_{};
+};
+
+}  // namespace ringside::sockets

@@ -1,0 +1,48 @@
+// Pushes the socket output of this member's keys to the entry members that hold the sockets. It drives one
+// OutputQueue per entry member.
+#pragma once
+
+#include <map>
+
+#include "daemon/sockets/model/output_queue.hpp"
+#include "daemon/worker/state/own_call.hpp"
+
+namespace ringside::sockets {
+
+class Pusher {
+ public:
+  // `on_progress` is called when idle() may have become true.
+  Pusher(worker::Context& context, std::function<void()> on_progress)
+      : context_(context), on_progress_(std::move(on_progress)) {}
+
+  void add(Output);
+  void flush();  // call after add()
+  [[nodiscard]] bool idle() const;
+
+ private:
+  struct Entry {
+    Entry(Pusher&, ProcessId, std::string member);
+
+    const ProcessId process;
+    const std::string name;
+    OutputQueue queue;
+    std::string push;  // the body in flight
+    worker::OwnCall call;
+    Duration pause{};  // backoff before the next push; 0: the last push was confirmed
+    net::Timer timer;
+  };
+
+  void push(Entry&);
+  void pushed(Entry&, bool is_confirmed);
+  void release_keys(Entry&);
+  void on_timer(Entry&);
+  [[nodiscard]] bool hears(const Entry&) const;
+
+  worker::Context& context_;
+  std::function<void()> on_progress_;
+  std::uint64_t serial_ = 0;
+  std::map<ProcessId, Entry> entries_;
+  std::set<ProcessId> added_;
+};
+
+}  // namespace ringside::sockets

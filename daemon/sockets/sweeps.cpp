@@ -1,0 +1,134 @@
+#include "daemon/sockets/sweeps.hpp"
+
+#include "daemon/sockets/worker.hpp"
+#include "daemon/worker/state/placement.hpp"
+
+namespace ringside::sockets {
+
+// --- dead processes
+
+// The ring member with the lowest name is in charge, because that changes less often than the owner of any
+// hash.
+bool OrphanSweep::is_in_charge() const {
+  const api::View& view = *context_.view;
+  return view.phase == api::Phase::ready && !view.gives_way && view.ring->find_address(view.address) &&
+         std::ranges::none_of(view.ring->servers(),
+                              [&](const auto& server) { return server.name < view.name; });
+}
+
+// A member that is not in charge forgets how long others have been silent. If it was outvoted in a partition,
+// it has heard from nobody, so those times would be wrong when it returns.
+void OrphanSweep::on_members() {
+  has_changed_ = true;
+  if (!is_in_charge()) {
+    reports_.drop_waiting();
+    watch_ = {};
+  } else if (!is_running_ && (!timer_.pending() || timer_.due() > Clock::now() + limits::socket_sweep)) {
+    timer_.after(limits::socket_pause_max);
+  }
+}
+
+// Lists the processes that appear in socket registries. Each query skips all rows of one process.
+store::Answer<OrphanSweep::ProcessList> OrphanSweep::count(store::Store& store) {
+  ProcessList listed;
+  for (ProcessId next = 0; listed.processes.empty() || next != 0; next = listed.processes.back() + 1) {
+    const auto page = list_sockets(store, {.first = {next}, .only_ids = true}, 1);
+    if (!page) return page.error();
+    if (page->items.empty()) break;
+    listed.processes.push_back(std::max(next, page->items.front().socket->id.process));
+  }
+  if (listed.processes.empty()) return listed;
+  auto leases = store.members();
+  if (!leases) return leases.error();
+  listed.leases = std::move(*leases);
+  return listed;
+}
+
+void OrphanSweep::begin() {
+  if (!is_in_charge()) return;
+  is_running_ = true;
+  has_changed_ = false;
+  query_.run({}, count, [this](const ProcessList& listed) { judge(listed); });
+}
+
+// An open may be committed long after its entry member has died, and that may have been the only member with
+// routes. So the sweep never stops, but it slows down while there are no sockets.
+void OrphanSweep::judge(const ProcessList& listed) {
+  const api::View& view = *context_.view;
+  if (!is_in_charge()) return end();
+  if (listed.processes.empty()) return end(has_changed_ ? limits::socket_sweep : limits::socket_idle_sweep);
+  const auto sign_of = [&](ProcessId process) -> ProcessWatch::LifeSigns {
+    const auto lease = std::ranges::find(listed.leases, std::to_string(process), &ownership::Presence::id);
+    if (lease == listed.leases.end()) return {process};
+    if (lease->cluster != view.cluster) return {process, lease->beat, true};  // never heard in our gossip
+    const api::MemberView* const member = api::member_at(view, lease->address);
+    return {process, lease->beat, member != nullptr && api::is_running_peer(*member)};
+  };
+  const ProcessId self = router_of(context_).self;
+  ProcessWatch::Round round{.own_beat = sign_of(self).beat,
+                            .has_suspects = std::ranges::count(view.members, ringpop::Status::suspect,
+                                                               &api::MemberView::status) > 0};
+  for (const ProcessId process : listed.processes)
+    if (process != self) round.others.push_back(sign_of(process));
+  report(watch_.judge(Clock::now(), round));
+}
+
+void OrphanSweep::report(std::vector<ProcessId> dead) {
+  if (dead.empty()) return end();
+  const SocketId record{dead.back()};
+  dead.pop_back();
+  scan_.run(record, {record.process, UINT64_MAX},
+            [this, record, dead](const std::optional<SocketScanner::Found>& found) {
+              if (!found || !is_in_charge()) return end();
+              for (const auto& [id, key] : *found) reports_.add(key, "dead=" + to_string(record));
+              report(dead);
+            });
+}
+
+void OrphanSweep::end(Duration pause) {
+  is_running_ = false;
+  timer_.after(pause);
+}
+
+// --- sender records
+
+void SenderRecordSweep::on_members() {
+  if (is_running_) return;
+  if (gives_up_sockets(*context_.view)) return timer_.after({});
+  if (!timer_.pending()) timer_.after(limits::socket_pause_max);
+}
+
+void SenderRecordSweep::begin() {
+  const OutputRouter& router = router_of(context_);
+  if (gives_up_sockets(*context_.view) && !router.has_pushed) timer_.after(limits::socket_leave_check);
+  if (!router.has_pushed || router.has_removed_sender_records) return;
+  is_running_ = true;
+  scan_.run({router.self}, {router.self}, std::bind_front(&SenderRecordSweep::report, this));
+}
+
+// The sender record of a key that is still in use is kept, because that key may still have output in transit.
+void SenderRecordSweep::report(const std::optional<SocketScanner::Found>& records) {
+  is_running_ = false;
+  const bool leaves = gives_up_sockets(*context_.view), has_owners = !context_.view->ring->servers().empty();
+  std::size_t left = 0;
+  bool awaits_turn = false;
+  for (const auto& [record, key] : records.value_or(SocketScanner::Found())) {
+    if (!leaves && (!has_owners || worker::place_of(context_, key).member.address == context_.self_address))
+      continue;
+    ++left;
+    if (context_.key_service->is_in_use(key))
+      awaits_turn = has_owners;
+    else if (!router_of(context_).has_loss(key))
+      reports_.add(key, "moved=" + to_string(record));
+  }
+  const bool is_done = records && left == 0;
+  if (!leaves) return is_done ? void() : timer_.after(limits::socket_sweep);
+
+  const Instant now = Clock::now();
+  if (left < fewest_ || awaits_turn) until_ = now + limits::socket_close_time;
+  fewest_ = std::min(fewest_, left);
+  router_of(context_).has_removed_sender_records = is_done || now >= until_;
+  timer_.after(limits::socket_leave_check);
+}
+
+}  // namespace ringside::sockets

@@ -1,0 +1,53 @@
+// The state of held sockets in a member, and in each of its worker threads.
+#pragma once
+
+#include "daemon/obs/log_throttle.hpp"
+#include "daemon/sockets/held_sockets.hpp"
+#include "daemon/sockets/model/registries.hpp"
+#include "daemon/sockets/output_router.hpp"
+
+namespace ringside::sockets {
+
+class Node final : public worker::FeatureNode {
+ public:
+  explicit Node(worker::NodeSetup&);
+
+  [[nodiscard]] keys::PartType& part_type() override { return registries; }
+  [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup) override;
+  [[nodiscard]] bool delays_exit() const override { return router.delays_exit(); }
+
+  OutputRouter router;
+  Registries registries;
+};
+
+class Worker final : public worker::FeatureWorker {
+ public:
+  Worker(Node&, worker::WorkerSetup);
+
+  // A web page only gets to see a close code, so the log has to explain why the app has refused its message.
+  void log_refused_message(int status);
+
+  Node& node;
+
+ private:
+  [[nodiscard]] bool intercept(worker::ClientRequest&, const http::RequestHead&, const worker::Route&,
+                               const worker::Client&, bool end) override;
+  void choose_stages(worker::FeatureStages&) override;
+  void start() override;
+  void on_view(const worker::ViewChange&) override;
+  void cut(worker::Cut) override;
+  [[nodiscard]] bool is_idle() const override { return !held_ || held_->idle(); }
+
+  void begin_socket(worker::ClientRequest&, const http::RequestHead&, worker::Route, const worker::Client&,
+                    bool end);
+
+  worker::Context& context_;
+  std::optional<HeldSockets> held_;  // only if a store is configured
+  obs::LogThrottle wrong_origins_, refused_messages_;
+};
+
+[[nodiscard]] inline OutputRouter& router_of(const worker::Context& context) {
+  return context.features->get<Worker>().node.router;
+}
+
+}  // namespace ringside::sockets

@@ -1,0 +1,1 @@
+ringside_library(ringside_streams LINK ringside_worker ringside_cli proto_websocket)

@@ -1,0 +1,10 @@
+// The effects `append` and `close`, which do the same as a POST to /v1/stream during a turn.
+#pragma once
+
+#include "daemon/worker/exchange/feature.hpp"
+
+namespace ringside::streams {
+
+[[nodiscard]] std::span<const worker::EffectType> effects();
+
+}  // namespace ringside::streams

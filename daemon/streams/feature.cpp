@@ -1,0 +1,67 @@
+#include "daemon/streams/feature.hpp"
+
+#include "daemon/streams/calls.hpp"
+#include "daemon/streams/commands.hpp"
+#include "daemon/streams/effects.hpp"
+#include "daemon/streams/live_stage.hpp"
+#include "daemon/streams/reads.hpp"
+#include "daemon/streams/worker.hpp"
+
+namespace ringside::streams {
+
+namespace {
+
+using worker::Endpoint;
+using worker::make_call;
+
+constexpr std::string_view path = stream_prefix.substr(0, stream_prefix.size() - 1);
+
+std::string_view key_in(std::string_view target) {
+  return stream_path(target).key;
+}
+
+constexpr worker::EndpointField change_fields[] = {
+    {option::retention.header, "Ringside-Retention is only allowed on a call that creates a stream"},
+    {live_field, live_misuse},
+};
+
+// Changes stay out of the key's history, because a single streamed LLM response would push all turns out of it.
+constexpr Endpoint endpoints[] = {
+    {.path = path,
+     .methods = "GET HEAD",
+     .make_call = make_call<PageCall>,
+     .is_internal = true,
+     .is_poll = true,
+     .is_traced = false},
+    {.path = path, .methods = "GET HEAD", .serve_at_entry = serve_read, .key_in = key_in, .is_traced = false},
+    {.path = path,
+     .make_call = make_call<StreamCall>,
+     .preflight = stream_preflight,
+     .key_in = key_in,
+     .fields = change_fields,
+     .body_max = limits::stream_append_bytes},
+    {.path = "/v1/streams", .paths = Endpoint::Paths::exact, .make_call = make_call<StreamList>},
+};
+
+constexpr worker::ResponseField response_fields[] = {
+    {stream_field, may_name_stream, "it only applies to a 200 or 204 response to a GET or HEAD with a key"},
+};
+
+std::unique_ptr<worker::FeatureNode> start(worker::NodeSetup&) {
+  return std::make_unique<Node>();
+}
+
+}  // namespace
+
+const worker::Feature& feature() {
+  static const worker::Feature all{.tables = tables(),
+                                   .start = start,
+                                   .endpoints = endpoints,
+                                   .effects = effects(),
+                                   .response_fields = response_fields,
+                                   .response_fields_hint = " and Ringside-Stream",
+                                   .command_line = &command_line()};
+  return all;
+}
+
+}  // namespace ringside::streams

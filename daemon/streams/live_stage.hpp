@@ -1,0 +1,114 @@
+// Checks live appends. A live append is stored at once, but only while the turn in its Ringside-Call-Chain is
+// still running (decisions/0115).
+//
+// Only the entry member knows that turn, so it checks the turn before each attempt. An append that has been
+// forwarded can still arrive late. It therefore carries its turn's identity, and the stream rejects it if a
+// later turn of the same key has appended in the meantime (StreamChange::turn).
+#pragma once
+
+#include "daemon/streams/model/live.hpp"
+#include "daemon/streams/wire.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::streams {
+
+inline constexpr std::string_view live_misuse =
+    "a live append must be a POST to /v1/stream/{key}/{name} with Ringside-Live: true and the "
+    "Ringside-Call-Chain of "
+    "a running request";
+
+class LiveStage final : public worker::Stage {
+ public:
+  using worker::Stage::Stage;
+
+  worker::Next on_start() override {
+    if (request_.from_member) return worker::Next::go;
+    if (context_.store == nullptr) return answer(worker::no_store());
+    if (live_value(request_.http()) != "true" || request_.http().method != "POST" ||
+        request_.metadata.callers.empty())
+      return answer({api::Code::bad_request, std::string(live_misuse)});
+    const auto name = stream_name(request_.key, stream_path(request_.http().target).name);
+    if (!name) return answer(name.error());
+    stream_ = std::hash<std::string>()(request_.key + "\n" + *name);
+    bool is_replaced = false;
+    with_turn([&](keys::Transaction& turn) {
+      writer_ = live_writer(turn, transaction_id(), stream_);
+      turn_key_ = turn.key;
+      is_replaced = turn.key == request_.key && replaces_stream(turn, *name);
+    });
+    for (http::Field& field : request_.head.get().fields)
+      if (http::equals_ignore_case(field.name, live_field)) field.value = writer_;
+    if (!is_replaced) return check();
+    return answer(
+        {.code = api::Code::stream_conflict,
+         .detail = "the turn creates or deletes this stream when it ends, which would undo the append",
+         .remedy = "Send that PUT or DELETE without Ringside-Call-Chain."});
+  }
+
+  worker::Next on_app() override { return check(); }
+  worker::Next on_body_end() override { return forwarding_.has_response() ? worker::Next::go : check(); }
+  worker::Next on_action(const forward::Action& action) override {
+    row_.cancel();
+    const bool is_attempt = std::holds_alternative<forward::SendToPeer>(action) ||
+                            std::holds_alternative<forward::SendToApp>(action);
+    if (!is_attempt || request_.from_member) return worker::Next::go;
+    return std::exchange(has_read_, true) ? check() : read_row();
+  }
+
+  worker::Next on_response(worker::Response& response) override {
+    if (!request_.from_member && response.head.status / 100 == 2)
+      with_turn([this](keys::Transaction& turn) { note_live_append(turn, stream_); });
+    return worker::Next::go;
+  }
+
+  void on_end() override {
+    row_.cancel();
+    has_read_ = false;
+  }
+
+ private:
+  [[nodiscard]] std::uint64_t transaction_id() const {
+    return keys::last_transaction_id(request_.metadata.callers);
+  }
+  void with_turn(const auto& use) {
+    static_cast<void>(context_.key_service->with_turn(transaction_id(), use));
+  }
+
+  // Reads the row of the turn's key, because if this process was paused, only the store can reveal that
+  // another member has taken over the key. The row is usually cached.
+  worker::Next read_row() {
+    row_.start(
+        turn_key_, worker::RowEdit::Kind::read, [](const keys::StateSnapshot&) { return std::nullopt; },
+        [this](const worker::RowEdit::End& end) {
+          if (!end) return void(answer(end.error()));
+          exchange_.renew_routing();
+          act(forwarding_.start(exchange_.facts()));
+        },
+        {.awaits_store = false});
+    return worker::Next::stop;
+  }
+
+  worker::Next check() {
+    if (request_.from_member) return worker::Next::go;
+    bool runs = false;
+    with_turn([&runs](keys::Transaction& turn) { runs = turn.runs(); });
+    const auto keeps_turn = [this](const keys::Table& table) {
+      return table.keeps_turn(turn_key_, transaction_id());
+    };
+    if (runs && context_.view->has_joined && context_.key_service->with_key(turn_key_, keeps_turn))
+      return worker::Next::go;
+    return answer({.code = api::Code::turn_aborted,
+                   .detail = "the last request in Ringside-Call-Chain has no running turn on this member",
+                   .remedy = "Stop the handler. A turn ends when the app sends its response headers, unless "
+                             "the route has turn: body.",
+                   .has_reached_app = forwarding_.routing().executed_maybe()});
+  }
+
+  std::string turn_key_;
+  std::string writer_;      // storage for the value of Ringside-Live
+  std::size_t stream_ = 0;  // a hash of the stream's key and name
+  bool has_read_ = false;
+  worker::RowEdit row_{context_};
+};
+
+}  // namespace ringside::streams

@@ -1,0 +1,93 @@
+#include "daemon/streams/reads.hpp"
+
+#include "daemon/streams/reader.hpp"
+#include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/state/key_call.hpp"
+#include "proto/http/syntax.hpp"
+
+namespace ringside::streams {
+
+namespace {
+
+// Browsers hide these headers from cross-origin pages unless they are listed. A `*` would not work for
+// requests with credentials.
+constexpr std::string_view exposed_fields =
+    "Stream-Next-Offset, Stream-Up-To-Date, Stream-Closed, Stream-Cursor, Stream-TTL, Stream-Expires-At, "
+    "Stream-SSE-Data-Encoding, ETag";
+
+Result<StreamRead, api::Problem> read_of(worker::HttpExchange& exchange, std::string_view encoded_name) {
+  const worker::Context& context = exchange.context();
+  const worker::IncomingRequest& request = exchange.request();
+  if (context.metrics.stream_readers.value() >= limits::stream_readers)
+    return api::Problem{api::Code::overloaded, "this worker has too many stream readers"};
+  if (context.store == nullptr) return worker::no_store();
+  const auto name = stream_name(request.key, encoded_name);
+  auto read = name ? parse_stream_read(request.http()) : name.error();
+  if (!read) return read;
+  std::tie(read->key, read->name) = std::tie(request.key, *name);
+  read->timeout = request.has_caller_timeout() ? request.metadata.timeout : limits::stream_retry_time;
+  return read;
+}
+
+// `fields` are added even to an error response, because a cross-origin page needs the CORS headers to see it.
+void hand_over_read(worker::HttpExchange& exchange, Result<StreamRead, api::Problem> read,
+                    api::Fields fields = {}) {
+  if (!read) {
+    api::Problem refusal = read.error();
+    refusal.fields.insert(refusal.fields.end(), fields.begin(), fields.end());
+    return exchange.answer(std::move(refusal));
+  }
+  read->fields = fields;
+  exchange.finish();
+  worker::Downstream& client = exchange.downstream();
+  if (read->offset == last_event)
+    return send_whole(client, {.status = 204, .headers = std::move(fields)}, false);
+  client.hand_over([&](std::unique_ptr<worker::Takeover>& reader) {
+    reader = std::make_unique<StreamReader>(exchange.context(), client, std::move(*read));
+  });
+}
+
+}  // namespace
+
+void serve_read(worker::HttpExchange& exchange) {
+  hand_over_read(exchange, read_of(exchange, stream_path(exchange.request().http().target).name));
+}
+
+// A response that accepts a connection may have any success status.
+bool may_name_stream(const worker::IncomingRequest& request, int status) {
+  return (status == 200 || status == 204 || (status / 100 == 2 && request.event)) && request.is_read() &&
+         request.has_key() && !request.for_other_app;
+}
+
+std::optional<std::string_view> named_stream(const worker::Response& response) {
+  return http::find(response.notes.feature_fields, stream_field);
+}
+
+Result<StreamRead, api::Problem> read_named_by_app(worker::HttpExchange& exchange, std::string_view field) {
+  const std::string_view name = http::trim(take_until(field, ';'));
+  std::string_view type = http::trim(field);
+  if (!type.empty() &&
+      (!take_prefix(type, "type=") || type.empty() || type.size() > limits::stream_field_bytes))
+    return api::Problem{api::Code::app_error,
+                        "Ringside-Stream in the app's response must be NAME, or NAME; type=TYPE"};
+  auto read = read_of(exchange, name);
+  if (read) read->empty_type = type.empty() ? "application/json" : type;
+  return read;
+}
+
+// The client gets the app's headers, such as cookies and CORS headers, except those that describe the app's body.
+void follow_named_stream(worker::HttpExchange& exchange, const http::ResponseHead& of_app,
+                         std::string_view field) {
+  exchange.context().dispatcher->answered(exchange);
+  api::Fields fields;
+  for (const http::Field& each : of_app.fields) {
+    const auto is_it = [&](std::string_view name) { return http::equals_ignore_case(each.name, name); };
+    if (std::ranges::none_of(std::array{"content-type", "content-encoding", "etag", "last-modified"}, is_it))
+      fields.emplace_back(each.name, each.value);
+  }
+  if (http::find(of_app.fields, "access-control-allow-origin"))
+    fields.emplace_back("Access-Control-Expose-Headers", exposed_fields);
+  hand_over_read(exchange, read_named_by_app(exchange, field), std::move(fields));
+}
+
+}  // namespace ringside::streams

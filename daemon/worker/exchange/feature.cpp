@@ -1,0 +1,12 @@
+#include "daemon/worker/exchange/feature.hpp"
+
+namespace ringside::worker {
+
+void Declarations::add(const Feature& feature) {
+  endpoints.add(feature.endpoints);
+  for (const EffectType& each : feature.effects) effects.push_back(&each);
+  for (const ResponseField& each : feature.response_fields) response_fields.push_back(&each);
+  response_fields_hint += feature.response_fields_hint;
+}
+
+}  // namespace ringside::worker

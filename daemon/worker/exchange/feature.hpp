@@ -1,0 +1,169 @@
+// The interfaces through which a feature plugs into the daemon (decisions/0123). daemon/app/features.cpp lists the
+// features, and CONTRIBUTING.md explains how to add one.
+//
+//   Feature        what the feature declares: its tables, endpoints and effects. A constant
+//   FeatureNode    its state in one member, shared by all threads
+//   FeatureWorker  its state in one worker thread. Only needed for stages, timers and connections
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "daemon/api/effects.hpp"
+#include "daemon/api/view.hpp"
+#include "daemon/base/type_tag.hpp"
+#include "daemon/obs/catalog.hpp"
+#include "daemon/worker/request/fields.hpp"
+#include "daemon/worker/request/route.hpp"
+
+namespace ringside::cli {
+struct Extension;
+}
+
+namespace ringside::keys {
+class KeyService;
+class PartType;
+struct Change;
+}  // namespace ringside::keys
+
+namespace ringside::store {
+class PartTables;
+}
+
+namespace ringside::worker {
+
+class ClientRequest;
+class FeatureNode;
+class FeatureStages;
+class FeatureWorker;
+class TurnEffects;
+struct Context;
+struct NodeSetup;
+struct Response;
+enum class Cut : std::uint8_t;
+
+struct EffectType : api::EffectSyntax {
+  // Adds the effect to the open turn, and calls TurnEffects::finish() now or later.
+  void (*apply)(TurnEffects&, api::Effect&);
+};
+
+struct Feature {
+  const store::PartTables& tables;
+  std::unique_ptr<FeatureNode> (*start)(NodeSetup&);
+  std::span<const Endpoint> endpoints{};
+  std::span<const EffectType> effects{};
+  std::span<const ResponseField> response_fields{};
+  // Continues the sentence that tells the app's developer which Ringside-* headers a response can set.
+  std::string_view response_fields_hint{};
+  const cli::Extension* command_line = nullptr;
+};
+
+// Owns one object of each of several types, and finds them by type. It destroys them in reverse order, so each
+// may refer to those that were added before it.
+template <class Base>
+class ByType {
+ public:
+  ByType() = default;
+  ByType(const ByType&) = delete;
+  ByType& operator=(const ByType&) = delete;
+  ~ByType() {
+    while (!all_.empty()) all_.pop_back();
+  }
+
+  void add(std::unique_ptr<Base> object) { all_.push_back(std::move(object)); }
+  // There must be an object of this type.
+  template <class T>
+  [[nodiscard]] T& get() const {
+    auto each = all_.begin();
+    while ((*each)->type != type_tag<T>) ++each;
+    return static_cast<T&>(**each);
+  }
+  [[nodiscard]] auto begin() const { return all_.begin(); }
+  [[nodiscard]] auto end() const { return all_.end(); }
+
+ private:
+  std::vector<std::unique_ptr<Base>> all_;
+};
+
+struct NodeSetup {
+  const config::Config& config;
+  obs::Metrics& metrics;
+  keys::KeyService& key_service;
+  const ByType<FeatureNode>& earlier;  // the features that are listed before this one
+};
+
+struct WorkerSetup {
+  Context& context;
+  std::size_t index;
+  std::function<void()> on_idle;  // call when FeatureWorker::is_idle() may have become true
+};
+
+class FeatureNode {
+ public:
+  // `own_type` is the type_tag of the derived class.
+  explicit FeatureNode(TypeTag own_type) : type(own_type) {}
+  virtual ~FeatureNode() = default;
+
+  [[nodiscard]] virtual keys::PartType& part_type() = 0;
+  // Called for each worker before its thread starts. Null: the feature has no state in that worker.
+  [[nodiscard]] virtual std::unique_ptr<FeatureWorker> make_worker(WorkerSetup) { return nullptr; }
+  // Whether a member that has drained must still wait before it exits. Called on the control thread.
+  [[nodiscard]] virtual bool delays_exit() const { return false; }
+
+  const TypeTag type;
+};
+
+// How a worker's new view differs from the one before.
+struct ViewChange {
+  const api::View& before;
+  bool has_new_ring;   // or a new phase
+  bool keys_may_move;  // the member that serves a key may be a different one now
+};
+
+// Context::features->get<T>() finds a worker's instance.
+class FeatureWorker {
+ public:
+  // `own_type` is the type_tag of the derived class.
+  explicit FeatureWorker(TypeTag own_type) : type(own_type) {}
+  virtual ~FeatureWorker() = default;
+
+  // --- requests
+
+  // Called when a client's request has matched a route of listen.ingress. Returns true if the feature has handled
+  // it, by calling the ClientRequest's refuse(), turn_away() or forward(). `end` means that it has no body.
+  [[nodiscard]] virtual bool intercept(ClientRequest&, const http::RequestHead&, const Route&, const Client&,
+                                       bool /*end*/) {
+    return false;
+  }
+  // Called before any stage sees a request, if it is a call to an Endpoint or the member has turns.
+  virtual void choose_stages(FeatureStages&) {}
+  // Called just before a turn's change is committed, if it has any operations.
+  virtual void before_commit(const IncomingRequest&, keys::Change&) {}
+  // Called at a client's entry member, after all stages, if the response has any feature's ResponseField. Returns
+  // true if the feature has ended the exchange.
+  [[nodiscard]] virtual bool take_response(HttpExchange&, Response&) { return false; }
+
+  // --- the worker
+
+  virtual void start() {}  // the worker has its first view, and its thread is about to start
+  virtual void on_view(const ViewChange&) {}
+  virtual void drain() {}  // the member is about to exit, so start nothing new
+  virtual void cut(Cut) {}
+  [[nodiscard]] virtual bool is_idle() const { return true; }  // a drain waits for this
+
+  const TypeTag type;
+};
+
+// What all features declare, merged for lookups. Immutable once the workers run.
+struct Declarations {
+  void add(const Feature&);
+
+  Endpoints endpoints;
+  std::vector<const api::EffectSyntax*> effects;  // each is an EffectType
+  std::vector<const ResponseField*> response_fields;
+  std::string response_fields_hint;
+};
+
+}  // namespace ringside::worker

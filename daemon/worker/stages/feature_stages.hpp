@@ -1,0 +1,90 @@
+// The places in the pipeline (pipeline.cpp) at which features and the adapter can add their own stages.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "daemon/worker/exchange/http_exchange.hpp"
+
+namespace ringside::worker {
+
+class TurnStage;
+
+// The features' stages of one exchange. Each stage is created when a request first needs it, and is then reused.
+class FeatureStages {
+ public:
+  // Stages at the same position run in the order in which they were added.
+  enum class Position : std::uint8_t {
+    first,        // above all of the core's stages, so it gets the response last
+    before_call,  // after routing, and before an endpoint or the app gets the request
+    before_turn,  // for requests to the app
+    in_turn,      // its on_app() runs when the request has its key's turn
+  };
+  using List = std::vector<Stage*>;
+
+  FeatureStages(HttpExchange& exchange, std::function<TurnStage&()> turn_stage)
+      : exchange_(exchange), turn_stage_(std::move(turn_stage)) {}
+
+  [[nodiscard]] Context& context() const { return exchange_.context(); }
+  [[nodiscard]] IncomingRequest& request() const { return exchange_.request(); }
+  [[nodiscard]] bool has_turn() const { return has_turn_; }  // whether the request passes through TurnStage
+  [[nodiscard]] TurnStage& turn_stage() const { return turn_stage_(); }
+
+  // Adds a stage for the current request. On first use it is constructed as S(exchange, arguments...).
+  template <class S, class... Arguments>
+  S& add(Position position, Arguments&... arguments) {
+    auto found = std::ranges::find(owned_, type_tag<S>, &Owned::first);
+    if (found == owned_.end())
+      found = owned_.emplace(found, type_tag<S>, std::make_unique<S>(exchange_, arguments...));
+    lists_[static_cast<std::size_t>(position)].push_back(found->second.get());
+    return static_cast<S&>(*found->second);
+  }
+
+  // --- for the pipeline
+  void begin_request(bool has_turn) {
+    has_turn_ = has_turn;
+    if (!owned_.empty())
+      for (List& list : lists_) list.clear();
+  }
+  // Returns null if the request has no stages there.
+  [[nodiscard]] const List* at(Position position) const {
+    const List& list = lists_[static_cast<std::size_t>(position)];
+    return list.empty() ? nullptr : &list;
+  }
+
+ private:
+  using Owned = std::pair<TypeTag, std::unique_ptr<Stage>>;
+
+  HttpExchange& exchange_;
+  std::function<TurnStage&()> turn_stage_;
+  bool has_turn_ = false;
+  std::array<List, 4> lists_;
+  std::vector<Owned> owned_;
+};
+
+// Carries the features' response headers (ResponseField) to the member that the request came from. There, the
+// features get to act on them.
+class FeatureFieldsStage final : public Stage {
+ public:
+  using Stage::Stage;
+
+  Next on_response(Response& response) override {
+    return response.notes.feature_fields.empty() ? Next::go : pass_on(response);
+  }
+
+ private:
+  [[gnu::noinline]] Next pass_on(Response& response) {
+    const std::vector<http::Field>& fields = response.notes.feature_fields;
+    if (request_.from_member || request_.is_own()) {
+      response.head.fields.insert(response.head.fields.end(), fields.begin(), fields.end());
+      return Next::go;
+    }
+    for (const auto& feature : *context_.features)
+      if (feature->take_response(exchange_, response)) return Next::stop;
+    return Next::go;
+  }
+};
+
+}  // namespace ringside::worker

@@ -1,0 +1,1 @@
+"""The HTTP API: its document, its reads and its events."""

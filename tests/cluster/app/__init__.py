@@ -1,0 +1,1 @@
+"""The life of a daemon: starting, draining, stopping, and rolling restarts."""

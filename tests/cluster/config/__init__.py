@@ -1,0 +1,1 @@
+"""Validating and reloading settings."""

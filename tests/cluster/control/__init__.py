@@ -1,0 +1,1 @@
+"""The health of the app, seeds, and the addresses of members."""

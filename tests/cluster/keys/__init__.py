@@ -1,0 +1,1 @@
+"""Values, turns, transactions, idempotency and effects."""

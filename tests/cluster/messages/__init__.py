@@ -1,0 +1,1 @@
+"""Sends, jobs, alarms, schedules and dead messages."""

@@ -1,0 +1,1 @@
+"""Which member serves a key: placement, pins, load, handover and leases."""

@@ -1,0 +1,1 @@
+"""The ingress: finding the key of a request, and sessions."""

@@ -1,0 +1,1 @@
+"""TLS, cluster keys, certificates and roles."""

@@ -1,0 +1,1 @@
+"""SQLite, PostgreSQL, Citus and backups."""

@@ -1,0 +1,1 @@
+"""Proxying: HTTP/1, HTTP/2, TChannel, tunnels and limits."""

@@ -1,0 +1,39 @@
+// A Rig with a store, as the owner of keys for which another member forwards API calls.
+#pragma once
+
+#include "tests/unit/stages/rig.hpp"
+
+namespace stages_rig {
+
+struct Owner : Rig {
+  Owner() : Rig(with_store) {}
+
+  // A call that `b` has forwarded in this slot.
+  Caller& call(std::uint64_t slot, bool is_repeat, Ask ask) {
+    const std::string id = to_string(keys::OwnCallId{slot, stamp, is_repeat});
+    ask.from_peer = true;
+    ask.fields.insert(ask.fields.end(), {{"Ringside-State-Call", "1"}, {"Ringside-Call-Id", id}});
+    Caller& caller = send(ask);
+    serve_writes();
+    return caller;
+  }
+
+  // Makes all calls, and then repeats each. A repeat must get the first response, and change nothing.
+  void check_repeats(const std::vector<Ask>& asks) {
+    std::vector<Received> first;
+    for (const Ask& ask : asks) first.push_back(call(first.size(), false, ask));
+    const keys::Version version = rows["k"].version;
+    for (std::size_t i = 0; i < asks.size(); ++i) {
+      CAPTURE(i);
+      const Caller& again = call(i, true, asks[i]);
+      CHECK(again.status / 100 == 2);
+      CHECK(std::tie(again.status, again.fields, again.body) ==
+            std::tie(first[i].status, first[i].fields, first[i].body));
+    }
+    CHECK(rows["k"].version == version);
+  }
+
+  const std::int64_t stamp = service.now().wall.time_since_epoch() / 1us;
+};
+
+}  // namespace stages_rig
