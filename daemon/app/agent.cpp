@@ -20,6 +20,7 @@
 #include "daemon/app/cpu_limit.hpp"
 #include "daemon/app/daemon.hpp"
 #include "daemon/app/data_folder.hpp"
+#include "daemon/app/features.hpp"
 #include "daemon/app/heap_trimmer.hpp"
 #include "daemon/app/running_config.hpp"
 #include "daemon/app/service_manager.hpp"
@@ -39,7 +40,6 @@
 #include "daemon/worker/worker.hpp"
 
 #if RINGSIDE_DAPR
-#include "daemon/app/features.hpp"
 #include "daemon/dapr/service/service.hpp"
 #endif
 

@@ -9,9 +9,9 @@
 #include <thread>
 
 #include "daemon/base/text.hpp"
+#include "daemon/cli/extension.hpp"
 #include "daemon/cli/http_client.hpp"
 #if RINGSIDE_DAPR
-#include "daemon/cli/extension.hpp"
 #include "daemon/dapr/commands/commands.hpp"
 #endif
 

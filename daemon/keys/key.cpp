@@ -1,11 +1,14 @@
 #include "daemon/keys/key.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "daemon/base/assert.hpp"
 
 namespace ringside::keys {
+
+constexpr Version latest_version{std::numeric_limits<std::int64_t>::max()};
 namespace {
 
 std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list, WallTime now) {
@@ -219,7 +222,7 @@ bool Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
   if (change.parts_after != nullptr) *change.parts_after = draft.parts;
   if (draft.writes) change_row(std::move(draft), now, context);
   for (ActionPtr& action : commit.actions) activity->gate.hold(row.version, std::move(action));
-  if (!has_unstored()) activity->gate.open(*this, stored, context.events);
+  if (!has_unstored()) activity->gate.open(*this, latest_version, context.events);
   return true;
 }
 
@@ -326,8 +329,11 @@ void Key::take_over(bool needs_fence, Now now, KeyContext& context) {
 // stored.
 void Key::fence(Now now, KeyContext& context) {
   if (handover != Handover::fencing || has_unstored()) return;
-  const bool is_applied = apply({}, {}, now, context);
-  RINGSIDE_ASSERT(is_applied);  // an empty change can't be stale
+  const Change none;
+  const TurnQueue::Running nobody{};
+  Commit commit{*this, none, nobody, context.rng, row.alarm, row.alarm_trace};
+  change_row({none.operations, row.parts, row.parts, now.wall, row.version.next(context.rng), &commit}, now,
+             context);
 }
 
 // --- reads of the row
@@ -530,7 +536,8 @@ void Key::confirm(Version version, WallTime now, KeyContext& context) {
   if (has_unstored()) stored_parts = stored_parts.trimmed(stored_parts, version);
   activity->writes.forget_tries();
   activity->repeats.confirm(version, activity->queue.waiting);
-  activity->gate.open(*this, version, context.events);
+  // A response may have seen a later version that the store has since lost. That version will never be confirmed.
+  activity->gate.open(*this, has_unstored() ? version : latest_version, context.events);
 }
 
 // Discards the unstored changes, marks the requests that saw them as stale, and adopts the store's row.

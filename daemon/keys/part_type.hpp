@@ -56,7 +56,15 @@ struct TurnUsage {
 // One object serves all keys of a member, so its functions are called on several threads at once.
 class PartType {
  public:
+  // `own_part` is the type_tag of the feature's Part.
+  explicit PartType(TypeTag own_part) : part(own_part) {}
   virtual ~PartType() = default;
+
+  const TypeTag part;
+
+  // Whether an open turn keeps seeing the part as it was when the turn began. By default it also sees the changes
+  // that are made outside of turns.
+  [[nodiscard]] virtual bool is_fixed_for_turn() const { return false; }
 
   // Applies this feature's operations, if the draft has any. It is also called for other changes to a key that
   // has parts. Returns false if an operation no longer applies because the key has changed since it was made.

@@ -27,9 +27,13 @@ void Transaction::refresh(const Row& row, WallTime now, PartTypes types) {
   if (!change || !change->value)
     std::tie(snapshot.version, snapshot.value) = std::pair(row.value_version, row.value_at(now));
   if (base == row.parts) return;
-  base = row.parts;
-  // If one of the turn's operations no longer applies, keep the old snapshot. The commit will fail anyway.
-  snapshot.parts = change ? preview(base, change->operations, now, types).value_or(snapshot.parts) : base;
+  const Parts former = std::exchange(base, row.parts);
+  for (PartType* const& type : types) {
+    if (type->is_fixed_for_turn() || former.find(type->part) == base.find(type->part)) continue;
+    // If one of the turn's operations no longer applies, keep the old part. The commit will decide.
+    if (const auto parts = change ? preview(base, change->operations, now, {&type, 1}) : base)
+      snapshot.parts.set(type->part, parts->find(type->part));
+  }
 }
 
 Result<void, std::string> Transaction::add(const Edit& edit, RepeatId repeat, WallTime now, PartTypes types) {

@@ -316,7 +316,7 @@ std::optional<keys::Change> MessageEdit::change_of(const keys::StateSnapshot& sn
 api::Problem MessageEdit::no_room_for(const Message& dead) const {
   const std::string detail =
       "the outbox of " + quote(scope_.key) + " is too full to retry dead letters right now";
-  if (node_of(context_).paused().has(dead.path()))
+  if (node_of(context_).paused()->has(dead.path()))
     return {.code = api::Code::conflict,
             .detail = detail + ", and their path is paused",
             .remedy = "Resume the path first."};

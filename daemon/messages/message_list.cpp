@@ -91,7 +91,7 @@ void MessageList::show() {
 void MessageList::reply_with_states(std::span<const KeyedMessage> messages,
                                     std::function<std::string(const MessageStates&)> render) {
   const auto then = [this, render](const std::string& running) {
-    MessageStates states{node_of(context_).paused()};
+    MessageStates states{*node_of(context_).paused()};
     for (const std::string& line : split(running, '\n'))
       if (const auto id = keys::parse_repeat_id(line)) states.running.insert(*id);
     reply_text(200, render(states));

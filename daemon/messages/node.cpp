@@ -19,8 +19,10 @@ std::unique_ptr<worker::FeatureWorker> Node::make_worker(worker::WorkerSetup set
   return std::make_unique<Worker>(*this, std::move(setup));
 }
 
-PausedPaths Node::paused() const {
-  if (!has_paused_) return {};
+PausedPathsPtr Node::paused() const {
+  static const PausedPaths none;
+  if (!has_paused_)
+    return {PausedPathsPtr(), &none};  // owns nothing, so threads don't contend for a reference count
   const std::lock_guard lock(paused_mutex_);
   return paused_;
 }
@@ -30,7 +32,8 @@ store::Answer<void> Node::read_paused(store::Sql& db, keys::StoreHealth& health)
   if (!found) return found.error();
   {
     const std::lock_guard lock(paused_mutex_);
-    if (std::exchange(paused_, *found) == *found) return {};
+    if (*paused_ == *found) return {};
+    paused_ = std::make_shared<const PausedPaths>(*found);
     has_paused_ = !found->patterns.empty();
   }
   obs::log(obs::Level::info, "messages_paused", {{"paths", joined(found->patterns, " ")}});
@@ -65,7 +68,7 @@ void Node::publish(keys::StoreHealth& health) {
     all.dead += each.dead;
     all.oldest_due = std::max(all.oldest_due, each.oldest_due);
   }
-  const std::vector<std::string> patterns = paused().patterns;
+  const std::vector<std::string> patterns = paused()->patterns;
   metrics_.messages_due.set(all.due);
   metrics_.messages_failing.set(all.failing);
   metrics_.messages_dead.set(all.dead);

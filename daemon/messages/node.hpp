@@ -20,7 +20,7 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   [[nodiscard]] keys::PartType& part_type() override { return outboxes; }
   [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup) override;
 
-  [[nodiscard]] PausedPaths paused() const;
+  [[nodiscard]] PausedPathsPtr paused() const;
   // Reads the paused paths and applies them. Messages that this unpauses are picked up by a later poll of the
   // store. Call only on the maintenance thread of server 0.
   [[nodiscard]] store::Answer<void> read_paused(store::Sql&, keys::StoreHealth&);
@@ -39,7 +39,7 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   std::array<MessageCounts, keys::most_servers> counts_{};
   std::atomic<bool> has_paused_ = false;  // saves taking the lock, since usually nothing is paused
   mutable std::mutex paused_mutex_;       // may be taken while a shard is locked
-  PausedPaths paused_;
+  PausedPathsPtr paused_ = std::make_shared<const PausedPaths>();
 };
 
 }  // namespace ringside::messages

@@ -231,9 +231,9 @@ void Scheduler::poll() {
     }
     for (const auto& [server, its] : slices)
       for (const bool of_messages : {false, true}) polls_.try_emplace({server, of_messages});
-    if (const PausedPaths paused = node_.paused();
-        !polls_.empty() && std::exchange(paused_, paused) != paused)
-      for (auto& [id, polls] : polls_) polls.set_slow(id.second && !paused.patterns.empty());
+    if (const PausedPathsPtr paused = node_.paused();
+        !polls_.empty() && std::exchange(paused_, *paused) != *paused)
+      for (auto& [id, polls] : polls_) polls.set_slow(id.second && !paused->patterns.empty());
     const Now now = service_.now();
     for (auto& [id, polls] : polls_) polls.tick(now, slices[id.first], service_.peek_due(Lane::stored));
   }
@@ -368,7 +368,7 @@ void Scheduler::look(Delivery& delivery) {
     if (!end) return delivery.finish(DueEnd::failed);
     if (!due.message) return delivery.release();
     if (!due.permits.empty() &&
-        (!has_message(delivery.snapshot, due.message->id) || node_.paused().has(due.message->path())))
+        (!has_message(delivery.snapshot, due.message->id) || node_.paused()->has(due.message->path())))
       return delivery.finish();
     due.message->receiver == due.key ? begin_attempt(delivery) : take_permits(delivery);
   };

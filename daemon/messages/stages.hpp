@@ -184,7 +184,8 @@ class IsolatedRetryStage final : public worker::Stage {
 
   worker::Next on_app() override {
     // A message that the key has sent to itself gets no receipt, so it must still be in the outbox.
-    if (turn_.request().is_own_delivery && !has_message(*turn_.snapshot(), turn_.request().delivery))
+    if (turn_.request().delivery && turn_.request().is_own_delivery &&
+        !has_message(*turn_.snapshot(), turn_.request().delivery))
       return answer(message_is_gone());
     if (is_paused()) return postpone();
     renew_deadline();
@@ -232,10 +233,10 @@ class IsolatedRetryStage final : public worker::Stage {
   // The sender has already checked for a paused path, but the message may have waited a long time since then.
   // Alarms and reminders cannot be paused.
   [[nodiscard]] bool is_paused() const {
-    const PausedPaths paused = node_.paused();
-    if (paused.patterns.empty() || forwarding_.routing().executed_maybe()) return false;
+    const PausedPathsPtr paused = node_.paused();
+    if (paused->patterns.empty() || forwarding_.routing().executed_maybe()) return false;
     const std::string_view target = request_.http().target;
-    return paused.has(target.substr(0, target.find('?'))) &&
+    return paused->has(target.substr(0, target.find('?'))) &&
            routes::find_callback(context_.view->callbacks, request_.http().method, target) == nullptr;
   }
 

@@ -19,6 +19,7 @@ namespace {
 using Type = store::Column::Type;
 
 // One Message per row. A write never updates a row, but deletes it and inserts the new version.
+// The functions below read these columns by position.
 const store::TableSchema message_table({
     .name = "ringside_messages",
     .columns = {{"number", Type::number},

@@ -13,6 +13,7 @@ using Type = store::Column::Type;
 using Update = store::Column::Update;
 
 // One Socket per row. Erasing a key closes its sockets, which the registry does like any other change.
+// The functions below read these columns by position.
 const store::TableSchema socket_table({
     .name = "ringside_sockets",
     .columns = {{"id", Type::sorted_text},

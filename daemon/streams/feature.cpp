@@ -22,7 +22,7 @@ std::string_view key_in(std::string_view target) {
 
 constexpr worker::EndpointField change_fields[] = {
     {option::retention.header, "Ringside-Retention is only allowed on a call that creates a stream"},
-    {live_field, live_misuse},
+    {live_field, live_misuse, true},
 };
 
 // Changes stay out of the key's history, because a single streamed LLM response would push all turns out of it.

@@ -14,6 +14,7 @@ using Type = store::Column::Type;
 using Update = store::Column::Update;
 
 // One Stream per row. Deleting a long stream at once would delay other keys, so both tables do their own erasure.
+// The functions below read these columns by position.
 const store::TableSchema stream_table({
     .name = "ringside_streams",
     .columns = {{"name", Type::sorted_text},

@@ -17,9 +17,9 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
     if (find_field(*request.endpoint, live_field) == nullptr || live_value(head).empty()) return;
     request.may_join_turn = false;
     stages.add<LiveStage>(worker::FeatureStages::Position::before_call);
-  } else if (head.method == "GET" && !request.metadata.turn && head.upgrade.empty()) {
+  } else if (stages.has_turn() && head.method == "GET" && !request.metadata.turn && head.upgrade.empty()) {
     // The client expects the app to name a stream to read, which needs no turn.
-    request.is_optimistic = has_stream_query(head.target) && stages.context().store != nullptr;
+    request.is_optimistic = stages.context().store != nullptr && has_stream_query(head.target);
   }
 }
 

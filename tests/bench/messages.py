@@ -207,7 +207,7 @@ def senders(count):
 
 def inserts(each, due, receiver, in_postgres=False):
     """The statements that give each of `senders` this many messages. `due` and `receiver` are expressions of SQL.
-    daemon/store/schema.hpp describes the columns, and daemon/messages/model/outbox.hpp the id."""
+    daemon/messages/tables.cpp describes the columns, and daemon/messages/model/outbox.hpp the id."""
     numbers = ", ".join(f"({number})" for number in range(1, each + 1))
     fields = ((due, 12), ("slice", 4), ("n", 8), ("column1", 8))
     digits = " || ".join(f"lpad(to_hex({value}), {width}, '0')" if in_postgres else f"printf('%0{width}x', {value})"

@@ -36,7 +36,7 @@ std::unique_ptr<AdapterRequest> Sidecar::make_request(Downstream& client) {
 // actor.
 void Sidecar::choose_stages(FeatureStages& stages) {
   using enum FeatureStages::Position;
-  stages.add<DestinationStage>(before_call, *this, stages.turn_stage());
+  stages.add<DestinationStage>(after_routing, *this, stages.turn_stage());
   if (stages.has_turn()) stages.add<InstanceStage>(in_turn, service, stages.turn_stage());
 }
 

@@ -129,6 +129,7 @@ struct PausedPaths {
   [[nodiscard]] bool has(std::string_view path) const;
   friend bool operator==(const PausedPaths&, const PausedPaths&) = default;
 };
+using PausedPathsPtr = std::shared_ptr<const PausedPaths>;  // never null
 
 // A message whose cancellation has been stored, so any delivery in progress must be aborted.
 struct Cancelled {

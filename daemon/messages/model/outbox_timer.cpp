@@ -39,7 +39,7 @@ void OutboxTimer::stored(Now now) {
 OutboxTimer::Next OutboxTimer::next(Now now) const {
   const keys::Key& record = key();
   const OutboxPtr outbox = outbox_of(record.row.parts), stored_outbox = outbox_of(record.stored_parts());
-  const PausedPaths paused = context_.paused();
+  const PausedPathsPtr paused = context_.paused();
   const auto to_others =
       std::ssize(in_flight_) - std::ranges::count(in_flight_, record.name, &Message::receiver);
   const auto is_free = [&](const std::string& receiver) {
@@ -67,7 +67,7 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
   for_each_ready(outbox, [&](const MessagePtr& message) {
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
     const Instant at = is_urgent ? Instant::min() : time_of(message->due);
-    if (paused.has(message->path()))
+    if (paused->has(message->path()))
       first.has_paused = true;
     else if (at < first.at && is_free(message->receiver) && !is_blocked(*message) && is_stored(*message))
       first = {at, message, first.has_paused};

@@ -34,7 +34,7 @@ inline constexpr Instant urgent_time{};
 
 // What the timers of all keys share.
 struct TimerContext {
-  std::function<PausedPaths()> paused;  // called on any thread
+  std::function<PausedPathsPtr()> paused;  // called on any thread
   EventProducer events{};
   // How many timers are waiting to retry after a failure, and how many others have work to do.
   std::atomic<std::size_t> failing = 0, untried = 0;

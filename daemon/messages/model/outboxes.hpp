@@ -13,12 +13,16 @@ class Outboxes final : public keys::PartType {
 
   // Both functions are called on any thread, while a shard is locked. At most `failing_max` keys keep a timer for
   // their next retry. Any others wait for a later poll of the store.
-  Outboxes(std::function<PausedPaths()> paused, Abort abort, std::size_t failing_max = limits::failing_timers)
-      : timers_{std::move(paused)}, abort_(std::move(abort)), failing_max_(failing_max) {}
+  Outboxes(std::function<PausedPathsPtr()> paused, Abort abort,
+           std::size_t failing_max = limits::failing_timers)
+      : PartType(type_tag<Outbox>),
+        timers_{std::move(paused)},
+        abort_(std::move(abort)),
+        failing_max_(failing_max) {}
 
   void set_event_producer(EventProducer source) { timers_.events = source; }  // call before the first request
   [[nodiscard]] const EventProducer& event_producer() const { return timers_.events; }
-  [[nodiscard]] PausedPaths paused() const { return timers_.paused(); }
+  [[nodiscard]] PausedPathsPtr paused() const { return timers_.paused(); }
   // Counts the keys with messages scheduled or in flight, unless they are backing off after a failure.
   [[nodiscard]] std::size_t untried() const { return timers_.untried; }
 

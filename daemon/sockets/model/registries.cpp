@@ -41,7 +41,8 @@ class AfterEarlierCloses final : public keys::Condition {
       if (each.marker) announced.push_back({each.marker.high, each.marker.low});
     const SocketRegistryPtr registry = registry_of(key.row.parts);
     if (!closes_) closes_.emplace(registry, announced);
-    return !closes_->are_pending(registry, announced, messages::outbox_of(key.row.parts), outboxes_.paused());
+    return !closes_->are_pending(registry, announced, messages::outbox_of(key.row.parts),
+                                 *outboxes_.paused());
   }
 
   // A key's timer is normally only set by a write or a poll. A key that has just moved here has had neither, so its
@@ -59,7 +60,7 @@ class AfterEarlierCloses final : public keys::Condition {
 }  // namespace
 
 Registries::Registries(ProcessId self, messages::Outboxes& outboxes, Send send)
-    : self_(self), outboxes_(outboxes), send_(std::move(send)) {
+    : PartType(type_tag<SocketRegistry>), self_(self), outboxes_(outboxes), send_(std::move(send)) {
   outboxes.set_event_producer({event_field, is_untried_event});
 }
 
@@ -80,7 +81,7 @@ bool Registries::apply(keys::Draft& draft) const {
   edit.follow_dead_letters(draft.operations.of<messages::MessageChange>());
   if (edit.writes) {
     const messages::OutboxPtr outbox = messages::outbox_of(draft.parts);
-    edit.store_closes(outbox, outboxes_.paused());
+    edit.store_closes(outbox, *outboxes_.paused());
     draft.set(edit.registry);
     if (!edit.messages.empty())
       draft.set(messages::Outbox::with(outbox, edit.messages, draft.now, draft.version));

@@ -16,6 +16,8 @@ class Registries final : public keys::PartType {
   // process.
   Registries(ProcessId self, messages::Outboxes&, Send send);
 
+  // A handler can't know that a client has left during its turn, so sending to that socket must not be an error.
+  [[nodiscard]] bool is_fixed_for_turn() const override { return true; }
   [[nodiscard]] bool apply(keys::Draft&) const override;
   [[nodiscard]] std::string add_usage(keys::TurnUsage&, const keys::Operations&) const override;
 

@@ -171,6 +171,8 @@ struct StreamWatch {
 // don't conflict.
 class StreamsType final : public keys::PartType {
  public:
+  StreamsType() : PartType(type_tag<Streams>) {}
+
   [[nodiscard]] bool apply(keys::Draft&) const override;
   [[nodiscard]] std::string add_usage(keys::TurnUsage&, const keys::Operations&) const override;
 };

@@ -13,6 +13,7 @@
 
 #include "daemon/api/effects.hpp"
 #include "daemon/api/view.hpp"
+#include "daemon/base/assert.hpp"
 #include "daemon/base/type_tag.hpp"
 #include "daemon/obs/catalog.hpp"
 #include "daemon/worker/request/fields.hpp"
@@ -77,7 +78,8 @@ class ByType {
   template <class T>
   [[nodiscard]] T& get() const {
     auto each = all_.begin();
-    while ((*each)->type != type_tag<T>) ++each;
+    while (each != all_.end() && (*each)->type != type_tag<T>) ++each;
+    RINGSIDE_ASSERT(each != all_.end());
     return static_cast<T&>(**each);
   }
   [[nodiscard]] auto begin() const { return all_.begin(); }

@@ -129,12 +129,13 @@ void IncomingRequest::find_endpoint(const Context& context) {
 // Puts the headers that the endpoint reads back into the head. Of the others, only a member's can be trusted.
 void IncomingRequest::sort_feature_fields(const Context& context) {
   std::erase_if(metadata.feature_fields, [&](const http::Field& field) {
+    const EndpointField* declared = context.declarations->endpoints.find_field(field.name);
+    if (declared == nullptr) return !from_member;
+    if (declared->ignores_empty && field.value.empty()) return true;
     if (endpoint != nullptr && find_field(*endpoint, field.name) != nullptr)
       head.get().fields.push_back(field);
-    else if (const EndpointField* misused = context.declarations->endpoints.find_field(field.name))
-      misuse_ = misused->misuse;
     else
-      return !from_member;
+      misuse_ = declared->misuse;
     return true;
   });
 }

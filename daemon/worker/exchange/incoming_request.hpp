@@ -134,8 +134,8 @@ struct IncomingRequest {
   std::string node, node_address;  // the remote member that the request is addressed to; empty: none
   bool is_sticky = false;          // fall back to the ring if the member from find_node() stops serving
   const routes::CompiledRule* route = nullptr;  // the matched route; null: none matched, or from_member
-  // Null unless this is a call that ringside handles without the app. Also null for a call that this member
-  // doesn't know, because it is meant for an adapter.
+  // Null unless this is a call that ringside handles without the app. Also null for an adapter's call that
+  // another member has forwarded.
   const Endpoint* endpoint = nullptr;
 
   // --- set by features, in FeatureWorker::choose_stages()

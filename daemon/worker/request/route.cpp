@@ -435,7 +435,8 @@ void route_of(const http::RequestHead& head, const Client& client, const config:
     case Listener::api: break;
   }
   api_route(head, endpoints, out);
-  if (head.method == "OPTIONS" && out.endpoint != nullptr && out.endpoint->preflight != nullptr)
+  if (head.method == "OPTIONS" && out.endpoint != nullptr && out.endpoint->preflight != nullptr &&
+      head.target.substr(out.endpoint->path.size()).starts_with('/'))
     return void(out.kind = Route::Kind::preflight);
   const auto verdict =
       client.access != nullptr ? client.access->judge(head, client.caller) : ApiAccess::Verdict{};

@@ -17,10 +17,11 @@ class FeatureStages {
  public:
   // Stages at the same position run in the order in which they were added.
   enum class Position : std::uint8_t {
-    first,        // above all of the core's stages, so it gets the response last
-    before_call,  // after routing, and before an endpoint or the app gets the request
-    before_turn,  // for requests to the app
-    in_turn,      // its on_app() runs when the request has its key's turn
+    first,          // above all of the core's stages, so it gets the response last
+    after_routing,  // the member that serves the request is known
+    before_call,    // before an endpoint or the app gets the request
+    before_turn,    // for requests to the app
+    in_turn,        // its on_app() runs when the request has its key's turn
   };
   using List = std::vector<Stage*>;
 
@@ -60,7 +61,7 @@ class FeatureStages {
   HttpExchange& exchange_;
   std::function<TurnStage&()> turn_stage_;
   bool has_turn_ = false;
-  std::array<List, 4> lists_;
+  std::array<List, 5> lists_;
   std::vector<Owned> owned_;
 };
 

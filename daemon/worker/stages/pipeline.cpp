@@ -71,6 +71,7 @@ class Stages {
         &waits_,
         // Most of the stages below act only at the serving member, but that member is not known yet.
         has_turn || HistoryStage::records_call(request) ? &history_ : nullptr,
+        of_features_.at(after_routing),
         of_features_.at(before_call),
         request.metadata.is_state_call ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,

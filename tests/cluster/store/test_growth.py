@@ -18,7 +18,7 @@ class Backlog:
         self.assertEqual(pay(host, "a")[0], 200)
         host.daemon.kill()
         host.daemon.wait()
-        self.execute(f"INSERT INTO ringside_answers {NUMBERS} SELECT {id_of_i}, key, answer, i, slice FROM s, ringside_answers")
+        self.execute(f"INSERT INTO ringside_answers (id, key, answer, expires, slice) {NUMBERS} SELECT {id_of_i}, key, answer, i, slice FROM s, ringside_answers")
         return host
 
 

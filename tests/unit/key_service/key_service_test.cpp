@@ -413,7 +413,8 @@ namespace {
 
 // A base class, because it must outlive the timers in the node's tables.
 struct Alarms {
-  messages::Outboxes outboxes{[] { return messages::PausedPaths(); }, [](const messages::Cancelled&) {}};
+  messages::Outboxes outboxes{[] { return std::make_shared<const messages::PausedPaths>(); },
+                              [](const messages::Cancelled&) {}};
 };
 
 struct Timers : Alarms, Node {

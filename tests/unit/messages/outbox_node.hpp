@@ -15,7 +15,7 @@ inline Operations message_ops(std::vector<messages::MessageChange> changes) {
 struct OutboxNode : Node {
   explicit OutboxNode(Settings settings = {}, std::size_t failing_max = limits::failing_timers)
       : Node(settings),
-        outboxes([this] { return paused; },
+        outboxes([this] { return std::make_shared<const messages::PausedPaths>(paused); },
                  [this](const messages::Cancelled& each) { cancelled.push_back(each); }, failing_max) {
     table.add_part_type(outboxes);
   }

@@ -137,8 +137,10 @@ TEST_CASE("the pages of a list pass a backlog of expired rows in bounded steps")
   }
   SECTION("keys with responses") {
     // A file finds a response by the end of its id, so equal ids would take quadratic time.
-    place.run("INSERT INTO ringside_answers (key, slice, id, answer, expires)" + backlog_rows + "'" +
-              std::string(26, '0') + "' || i, 'erased', " + backlog_lasts + "3 ELSE 2 END FROM s");
+    place.run(
+        "INSERT INTO ringside_answers (id, key, answer, expires, slice) (key, slice, id, answer, expires)" +
+        backlog_rows + "'" + std::string(26, '0') + "' || i, 'erased', " + backlog_lasts +
+        "3 ELSE 2 END FROM s");
     place.run("UPDATE ringside_answers SET answer = 'content' WHERE expires = 3");
     pages = test::all_pages(
         [&](const std::string& after) { return store->list_keys_with_responses("k", after, 10); },
@@ -153,7 +155,7 @@ TEST_CASE(
   Owner owner(GENERATE(from_range(test::engines())));
   owner.write({.key = {}, .row = {}, .was = {}, .answers = {keys::receipt_of({1, 1}, now)}});
   owner.place.run("ANALYZE");  // statistics that soon are outdated
-  owner.place.run("INSERT INTO ringside_answers" + numbers(backlog) +
+  owner.place.run("INSERT INTO ringside_answers (id, key, answer, expires, slice)" + numbers(backlog) +
                   "SELECT '00000000000000000000000000' || i, 'k', 'erased', " +
                   std::to_string(store::millis(now + 1h)) + ", 0 FROM s");
   const auto answer = test::store_answer(~0ULL, "content");
@@ -165,7 +167,7 @@ TEST_CASE(
 
 TEST_CASE("the sweep of a file leaves no entry of a removed response") {
   Owner owner("file");
-  owner.place.run("INSERT INTO ringside_answers" + numbers(backlog) +
+  owner.place.run("INSERT INTO ringside_answers (id, key, answer, expires, slice)" + numbers(backlog) +
                   "SELECT hex(randomblob(16)), 'k' || (i * 7919 % 10000), 'content', i, 0 FROM s");
   owner.write({.key = {}, .row = {}, .was = {}, .answers = {test::store_answer(1, "kept")}});
   for (WallTime time = now; time < now + 1h; time += 1min)
@@ -184,8 +186,8 @@ TEST_CASE("a file finds its responses again after their entries were dropped") {
 TEST_CASE("a sweep with outdated statistics ends before the store's timeout") {
   if (test::is_without_postgres()) return;
   Owner owner("postgres");
-  const std::string fill = "INSERT INTO ringside_answers" + numbers(50'000) +
-                           "SELECT md5('' || random()), 'k' || i, 'content', i, 0 FROM s";
+  const std::string fill = "INSERT INTO ringside_answers (id, key, answer, expires, slice)" +
+                           numbers(50'000) + "SELECT md5('' || random()), 'k' || i, 'content', i, 0 FROM s";
   for (const char* const sql : {"ALTER TABLE ringside_answers SET (autovacuum_enabled = false)", fill.c_str(),
                                 "DELETE FROM ringside_answers WHERE expires < 150000",
                                 "VACUUM ANALYZE ringside_answers", fill.c_str()})
