@@ -232,6 +232,26 @@ TEST_CASE("a response does not wait for a version that the store has forgotten")
   CHECK(node.unchanged(1) == Committed::stored);
 }
 
+TEST_CASE("a held response that saw a version that the store has lost is released by the next write") {
+  Node node;
+  for (int i = 0; i < 5; ++i) node.others_write("old");
+  const Row backup = node.store["k"];
+  for (int i = 0; i < 5; ++i) node.others_write("lost");
+  REQUIRE(node.begin(1, "k", {.id = {}, .takes_turn = false, .reads_only = true}) == Begun::waits);
+  node.read();
+  CHECK(node.events() == "1 runs");
+  node.store["k"] = backup;
+  REQUIRE(node.begin(2, "k", {.id = {}, .ownership = 8}) == Begun::waits);
+  node.read();
+  CHECK(node.events() == "2 runs");
+  CHECK(node.value() == "old");
+  CHECK(node.change(2, "new") == Committed::waits);
+  REQUIRE(node.unchanged(1) == Committed::waits);  // it saw version 10
+  node.write(node.take());
+  CHECK(node.store["k"].version.count() == 6);
+  CHECK(node.events() == "2 stored, 1 stored");
+}
+
 TEST_CASE("a change whose reply was lost is confirmed when the next write finds it in the store") {
   Node node;
   REQUIRE(node.begin(1) == Begun::waits);

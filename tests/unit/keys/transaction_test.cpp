@@ -1,6 +1,7 @@
 // What the calls of a turn add up to, and what a worker knows of its turns.
 #include "daemon/keys/transaction.hpp"
 
+#include <array>
 #include <catch2/catch.hpp>
 
 #include "daemon/base/limits.hpp"
@@ -19,6 +20,33 @@ bool add(Transaction& turn, const std::optional<Change>& change, RepeatId repeat
 }
 
 struct SomeOperation {};
+
+// The part of a feature whose only operation takes one item from a stock.
+template <int feature>
+struct Stock final : Part {
+  struct Take {};
+
+  explicit Stock(int count) : items(count) {}
+  static boost::intrusive_ptr<const Stock> of(int count) { return new Stock(count); }
+  [[nodiscard]] std::size_t cached_bytes() const override { return 0; }
+
+  const int items;
+};
+
+template <class S>
+struct StockType final : PartType {
+  StockType() : PartType(type_tag<S>) {}
+
+  [[nodiscard]] bool apply(Draft& draft) const override {
+    const auto taken = static_cast<int>(draft.operations.of<typename S::Take>().size());
+    if (taken == 0) return true;
+    const int left = draft.parts.get<S>()->items - taken;
+    if (left < 0) return false;
+    draft.set(S::of(left));
+    return true;
+  }
+  [[nodiscard]] std::string add_usage(TurnUsage&, const Operations&) const override { return {}; }
+};
 
 // As in "value=a lifetime=5 alarm=0". A value of "-" is a deletion.
 std::string text_of(const Change& change) {
@@ -72,6 +100,28 @@ TEST_CASE("a repeated call of a turn gets the response of the first one, and no 
     REQUIRE(add(turn, std::nullopt, repeat));
     CHECK(turn.snapshot.response == (repeat == response->id ? response : nullptr));
   }
+}
+
+TEST_CASE("a turn keeps a part that its operation no longer applies to, and still refreshes the others") {
+  using Apples = Stock<0>;
+  using Pears = Stock<1>;
+  StockType<Apples> apples;
+  StockType<Pears> pears;
+  const std::array<PartType*, 2> types{&apples, &pears};
+  Row row{};
+  row.parts.set(Apples::of(5));
+  row.parts.set(Pears::of(5));
+  Transaction turn;
+  turn.refresh(row, now, types);
+  Change call{.operations = just(Apples::Take())};
+  call.operations.add(Pears::Take());
+  REQUIRE(turn.add([&call](const StateSnapshot&) { return call; }, {}, now, types).has_value());
+
+  row.parts.set(Apples::of(0));
+  row.parts.set(Pears::of(9));
+  turn.refresh(row, now, types);
+  CHECK(turn.snapshot.parts.get<Apples>()->items == 4);
+  CHECK(turn.snapshot.parts.get<Pears>()->items == 8);
 }
 
 TEST_CASE("the response's lifetime and alarm prevail over those of its calls") {

@@ -153,6 +153,17 @@ TEST_CASE("a write stores only the difference of an outbox") {
   CHECK(at.list() == "");
 }
 
+TEST_CASE("a write that erases a key keeps a message that the key has again afterwards") {
+  Outboxes at(GENERATE(from_range(test::engines())));
+  const Message a = at.send("k", "a");
+  at.send("k", "b");
+  keys::Write write = at.write_of("k", {{a.id}});  // "b" is the same object before and after
+  write.erases = true;
+  REQUIRE(test::outcomes(at.store->write(std::array{write}, now)) == "s");
+  CHECK(targets(outbox_in(at.read("k"))) == "b");
+  CHECK(at.list() == "b");
+}
+
 TEST_CASE("a refused write changes no message, and returns the outbox that the store has") {
   Outboxes at(GENERATE(from_range(test::engines())));
   const Message a = at.send("k", "a");

@@ -1,4 +1,5 @@
 // The sockets of a key, and the way of their output to an entry.
+#include "daemon/keys/transaction.hpp"
 #include "daemon/messages/model/retry_policy.hpp"
 #include "daemon/sockets/model/output_queue.hpp"
 #include "daemon/sockets/model/process_watch.hpp"
@@ -124,6 +125,24 @@ TEST_CASE("output for another member needs a mark, and keeps its key") {
     room.commit({.operations = socket_ops({RemoveDeadProcess{self}})});
   room.write(room.take());
   CHECK(room.messages() == (has_moved ? "close " : "resume close "));
+}
+
+TEST_CASE("an open turn keeps the sockets that it began with, while its outbox follows the row") {
+  Room room;
+  const Parts began = room.store["k"].parts;
+  Transaction turn{.base = began};
+  turn.snapshot.parts = began;
+  if (GENERATE(false, true)) turn.change = Change{.operations = socket_ops({SendToSocket{there, text("a")}})};
+  room.commit({.operations = socket_ops({RemoveDeadProcess{gateway}})});
+  room.write(room.take());
+  const Row& row = room.store["k"];
+  REQUIRE(registry_of(row.parts) != registry_of(began));
+  REQUIRE(room.messages() == "close ");
+
+  const std::array<PartType*, 2> types{&room.outboxes, &room.registries};
+  turn.refresh(row, room.now.wall, types);
+  CHECK(registry_of(turn.snapshot.parts) == registry_of(began));
+  CHECK(outbox_of(turn.snapshot.parts) == room.stored_outbox());
 }
 
 TEST_CASE("the closes of a large room pass through a short outbox") {

@@ -138,7 +138,7 @@ TEST_CASE("the pages of a list pass a backlog of expired rows in bounded steps")
   SECTION("keys with responses") {
     // A file finds a response by the end of its id, so equal ids would take quadratic time.
     place.run(
-        "INSERT INTO ringside_answers (id, key, answer, expires, slice) (key, slice, id, answer, expires)" +
+        "INSERT INTO ringside_answers (key, slice, id, answer, expires)" +
         backlog_rows + "'" + std::string(26, '0') + "' || i, 'erased', " + backlog_lasts +
         "3 ELSE 2 END FROM s");
     place.run("UPDATE ringside_answers SET answer = 'content' WHERE expires = 3");
