@@ -13,7 +13,7 @@ if(NOT RINGSIDE_SANITIZE)  # sanitizers bring a malloc of their own
   ringside_test(test_allocations DIRS allocations LINK ringside_app)
 endif()
 foreach(feature ${RINGSIDE_FEATURES})
-  ringside_test(test_${feature} DIRS unit/${feature} LINK ringside_app nlohmann_json::nlohmann_json)
+  ringside_test(test_${feature} DIRS unit/${feature} LINK ringside_app ringside_tools nlohmann_json::nlohmann_json)
 endforeach()
 add_executable(cron_times interop/cron_times.cpp)
 target_link_libraries(cron_times PRIVATE ringside_calendar ringside_warnings)

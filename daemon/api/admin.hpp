@@ -72,14 +72,16 @@ class Admin {
  public:
   virtual Configuration& configuration() = 0;
 
-  // Starts to drain this node. Without `timeout`, the option drain.timeout applies.
+  // Starts to drain this node: it leaves the ring and finishes its requests. Without `timeout`, the option
+  // drain.timeout applies.
   [[nodiscard]] virtual Response start_drain(std::optional<Millis> timeout) = 0;
   [[nodiscard]] virtual Response cancel_drain() = 0;
+  // Drains this node, and then exits the process.
   [[nodiscard]] virtual Response leave(std::optional<Millis> timeout) = 0;
 
   // Removes the member with the address `member` from the cluster.
   [[nodiscard]] virtual Response evict(const std::string& member) = 0;
-  // Turns the faulty members into tombstones.
+  // Turns the faulty members into tombstones, the entries that mark a member as removed.
   [[nodiscard]] virtual Response reap() = 0;
   // Tries to merge a partitioned cluster.
   virtual void heal(Reply) = 0;

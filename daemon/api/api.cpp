@@ -1,4 +1,6 @@
 // The route table and request dispatch. Also serves health, metrics and the front page.
+//
+// The handler of an endpoint is called a "page".
 #include "daemon/api/api.hpp"
 
 #include <algorithm>
@@ -144,6 +146,7 @@ struct Route {
   Page erase = nullptr;  // the handler for DELETE
   Page put = nullptr;
   Page patch = nullptr;
+  // The role that a token needs for GET, HEAD and OPTIONS.
   Role to_read = Role::read;
   Role to_write = Role::ops;   // the role for methods other than GET, HEAD and OPTIONS
   bool takes_secrets = false;  // the body of a POST contains a secret
@@ -244,7 +247,7 @@ Page page_for(const Route& route, std::string_view method) {
   return method == "DELETE" ? route.erase : nullptr;
 }
 
-std::string allowed(const Route& route) {
+std::string allowed_methods(const Route& route) {
   std::string all;
   for (const auto& [page, methods] :
        {std::pair{route.get, "GET, HEAD"}, std::pair{route.post, "POST"}, std::pair{route.put, "PUT"},
@@ -258,7 +261,7 @@ Response serve(const Context& context, const Request& request, const Route& rout
   if (page == nullptr) {
     Response refusal = problem(Code::method_not_allowed, std::string(request.method) + " is not allowed on " +
                                                              std::string(request.path));
-    refusal.headers.emplace_back("Allow", allowed(route));
+    refusal.headers.emplace_back("Allow", allowed_methods(route));
     return refusal;
   }
   const auto query = Query::parse(request.query);

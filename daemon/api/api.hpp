@@ -1,6 +1,9 @@
 // The local HTTP API, as a pure function. It takes a view of the cluster and a request, and returns either a
 // response or a command for the control thread. It does no I/O and runs on the worker that accepted the
 // connection. Requests for apps don't come here: the code in worker/ forwards them.
+//
+// A view is an immutable snapshot of the ring, the members and this node's state. The control thread runs
+// gossip and admin commands, while worker threads serve connections.
 #pragma once
 
 #include <cstdint>
@@ -75,7 +78,8 @@ struct Context {
   const Stats* stats = nullptr;                     // gathered from all workers for GET /v1/stats
   bool logs_full = false;                           // this worker has reached limits::log_streams
   std::string (*recent_log)(obs::Level) = nullptr;  // returns the last log lines; null: none are available
-  // Returns the name of the member that serves the key (ownership/placement.hpp); empty: there is none.
+  // Returns the name of the member that serves the key, which may differ from its owner on the ring; empty:
+  // there is none.
   std::function<std::string(std::string_view key)> served_by{};
 };
 
@@ -95,7 +99,8 @@ bool is_telemetry(std::string_view path) noexcept;
 // that nobody can read the secret on the network.
 bool takes_secrets(std::string_view method, std::string_view path) noexcept;
 
-// This node's drain progress: the response to GET /v1/drain and to the commands that change it.
+// The progress of this node's drain (its graceful exit from the ring): the response to GET /v1/drain and to
+// the commands that change it.
 Response drain_answer(const Context&, int status);
 // Builds the JSON that is sent to drain.app_path before this node drains. `keys` are the keys that the app
 // has served, encoded as in Ringside-Key, and `complete` is false if some are missing from the list. The keys

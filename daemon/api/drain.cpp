@@ -1,4 +1,7 @@
 // The endpoints that start a drain or leave the cluster, and that report the drain's progress.
+//
+// A drain takes this node out of the ring gracefully: its keys move to other members, and its requests
+// finish.
 #include <algorithm>
 
 #include "daemon/api/admin.hpp"

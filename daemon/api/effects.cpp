@@ -1,3 +1,5 @@
+// Parses effects: actions, such as sending a message, that an app requests as JSON in the Ringside-Effects
+// header of its response.
 #include "daemon/api/effects.hpp"
 
 #include <algorithm>

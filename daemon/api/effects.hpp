@@ -1,4 +1,5 @@
-// Parses the Ringside-Effects header (proto/spec/forwarding.md, "Effects"). Pure: no clock, I/O or threads.
+// Parses the Ringside-Effects header, in which an app's response lists effects: actions for ringside to
+// perform, such as sending a message (proto/spec/forwarding.md, "Effects"). Pure: no clock, I/O or threads.
 //
 // Each effect is equivalent to an API call (decisions/0115). A feature therefore declares each of its options
 // once, with both its JSON field and its header, and reads it through Arguments wherever it came from.
@@ -16,8 +17,8 @@ namespace ringside::api {
 
 struct Effect;
 
-// Stores the JSON text of the field `name` in the effect. Returns the end of an error message that begins with the
-// field's name, or an empty string on success.
+// Stores the JSON text of the field `name` in the effect. Returns the end of an error message that begins
+// with the field's name, or an empty string on success.
 using FieldReader = std::string(std::string_view name, std::string_view json, Effect&);
 FieldReader read_string;
 FieldReader read_flag;          // true or false
@@ -80,7 +81,8 @@ class Arguments {
 
 // Parses one Ringside-Effects header value and appends its effects to `into`. The value may hold several JSON
 // arrays separated by commas, because a server may join repeated headers (RFC 9110 5.3). If an object has the
-// verbs of several `kinds`, the first one applies. An error message identifies the effect by its position in `into`.
+// verbs of several `kinds`, the first one applies. An error message identifies the effect by its position in
+// `into`.
 [[nodiscard]] Result<void, std::string> parse_effects(std::string_view value,
                                                       std::span<const EffectSyntax* const> kinds,
                                                       std::vector<Effect>& into);

@@ -1,5 +1,6 @@
-// Computes events by comparing two views, and maintains the event log. Members are shown as gossip describes
-// them. Member events use the same fields as state_json(), so that a client can apply them to the state.
+// Computes events by comparing two views (snapshots of the ring, the members and the app), and maintains the
+// event log. Members are shown as gossip describes them. Member events use the same fields as state_json(),
+// so that a client can apply them to the state.
 #include "daemon/api/events.hpp"
 
 #include <charconv>
@@ -50,14 +51,14 @@ EventType type_of(const MemberView* before, const MemberView& after) {
 }
 
 // How many of the other members are faulty, and how many are reachable.
-struct Count {
+struct MemberCounts {
   std::size_t faulty = 0, living = 0;
   // True if most other members are faulty: a partition is more likely than so many simultaneous failures. A
   // single faulty member never counts as a partition, even in a cluster of two.
   [[nodiscard]] bool partition() const { return faulty >= 2 && faulty > living; }
 };
-Count count(const View& view) {
-  Count count;
+MemberCounts count_members(const View& view) {
+  MemberCounts count;
   for (const MemberView& member : view.members) {
     if (member.self) continue;
     const Status status = shown_status(member);
@@ -67,10 +68,10 @@ Count count(const View& view) {
   return count;
 }
 
-using Add = std::function<void(EventType, Json)>;
+using AddEvent = std::function<void(EventType, Json)>;
 
 // Adds an event for each changed member. Walks both member lists in step: they are sorted by address.
-void member_events(const View& before, const View& after, const Add& add) {
+void member_events(const View& before, const View& after, const AddEvent& add) {
   // Reports a member that is missing from `after`. Skips a tombstone, whose removal was reported earlier.
   const auto forgotten = [&](const MemberView& member) {
     if (shown_status(member) == Status::tombstone) return;
@@ -84,9 +85,10 @@ void member_events(const View& before, const View& after, const Add& add) {
   for (const MemberView& member : after.members) {
     for (; old != before.members.end() && old->address < member.address; ++old) forgotten(*old);
     const MemberView* was = old != before.members.end() && old->address == member.address ? &*old++ : nullptr;
-    const bool news = shown_status(member) != Status::tombstone ||
-                      (was != nullptr && shown_status(*was) != Status::tombstone);  // report a tombstone once
-    if (!news || (was != nullptr && shown_alike(*was, member))) continue;
+    const bool is_reported =
+        shown_status(member) != Status::tombstone ||
+        (was != nullptr && shown_status(*was) != Status::tombstone);  // report a tombstone once
+    if (!is_reported || (was != nullptr && shown_alike(*was, member))) continue;
     Json body = member_event_json(member);
     body["before"] = was == nullptr ? Json() : Json(to_string(shown_status(*was)));
     add(type_of(was, member), std::move(body));
@@ -138,14 +140,14 @@ Json ring_event_json(const View& before, const View& after) {
 }  // namespace
 
 std::vector<PendingEvent> events_between(const View& before, const View& after, WallTime now) {
-  std::vector<PendingEvent> news;
-  const Add add = [&](EventType type, Json body) {
+  std::vector<PendingEvent> pending;
+  const AddEvent add = [&](EventType type, Json body) {
     body["index"] = after.index;
     body["at"] = rfc3339(now);
-    news.push_back({type, dump(body)});
+    pending.push_back({type, dump(body)});
   };
   member_events(before, after, add);
-  if (const Count is = count(after); is.partition() != count(before).partition())
+  if (const MemberCounts is = count_members(after); is.partition() != count_members(before).partition())
     add(is.partition() ? EventType::partition_detected : EventType::partition_healed,
         {{"faulty", is.faulty}, {"living", is.living}});
   const AppState app = after.app.state;
@@ -155,7 +157,7 @@ std::vector<PendingEvent> events_between(const View& before, const View& after, 
     add(EventType::ring_changed, ring_event_json(before, after));
   if (before.phase != Phase::draining && after.phase == Phase::draining)
     add(EventType::draining, Json::object());
-  return news;
+  return pending;
 }
 
 bool looks_the_same(const View& a, const View& b) {
@@ -166,17 +168,17 @@ bool looks_the_same(const View& a, const View& b) {
          a.app_id == b.app_id && a.app_settings == b.app_settings && a.drain == b.drain;
 }
 
-std::shared_ptr<const EventLog> EventLog::with(std::vector<PendingEvent> news) const {
+std::shared_ptr<const EventLog> EventLog::with(std::vector<PendingEvent> pending) const {
   auto log = std::make_shared<EventLog>(*this);
-  for (PendingEvent& one : news) {
+  for (PendingEvent& one : pending) {
     log->bytes_ += one.data.size();
     log->kept_.push_back(std::make_shared<const Event>(Event{++log->last_, one.type, std::move(one.data)}));
   }
-  std::size_t spare = 0;
-  while (log->kept_.size() - spare > limits::events_kept ||
-         (log->bytes_ > limits::events_kept_bytes && spare < log->kept_.size()))
-    log->bytes_ -= log->kept_[spare++]->data.size();
-  log->kept_.erase(log->kept_.begin(), log->kept_.begin() + static_cast<std::ptrdiff_t>(spare));
+  std::size_t dropped = 0;
+  while (log->kept_.size() - dropped > limits::events_kept ||
+         (log->bytes_ > limits::events_kept_bytes && dropped < log->kept_.size()))
+    log->bytes_ -= log->kept_[dropped++]->data.size();
+  log->kept_.erase(log->kept_.begin(), log->kept_.begin() + static_cast<std::ptrdiff_t>(dropped));
   return log;
 }
 

@@ -1,6 +1,7 @@
-// Events that report changes to the members, the ring and the app. They are computed by comparing two views,
-// and kept in a log. Logs are immutable, and each view holds the log of the events that led up to it. A
-// client can reconstruct the current state from the state at any event number plus all later events.
+// Events that report changes to the members, the ring and the app. They are computed by comparing two views
+// (snapshots of the cluster's state), and kept in a log. Logs are immutable, and each view holds the log of
+// the events that led up to it. A client can reconstruct the current state from the state at any event number
+// plus all later events.
 //
 // Logs are created on the control thread; any thread may read them.
 #pragma once

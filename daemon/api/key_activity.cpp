@@ -1,3 +1,6 @@
+// Renders the slowest keys, and one key's in-flight requests and recent turns, as JSON. A turn is the
+// exclusive right to handle a request for a key. Each member describes its own activity in a report, and the
+// member that the client asked merges the reports.
 #include "daemon/api/key_activity.hpp"
 
 #include <cmath>
@@ -12,7 +15,7 @@
 namespace ringside::api {
 namespace {
 
-double tenths_of_ms(Duration time) {
+double rounded_ms(Duration time) {
   return std::round(std::chrono::duration<double, std::milli>(time).count() * 10) / 10;
 }
 
@@ -25,11 +28,11 @@ Json key_load_json(const View& view, const KeyLoads::value_type& item) {
                {"requests", load.times.requests},
                {"waiting", load.waiting},
                {"running", load.running},
-               {"waited_ms", tenths_of_ms(load.times.mean_waited())},
-               {"app_ms", tenths_of_ms(load.times.mean_app())},
-               {"commit_ms", tenths_of_ms(load.times.mean_commit())},
-               {"longest_ms", tenths_of_ms(load.times.longest)},
-               {"longest_wait_ms", tenths_of_ms(load.times.longest_wait)}});
+               {"waited_ms", rounded_ms(load.times.mean_waited())},
+               {"app_ms", rounded_ms(load.times.mean_app())},
+               {"commit_ms", rounded_ms(load.times.mean_commit())},
+               {"longest_ms", rounded_ms(load.times.longest)},
+               {"longest_wait_ms", rounded_ms(load.times.longest_wait)}});
   return json;
 }
 
@@ -68,8 +71,8 @@ Json turn_json(const View& view, const KeyInquiry& inquiry, const obs::RecentTur
             {"method", turn.method.view()},
             {"path", turn.path.view()},
             {"status", result.status != 0 ? Json(result.status) : Json()},
-            {"took_ms", tenths_of_ms(turn.took)},
-            {"waited_ms", tenths_of_ms(turn.waited)},
+            {"took_ms", rounded_ms(turn.took)},
+            {"waited_ms", rounded_ms(turn.waited)},
             {"node", view.name},
             {"version", result.version != 0 ? Json(to_string(keys::Version{result.version})) : Json()},
             {"changed", result.has_changed ? Json(*result.has_changed) : Json()},
@@ -123,7 +126,7 @@ Json slow_keys_json(const View& view, const KeyLoads& loads) {
 double longest_wait_ms(const KeyLoads& loads) {
   Duration longest{};
   for (const auto& [key, load] : loads) longest = std::max(longest, load.times.longest_wait);
-  return tenths_of_ms(longest);
+  return rounded_ms(longest);
 }
 
 Json slowest_keys_of(const std::vector<Json>& reports) {
@@ -159,8 +162,8 @@ std::string key_report(const View& view, const Stats& stats) {
                         {"method", request.method},
                         {"path", request.path},
                         {"step", step_name(request.step)},
-                        {"age_ms", tenths_of_ms(request.age)},
-                        {"step_ms", tenths_of_ms(request.in_step)}});
+                        {"age_ms", rounded_ms(request.age)},
+                        {"step_ms", rounded_ms(request.in_step)}});
   return dump({{"holds", stats.inquiry->is_held},
                {"slow_keys", slow_keys_json(view, stats.key_loads)},
                {"requests", std::move(requests)},

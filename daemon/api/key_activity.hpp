@@ -1,5 +1,7 @@
 // Per-key activity on the members that serve the keys: which keys are slowest, and the in-flight requests and
 // recent turns of a single key (GET /v1/keys/{key}).
+//
+// A turn is the exclusive right to handle a request for a key.
 #pragma once
 
 #include <map>
@@ -23,17 +25,19 @@ struct KeyLoad {
 // Indexed by the key's hash and its first limits::hot_key_bytes bytes.
 using KeyLoads = std::map<std::pair<std::uint32_t, std::string>, KeyLoad>;
 
+// A request that is still in flight.
 struct OpenRequest {
   std::string id, method;
   std::string path;  // Truncated to limits::span_text_bytes. Omits the query, which may contain a secret.
-  obs::Step step;
-  Duration age, in_step;
+  obs::Step step;    // the stage of processing that the request is in
+  Duration age, in_step;  // time since the request arrived, and since it entered `step`
 };
 
 // A query about one key. It is passed from worker to worker, and each adds what it knows.
 struct KeyInquiry {
   std::string key;
-  bool is_held = false;                 // the key is on this member because of `pin`, or as an actor
+  // The key is bound to this member, as an active actor or because a route with `pin` keeps it here.
+  bool is_held = false;
   std::vector<OpenRequest> requests{};  // up to limits::key_requests_shown oldest per worker
   std::vector<obs::RecentTurn> turns{};
   // The same moment on the steady and the wall clock, used to convert the turns' times to timestamps.

@@ -1,3 +1,4 @@
+// The /v1/keyring endpoints, which list and rotate the cluster keys (the secrets that members share).
 #include "daemon/api/keyring.hpp"
 
 #include <algorithm>

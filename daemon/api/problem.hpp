@@ -71,6 +71,7 @@ enum class Code : std::uint8_t {
   internal,
 };
 
+// The table entry for one error code.
 struct CodeRow {
   Code code;
   std::string_view name;  // the code as text, such as "not_owner"; also sent in Ringside-Error
@@ -85,6 +86,7 @@ const CodeRow* find_row(std::string_view name) noexcept;  // nullptr: no such co
 
 using Fields = std::vector<std::pair<std::string, std::string>>;  // HTTP headers, as name and value
 
+// One error, with the details that go into its response.
 struct Problem {
   Code code = Code::internal;
   std::string detail{};  // what happened to this request, and why

@@ -19,6 +19,7 @@ class Query {
   [[nodiscard]] static Result<Query, std::string> parse(std::string_view raw);
 
   [[nodiscard]] std::optional<std::string_view> get(std::string_view name) const;  // the first value
+  // Returns every value of a repeated parameter.
   [[nodiscard]] std::vector<std::string_view> all(std::string_view name) const;
   // Reads a boolean parameter: true for `name`, `name=1` and `name=true`; false if absent or anything else.
   [[nodiscard]] bool flag(std::string_view name) const;

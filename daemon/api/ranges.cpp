@@ -10,6 +10,7 @@
 namespace ringside::api {
 namespace {
 
+// The share of the whole hash space that this many hashes make up.
 double fraction(std::uint64_t hashes) {
   return static_cast<double>(hashes) / static_cast<double>(ring::hash_space);
 }

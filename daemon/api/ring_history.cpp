@@ -1,3 +1,5 @@
+// Records the changes to this member's ring, and uses them to work out who owned a key at an earlier time.
+// Each member gives its own answer in a report, and the best-confirmed report wins.
 #include "daemon/api/ring_history.hpp"
 
 #include <algorithm>

@@ -1,6 +1,7 @@
 // The recent changes to this member's ring, used to find out who owned a key at an earlier time (GET
 // /v1/lookup/{key}?at=). Instead of whole rings, the history records which servers were added and removed.
-// Histories are immutable, and each view holds the history that led up to its ring.
+// Histories are immutable, and each view (snapshot of the cluster's state) holds the history that led up to
+// its ring.
 #pragma once
 
 #include <memory>

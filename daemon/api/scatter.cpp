@@ -1,3 +1,5 @@
+// POST /v1/scatter, which sends one request to many app instances and returns a line of JSON for each
+// response.
 #include "daemon/api/scatter.hpp"
 
 #include <algorithm>
@@ -90,7 +92,8 @@ ErrorText read_keys(const Json& value, bool percent, Scatter& scatter) {
   return "";
 }
 
-// Adds each member whose app is up to scatter.targets, even if it is damped. `label`, if set, filters them.
+// Adds each member whose app is up to scatter.targets, even if it is damped (kept out of the ring for
+// flapping). `label`, if set, filters them.
 ErrorText read_members(const Json* label, const View& view, Scatter& scatter) {
   const std::string wanted = label != nullptr && label->is_string() ? label->get<std::string>() : "";
   if (label != nullptr && wanted.find('=') == wanted.npos)

@@ -46,26 +46,27 @@ std::string read_weight(const Json& weight, SelfPatch& patch) {
 // --- the body of PUT /v1/app. Its fields stand for options ("address" for app.address), so the configuration
 // parser validates their values later. Here only their JSON types are checked.
 
-enum class Is { text, number, flag };
+enum class JsonType { text, number, flag };
 struct Field {
   std::string_view name;
-  Is is;
+  JsonType type;
 };
-constexpr std::array app_fields{Field{"address", Is::text}, Field{"origin", Is::text},
-                                Field{"protocol", Is::text}};
-constexpr std::array health_fields{Field{"path", Is::text},     Field{"check", Is::text},
-                                   Field{"interval", Is::text}, Field{"timeout", Is::text},
-                                   Field{"fail", Is::number},   Field{"pass", Is::number},
-                                   Field{"required", Is::flag}};
+constexpr std::array app_fields{Field{"address", JsonType::text}, Field{"origin", JsonType::text},
+                                Field{"protocol", JsonType::text}};
+constexpr std::array health_fields{Field{"path", JsonType::text},     Field{"check", JsonType::text},
+                                   Field{"interval", JsonType::text}, Field{"timeout", JsonType::text},
+                                   Field{"fail", JsonType::number},   Field{"pass", JsonType::number},
+                                   Field{"required", JsonType::flag}};
 
-std::string read_field(std::span<const Field> fields, const std::string& folder, const std::string& name,
-                       const Json& value, AppOverrides& into) {
+std::string read_field(std::span<const Field> fields, const std::string& option_prefix,
+                       const std::string& name, const Json& value, AppOverrides& into) {
   const auto field = std::ranges::find(fields, name, &Field::name);
   if (field == fields.end()) return "there is no field '" + name + "'";
-  if (field->is == Is::text && !value.is_string()) return name + " must be a string";
-  if (field->is == Is::number && !value.is_number_integer()) return name + " must be a whole number";
-  if (field->is == Is::flag && !value.is_boolean()) return name + " must be true or false";
-  into.settings.emplace_back(folder + name, value.is_string() ? value.get<std::string>() : value.dump());
+  if (field->type == JsonType::text && !value.is_string()) return name + " must be a string";
+  if (field->type == JsonType::number && !value.is_number_integer()) return name + " must be a whole number";
+  if (field->type == JsonType::flag && !value.is_boolean()) return name + " must be true or false";
+  into.settings.emplace_back(option_prefix + name,
+                             value.is_string() ? value.get<std::string>() : value.dump());
   return "";
 }
 
@@ -118,10 +119,10 @@ Response patch_self(const Call& call) {
   return admin_command(&Admin::change_self, patch);
 }
 
-Result<LabelsAndWeight, Response> patched(const View& view, const LabelsAndWeight& words,
+Result<LabelsAndWeight, Response> patched(const View& view, const LabelsAndWeight& existing,
                                           const SelfPatch& patch) {
   std::map<std::string, std::string> labels;
-  if (!patch.without_labels) labels.insert(words.labels.begin(), words.labels.end());
+  if (!patch.without_labels) labels.insert(existing.labels.begin(), existing.labels.end());
   for (const auto& [key, value] : patch.labels) {
     if (value)
       labels[key] = *value;
@@ -129,7 +130,7 @@ Result<LabelsAndWeight, Response> patched(const View& view, const LabelsAndWeigh
       labels.erase(key);
   }
   const LabelsAndWeight wanted{ringpop::Labels::List(labels.begin(), labels.end()),
-                               patch.weight.value_or(words.weight)};
+                               patch.weight.value_or(existing.weight)};
   if (wanted.labels.size() > limits::labels)
     return problem(Code::bad_setting, std::to_string(wanted.labels.size()) +
                                           " labels are too many; the limit is " +

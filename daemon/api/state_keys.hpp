@@ -14,7 +14,7 @@ namespace ringside::api {
 // alarms, if it has `limit` items. `flags` holds extra parameters for that link, such as "&values=true".
 [[nodiscard]] std::string state_keys(const store::Page<store::ListedKey>&, std::string_view prefix, int limit,
                                      std::string_view flags = {});
-// Lists the keys that have stored responses (?answered=true).
+// Lists the keys that have responses stored for replay under an Idempotency-Key (?answered=true).
 [[nodiscard]] std::string keys_with_stored_responses(const store::Page<std::string>&, std::string_view prefix,
                                                      int limit);
 [[nodiscard]] std::string state_alarms(const std::vector<keys::Alarm>&, int limit);

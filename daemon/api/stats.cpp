@@ -1,3 +1,4 @@
+// GET /v1/stats, which shows this node's traffic, and GET /v1/cluster, which combines that of all members.
 #include "daemon/api/stats.hpp"
 
 #include <algorithm>

@@ -1,3 +1,4 @@
+// Turns the log of cluster events into server-sent events (GET /v1/events) and webhook posts.
 #include "daemon/api/subscription.hpp"
 
 #include <chrono>

@@ -1,4 +1,5 @@
-// Readers of the event log: subscribers of GET /v1/events, and webhooks.
+// Readers of the event log, which records changes to the members, the ring and the app: subscribers of GET
+// /v1/events, and webhooks.
 #pragma once
 
 #include <cstddef>

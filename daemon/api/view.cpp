@@ -1,4 +1,6 @@
 // Lookup functions for a view and its ring, and the display names of the enums in view.hpp.
+//
+// A view is an immutable snapshot of the ring, the members and this node's state.
 #include "daemon/api/view.hpp"
 
 #include <algorithm>

@@ -1,6 +1,11 @@
 // A view is an immutable snapshot of a node's ring, members and phase. The control thread builds a new view
 // after each change and posts it to every worker. Workers serve API reads from their view, so that a flood of
 // reads never delays gossip on the control thread.
+//
+// A turn is the exclusive right to handle a request for a key. A pinned key stays on the member that is
+// serving it, even if the ring assigns it to another. A drain takes a node out of the ring gracefully, by
+// letting its requests finish. The actor adapter is an optional component that serves a third-party actor
+// API.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +39,7 @@ enum class Phase : std::uint8_t {
   draining,  // leaving; requests in flight are completed
 };
 
-// The progress of this node's drain (control/drain.hpp).
+// The progress of this node's drain.
 enum class DrainState : std::uint8_t {
   none,
   preparing,   // the app is told that its keys will move; they stay here until the app responds
@@ -66,7 +71,7 @@ struct DrainView {
   return drain.state != DrainState::none && !has_drained(drain);
 }
 
-// The health state of this node's app (control/app/app_health.hpp).
+// The health state of this node's app, as determined by its health probes.
 enum class AppState : std::uint8_t { none, starting, up, restarting, down };
 struct AppView {
   AppState state = AppState::none;
@@ -167,12 +172,13 @@ struct View : Process {
   std::vector<MemberView> members;                        // sorted by address, self included
   std::map<std::string, Measured, std::less<>> measured;  // round trips and flapping, by member address
   std::vector<SessionSuffix> session_suffixes;            // sorted by suffix; empty without session routes
-  // Determines which of this node's keys are still waiting for their former owners to hand them over.
+  // Determines which of this node's keys are still waiting for their former owners to hand them over. A
+  // former owner does so by reporting that it has stopped using the keys.
   ownership::AwaitedReports awaited;
   // A former owner's handover report is overdue, so that member may still change keys (see
   // ownership::Takeover::has_overdue()).
   bool lacks_report = false;
-  int local_health = 0;  // how slow this node itself seems (swim/local_health.hpp); 0 is healthy
+  int local_health = 0;  // how slow this node itself seems to be at gossiping; 0 is healthy
   std::uint32_t membership_checksum = 0;
   // Increases with every visible change to the view. It also increases across restarts, unless the clock is
   // set back.
@@ -205,8 +211,8 @@ struct View : Process {
   // Other members are serving this node's keys without waiting for a handover. That happens when this node is
   // on the losing side of a network partition, or is the only one that can't reach the store.
   bool gives_way = false;
-  // This node has just started and has no lease yet, so it may still turn out to be on the losing side of a
-  // partition.
+  // This node has just started and has no lease (a time-limited permission to serve its keys) yet, so it may
+  // still turn out to be on the losing side of a partition.
   bool awaits_lease = false;
   std::vector<Warning> warnings;
   std::string cluster_app;  // app.id of the cluster's members; empty: not known yet

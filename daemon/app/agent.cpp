@@ -1,3 +1,6 @@
+// `ringside agent`: assembles a member from its control plane, workers and store, and runs it until it has
+// left the cluster. A view is the snapshot of the cluster that the control thread publishes to the workers. A
+// pin keeps a key on one member, even if the ring assigns the key to another.
 #include "daemon/app/agent.hpp"
 
 #include <malloc.h>

@@ -25,7 +25,7 @@ struct ProcessContext {
   std::vector<std::string> arguments;
   config::Environment environment{};
   config::FileReader read_file = config::read_file;
-  net::FileStamps config_file{};  // the config file's stamp, taken before it was loaded
+  net::FileStamps config_file{};  // metadata from before the file was loaded, to detect changes
   std::function<store::Connector(const store::Options&)> connect_store = store::connector;
 };
 

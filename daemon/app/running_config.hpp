@@ -48,7 +48,8 @@ class RunningConfig final : public api::Configuration {
   RunningConfig(boost::asio::io_context&, Sources, config::Loaded at_start, ConfigUser&);
 
   // Reads the secrets at startup, using blocking I/O, and starts watching their files. `files` holds the
-  // configuration file's stamp from before it was loaded. The error is one sentence.
+  // configuration file's stamp (the metadata by which a change is detected) from before it was loaded. The
+  // error is one sentence.
   [[nodiscard]] Result<void, std::string> open_secrets(net::FileStamps files);
 
   // Reloads the configuration. Also reopens the log files, which may have been rotated.
@@ -67,6 +68,7 @@ class RunningConfig final : public api::Configuration {
     std::string ringpop_member;
     std::vector<std::string> key_ids;  // ids of the current cluster keys
   };
+  // The result of read().
   struct Read {
     config::Loaded wanted;  // from file, environment and flags
     config::Loaded merged;  // `wanted`, but options that need a restart keep their current values
@@ -80,7 +82,7 @@ class RunningConfig final : public api::Configuration {
                                                  net::FileStamps& files);
   api::Response apply(std::string_view by, Read);
   api::Response refuse(std::string_view by, Errors);
-  void use(Secrets);
+  void use(Secrets);  // puts these secrets in force
 
   Sources sources_;
   config::Loaded in_force_;

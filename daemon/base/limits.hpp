@@ -1,5 +1,10 @@
 // Every limit in the system, in one place. Exceeding a limit causes a clear error, and each limit is
 // exercised by a test.
+//
+// A key's owner is the member that the ring assigns it to. A turn is the exclusive right to handle a request
+// for a key. A pin keeps a key on one member, even if another owns it. The entry member is the one that
+// received a request from the client. A link is a connection between two members, and a view is the snapshot
+// of the cluster that the workers use.
 #pragma once
 
 #include <array>
@@ -80,8 +85,8 @@ inline constexpr auto owned_lately = 10s;       // a key's former owner may serv
 inline constexpr std::size_t past_rings = 8;    // earlier rings that are kept for owned_lately and handovers
 inline constexpr auto heap_trim_pause = 5s;     // interval for returning free memory to the kernel
 inline constexpr auto idle_buffer_time = 1s;    // an idle HTTP/1 connection keeps large buffers this long
-// A ring::OwnershipHistory records when each piece of a hash range was gained. It merges pieces once it has
-// about this many more than there are ranges.
+// A ring::OwnershipHistory records when this member gained each piece of its hash ranges. It merges pieces
+// once it has about this many more than there are ranges.
 inline constexpr std::size_t ownership_epochs = 16 * 1024;
 inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one stream, each way
 // Between ringsides, a stream's flow-control window grows to this after stream_window_grows_after bytes.
@@ -163,7 +168,7 @@ inline constexpr std::size_t tchannel_in_flight = 1024;  // most unanswered call
 // Most bytes of frames that are buffered between the control thread and a worker, each way.
 inline constexpr std::size_t tchannel_foreign_bytes = 1024 * 1024;
 inline constexpr std::size_t tchannel_write_bytes = 16 * 1024 * 1024;  // send queue of one connection
-inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;  // the part of a send queue for Lane::app
+inline constexpr std::size_t tchannel_app_bytes = 8 * 1024 * 1024;  // send queue space for non-gossip frames
 inline constexpr std::size_t relay_calls = 4096;  // most open calls on a relayed connection, each way
 inline constexpr std::size_t relay_queue_bytes = 256 * 1024;  // senders pause at this send queue size
 inline constexpr auto relay_stall_time = 10s;  // a peer that reads nothing this long is disconnected
@@ -195,8 +200,8 @@ inline constexpr std::size_t app_causes_told = 8;      // most distinct causes l
 
 // Membership
 inline constexpr std::size_t members = 4096;
-inline constexpr std::size_t inquests = 64;          // most death probes in progress at once
-inline constexpr std::size_t gossip_sources = 1024;  // most senders that swim::NewcomerQuota tracks
+inline constexpr std::size_t inquests = 64;          // most concurrent checks that a member has died
+inline constexpr std::size_t gossip_sources = 1024;  // most senders tracked for new-member quotas
 inline constexpr std::size_t left_pings = 16;        // most concurrent pings to members that have left
 inline constexpr std::size_t newcomer_pings = 16;    // most concurrent pings to members known only by gossip
 inline constexpr std::size_t full_syncs = 5;
@@ -366,8 +371,9 @@ inline constexpr auto connection_host_time = 5s;
 inline constexpr std::size_t spill_members = 8;      // most members that may refuse a request with `spill`
 inline constexpr std::uint64_t spill_percent = 125;  // a member's load limit, as a percentage of the mean
 inline constexpr auto holders_ask_time = 3s;         // time for other members to report their pinned keys
-// Longest time that a member delays its response to a handover query, in case it can give a better one. Also
-// the polling interval for overdue members, and for the last turns of an app that has unregistered.
+// Longest time that a member delays its response to a key's new owner that asks whether it has finished with
+// the key, in case it can give a better one. Also the polling interval for overdue members, and for the last
+// turns of an app that has unregistered.
 inline constexpr auto handover_hold = 1s;
 // A returning member hears of all others within this time. Any peer that appears during it may have served
 // the member's keys.
@@ -502,7 +508,8 @@ inline constexpr std::size_t call_body_bytes = 256 * 1024;
 inline constexpr std::size_t effects_bytes = 32 << 10;  // total size of a response's Ringside-Effects
 // Retries within one delivery attempt. They reveal whether the app has crashed.
 inline constexpr int delivery_retries = 2;
-// A receipt is kept for at least this long, and for as long as its sender has the delivery.
+// A delivery is a request from one key to another, and its receipt is the record that stops it from running
+// twice. A receipt is kept for at least this long, and for as long as the sender may still retry.
 inline constexpr auto receipt_time = 2min;
 // Most aborted turns that each worker remembers, so that it can recognize late calls from them.
 inline constexpr std::size_t aborted_turns = 50'000;

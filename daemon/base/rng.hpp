@@ -1,6 +1,6 @@
-// The only source of randomness in the cores: xoshiro256** seeded by splitmix64 (Blackman and Vigna, 2018),
-// so that one seed gives the same bits on every compiler and library. std::shuffle and
-// std::uniform_int_distribution do not guarantee that.
+// The only source of randomness in the deterministic, I/O-free code: xoshiro256** seeded by splitmix64
+// (Blackman and Vigna, 2018), so that one seed gives the same bits on every compiler and library.
+// std::shuffle and std::uniform_int_distribution do not guarantee that.
 #pragma once
 
 #include <array>

@@ -17,8 +17,9 @@ namespace {
 
 using CronValues = std::bitset<60>;
 
+// The syntax of one of the five fields of a cron expression.
 struct CronField {
-  std::string_view what;
+  std::string_view what;  // the field's name, such as "minute"
   std::int64_t least, most;
   std::string_view names{};  // three-letter names of the values, starting at `least`
 
@@ -74,9 +75,10 @@ std::optional<cctz::time_zone> find_zone(const std::string& name) {
 
 struct Cron {
   std::array<CronValues, cron_fields.size()> values{};
-  bool takes_either_day = false;
+  bool takes_either_day = false;  // a day only has to match the day of the month or the day of the week
   cctz::time_zone zone{};
 
+  // Whether the expression matches this date.
   [[nodiscard]] bool has(cctz::civil_day day) const {
     const auto& [minutes, hours, days, months, weekdays] = values;
     const auto weekday = static_cast<std::size_t>(cctz::get_weekday(day)) + 1;  // cctz counts from Monday

@@ -1,3 +1,4 @@
+// `ringside state copy`, `restore` and `renew`, and the code that reads a store as a backup.
 #include "daemon/cli/backup.hpp"
 
 #include <algorithm>
@@ -15,7 +16,7 @@ std::optional<std::string_view> file_of(std::string_view where) {
   return take_prefix(where, "file:") ? std::optional(where) : std::nullopt;
 }
 
-void expect_source(const std::string& where) {
+void check_source_exists(const std::string& where) {
   check_store_name(where);
   std::error_code unknown;  // ignored: opening the store reports a file that cannot be accessed
   if (const auto file = file_of(where); file && !std::filesystem::exists(*file, unknown) && !unknown)
@@ -51,7 +52,7 @@ void write_value(RestoreTarget& target, WallTime now, const std::string& path, c
     request.fields.emplace_back("Ringside-State-TTL",
                                 print_duration(row.expires == WallTime{} ? Millis() : row.expires - now));
   } else {
-    // So that a key with an alarm but no value keeps its alarm.
+    // Delete only if there is a value, so that a key with an alarm but no value keeps its alarm.
     request.fields.emplace_back("If-Match", "*");
   }
   if (HttpResponse response = target.call(request); response.status != 412) body_of(std::move(response));
@@ -77,7 +78,7 @@ HttpResponse RestoreTarget::call(HttpRequest request) {
 // --- reading
 
 Backup::Backup(const Context& cli, const std::string& where) {
-  expect_source(where);
+  check_source_exists(where);
   store_ = open_store(cli, where, store::Options::Prepares::nothing);
   const store::Status status = must(store_->status());
   app_ = status.app;
@@ -129,7 +130,7 @@ void copy_store(const Context& cli) {
   if (from == to ||
       (file_of(from) && file_of(to) && std::filesystem::equivalent(*file_of(from), *file_of(to), missing)))
     throw Stop(usage, "source and target are the same store");
-  expect_source(from);
+  check_source_exists(from);
   const auto copied = [&] {
     DelayedProgress work(cli);
     return must(store::copy(
@@ -200,7 +201,7 @@ void restore_keys(const Context& cli) {
 
 void renew_store(const Context& cli) {
   expect_words(cli, 1, "renew STORE");
-  expect_source(cli.words[1]);
+  check_source_exists(cli.words[1]);
   must(store::renew(options_of(cli, cli.words[1])));
   cli.err << "the store has a new generation\n";
 }

@@ -1,5 +1,7 @@
 // Reading backups, and the commands that create and restore them (decisions/0099). All functions throw Stop
 // on error.
+//
+// Stop is the exception that ends a command with an error message and an exit code.
 #pragma once
 
 #include <optional>

@@ -128,7 +128,7 @@ struct Handlers {
   // Runs `ringside agent ARGUMENTS...`. Receives the arguments after the command name.
   std::function<int(std::span<const char* const>)> agent{};
   std::span<const Command> tools{};            // the developer tools
-  std::vector<const Extension*> extensions{};  // one for each feature that has any
+  std::vector<const Extension*> extensions{};  // what the features add to the command line
   const store::Schema* schema = nullptr;       // for commands that open a store
 };
 
@@ -139,8 +139,8 @@ struct Handlers {
 // prints all of them and throws Stop.
 [[nodiscard]] config::Loaded load_settings(const Terminal&, std::span<const std::string> arguments);
 
-// Returns the result of run::make_plan(), adjusted for the adapter if this build includes one. Throws
-// Stop on error.
+// Works out the daemon's flags and the app's environment for one instance, including the settings for the
+// optional actor API adapter if this build has it. Throws Stop on error.
 [[nodiscard]] run::Plan plan_instance(const run::PlanInput&, const run::Ports&);
 
 // Runs a command line and returns the exit code. `args` excludes the program's name.

@@ -98,8 +98,8 @@ Json limits_of(const routes::Decision& decision, const config::Config& config) {
   return limits;
 }
 
-// Returns the key that each of the route's `learn` templates extracts from a response, or why it finds none.
-// `text` is the response as printed by `curl -i`.
+// A route's `learn` templates extract keys from the app's responses. Returns the key that each one finds, or
+// why it finds none. `text` is the response as printed by `curl -i`.
 Json explain_response(std::string_view text, const routes::CompiledRule* compiled) {
   if (compiled == nullptr || compiled->learn.empty())
     throw Stop(usage, "--response needs a request whose route has learn");

@@ -1,4 +1,5 @@
-// What a feature adds to the command line: its own commands, and its share of `inspect` and `state restore`.
+// What a feature (such as messages or streams) adds to the command line: its own commands, and its share of
+// `inspect` and `state restore`.
 #pragma once
 
 #include <span>
@@ -20,14 +21,15 @@ struct InspectedList {
   std::string (*render)(const Json& items);
 };
 
-// `ringside state restore` puts single keys back into a running cluster, so it has to go through the feature's
-// API. (`state copy` restores a whole store, and needs nothing from a feature except its tables.)
+// `ringside state restore` puts single keys back into a running cluster, so it has to go through the
+// feature's API. (`state copy` restores a whole store, and needs nothing from a feature except its tables.)
 struct RestoredPart {
-  TypeTag part;  // the type_tag of the feature's keys::Part
+  TypeTag part;  // identifies the type of the data (keys::Part) that the feature keeps for a key
   // Makes the key's live data equal to that in `row`, which may have none. Throws Stop on error.
   void (*restore)(Backup&, RestoreTarget&, const std::string& key, const keys::Row& row);
 };
 
+// All of one feature's additions.
 struct Extension {
   std::span<const Command> commands{};
   std::span<const InspectedList> inspected{};

@@ -1,5 +1,7 @@
 // The CLI's blocking HTTP client, and helpers that use it to call a node's API. Every step has a deadline.
 // Parsing and serialisation are left to proto/http1.
+//
+// Stop is the exception that ends a command with an error message and an exit code.
 #pragma once
 
 #include <functional>

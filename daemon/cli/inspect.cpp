@@ -7,17 +7,18 @@
 namespace ringside::cli {
 namespace {
 
-// Adds the first page of a list to `found[part]`. A failure is recorded rather than thrown, so that the rest
-// is still shown: tokens with the `read` role can't fetch these lists, and operators often inspect a key
+// Adds the first page of a list to `found[section]`. A failure is recorded rather than thrown, so that the
+// rest is still shown: tokens with the `read` role can't fetch these lists, and operators often inspect a key
 // precisely when the store is down.
-void add_page(const Context& cli, Json& found, const char* part, const std::string& target,
+void add_page(const Context& cli, Json& found, const char* section, const std::string& target,
               const std::function<bool(const Json&)>& is_wanted = {}) {
   const auto page = attempt([&] { return ask(cli, {target}); });
-  if (!page) return void(found["errors"][part] = page.error().what());
-  for (const Json& item : page->at(part))
-    if (!is_wanted || is_wanted(item)) found[part].push_back(item);
+  if (!page) return void(found["errors"][section] = page.error().what());
+  for (const Json& item : page->at(section))
+    if (!is_wanted || is_wanted(item)) found[section].push_back(item);
   Json& incomplete = found["incomplete"];
-  if (page->contains("next") && (incomplete.empty() || incomplete.back() != part)) incomplete.push_back(part);
+  if (page->contains("next") && (incomplete.empty() || incomplete.back() != section))
+    incomplete.push_back(section);
 }
 
 }  // namespace

@@ -1,4 +1,7 @@
 // `ringside messages` lists, shows, retries, cancels and pauses undelivered messages.
+//
+// Each key queues the messages that it sends in its outbox. A dead letter is a message whose delivery has
+// been abandoned; its sender can be notified of that at its `on_dead` path.
 #include "daemon/cli/messages.hpp"
 
 #include <algorithm>

@@ -57,7 +57,7 @@ std::string check_members(const Json& page, std::int64_t wanted) {
 }
 
 // A Condition: the node is ready, suspects no member, and has seen no member or ring change for stable_time.
-struct Stability {
+struct StabilityCheck {
   const Context& cli;
   std::string seen{};  // members and ring at the previous poll; empty: that poll failed
   Instant since{};
@@ -80,7 +80,7 @@ struct Stability {
 };
 
 Condition parse_condition(const Context& cli, const std::string& text) {
-  if (text == "stable") return Stability{cli};
+  if (text == "stable") return StabilityCheck{cli};
   if (text == "ready" || text == "outbound") return std::bind_front(check_health, "/v1/" + text + "z");
   const auto count = parse_integer(text.starts_with("members=") ? text.substr(8) : "");
   if (!count || *count < 1)

@@ -1,5 +1,7 @@
 // Output helpers for commands. The -o flag selects the format: `table` for people, `json` for a single
 // document, or `jsonl` (JSON Lines) for one object per line.
+//
+// Stop is the exception that ends a command with an error message and an exit code.
 #pragma once
 
 #include <sys/types.h>
@@ -27,8 +29,8 @@ inline constexpr std::array<std::string_view, 3> output_formats{"table", "json",
 void print(const Context&, const std::string& document, std::string_view rows,
            const std::function<std::string()>& text);
 
-// A field of a JSON object as text: a string without its quotes, anything else as JSON. Throws if the field is
-// missing.
+// A field of a JSON object as text: a string without its quotes, anything else as JSON. Throws if the field
+// is missing.
 [[nodiscard]] std::string text_at(const Json& object, const char* field);
 // Like text_at(), but returns `otherwise` if the field is missing or null, or if `object` is not an object.
 [[nodiscard]] std::string text_or(const Json& object, const char* field, const char* otherwise);

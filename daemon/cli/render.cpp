@@ -1,3 +1,5 @@
+// Renders the API's JSON as tables and text for people. A turn is the exclusive right to handle a request for
+// a key.
 #include "daemon/cli/render.hpp"
 
 #include <algorithm>

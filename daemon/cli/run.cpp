@@ -1,4 +1,7 @@
 // `ringside run` starts an app together with its daemon, and supervises both.
+//
+// Each instance of an app on this machine holds a slot: a numbered lock file that determines its name and
+// ports, and through which the other instances find it.
 #include <sys/prctl.h>
 
 #include <algorithm>

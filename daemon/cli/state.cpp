@@ -1,5 +1,5 @@
-// The commands `state` and `alarms`. Most subcommands go through a node's API, but `state check`
-// and the backup commands (backup.hpp) open a store directly.
+// The commands `state` and `alarms`. Most subcommands go through a node's API, but `state check` and the
+// backup commands (`copy`, `restore`, `renew`) open a store directly.
 #include "daemon/cli/state.hpp"
 
 #include <algorithm>

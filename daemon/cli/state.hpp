@@ -1,5 +1,7 @@
 // Helpers shared by the subcommands of `ringside state`: checking arguments, listing keys, and accessing a
 // store directly.
+//
+// Stop is the exception that ends a command with an error message and an exit code.
 #pragma once
 
 #include <memory>
@@ -36,6 +38,6 @@ void check_store_name(const std::string& where);
 // Writes the rows. Throws Stop with the reason if any row is not stored.
 void write_all(store::Store& to, std::span<const keys::Write>, WallTime now);
 
-Run import_state;  // `ringside state import`; in cli.cpp, which knows if an adapter is built in
+Run import_state;  // `ringside state import`; migrates actors from another runtime, if the build supports it
 
 }  // namespace ringside::cli

@@ -16,7 +16,7 @@ std::uint64_t fnv(std::string_view text) {
   return hash;
 }
 
-const char* on(bool is_on) {
+const char* on_or_off(bool is_on) {
   return is_on ? "on" : "off";
 }
 
@@ -41,24 +41,24 @@ std::vector<std::pair<std::string, std::string>> features(const Config& config) 
   const auto& observability = config.observability;
   return {{"tls", tls(config)},
           {"plain_peers", text_of("security.tls.plain", config)},
-          {"insecure", on(config.security.insecure)},
-          {"api_tokens", on(!config.security.api_token_file.empty())},
+          {"insecure", on_or_off(config.security.insecure)},
+          {"api_tokens", on_or_off(!config.security.api_token_file.empty())},
           {"checksum", text_of("gossip.checksum", config)},
-          {"ringpop_profile", on(gossip.profile == GossipProfile::ringpop)},
-          {"proof_of_death", on(gossip.proof_of_death)},
-          {"damping", on(gossip.damping.enabled)},
-          {"data_dir", on(!config.node.data_dir.empty())},
-          {"ingress", on(!config.listen.ingress.empty())},
-          {"proxy_protocol", on(config.ingress.proxy_protocol)},
-          {"tchannel", on(!config.listen.tchannel.empty())},
-          {"telemetry", on(!config.listen.telemetry.empty())},
-          {std::string(adapter_name), on(!adapter_addresses(config).empty())},
-          {"https", on(!config.listen.tls.cert.empty())},
-          {"metrics", on(observability.metrics)},
-          {"webhooks", on(!config.events.webhooks.empty())},
-          {"statsd", on(!observability.statsd.address.empty() || !observability.statsd.file.empty())},
-          {"access_log", on(!observability.access_log.file.empty())},
-          {"dev", on(config.dev)}};
+          {"ringpop_profile", on_or_off(gossip.profile == GossipProfile::ringpop)},
+          {"proof_of_death", on_or_off(gossip.proof_of_death)},
+          {"damping", on_or_off(gossip.damping.enabled)},
+          {"data_dir", on_or_off(!config.node.data_dir.empty())},
+          {"ingress", on_or_off(!config.listen.ingress.empty())},
+          {"proxy_protocol", on_or_off(config.ingress.proxy_protocol)},
+          {"tchannel", on_or_off(!config.listen.tchannel.empty())},
+          {"telemetry", on_or_off(!config.listen.telemetry.empty())},
+          {std::string(adapter_name), on_or_off(!adapter_addresses(config).empty())},
+          {"https", on_or_off(!config.listen.tls.cert.empty())},
+          {"metrics", on_or_off(observability.metrics)},
+          {"webhooks", on_or_off(!config.events.webhooks.empty())},
+          {"statsd", on_or_off(!observability.statsd.address.empty() || !observability.statsd.file.empty())},
+          {"access_log", on_or_off(!observability.access_log.file.empty())},
+          {"dev", on_or_off(config.dev)}};
 }
 
 routes::Callbacks callbacks_of(const Config& config) {

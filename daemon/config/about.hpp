@@ -1,5 +1,6 @@
 // Values derived from a configuration: a digest that shows whether two nodes have the same settings, the
-// enabled features, and the app's callback paths (routes/callbacks.hpp). Pure: no clock, I/O or threads.
+// enabled features, and the app's callback paths, which only ringside may call. Pure: no clock, I/O or
+// threads.
 #pragma once
 
 #include <string>
@@ -27,8 +28,8 @@ namespace ringside::config {
 [[nodiscard]] std::vector<std::string> secret_files(const Config&);
 
 // Returns a warning with a remedy if routes are configured without listen.ingress, and otherwise an empty
-// string. This isn't an error, because the members behind a gateway need the same routes for `pin`, `learn`
-// and `session`.
+// string. This isn't an error, because members that get their requests through another member still need the
+// routes that keep a key or session on one member (`pin`, `learn` and `session`).
 [[nodiscard]] std::string routes_without_listener(const Config&);
 
 }  // namespace ringside::config

@@ -23,19 +23,19 @@ class ConflictFinder {
       : loaded_(loaded), config_(loaded.config), failed_(failed) {}
 
   std::vector<Problem> run() {
-    listeners();
-    client_tls();
-    protection();
-    exposure();
-    app();
-    ingress();
-    callbacks();
-    turns();
-    spill();
-    sockets();
-    identity();
-    times();
-    statistics();
+    check_listeners();
+    check_client_tls();
+    check_peer_security();
+    check_public_listeners();
+    check_app_and_store();
+    check_ingress();
+    check_reserved_paths();
+    check_turn_modes();
+    check_spill_routes();
+    check_socket_routes();
+    check_identity();
+    check_timeouts();
+    check_statsd();
     return std::move(problems_);
   }
 
@@ -50,7 +50,7 @@ class ConflictFinder {
     return all;
   }
 
-  void listeners() {
+  void check_listeners() {
     const Setting peer = setting("listen.peer"), app = setting("app.address");
     const auto all =
         addresses_of({"listen.api", "listen.ingress", "listen.tchannel", "listen.telemetry", adapter_option});
@@ -59,13 +59,13 @@ class ConflictFinder {
       if (one.path == other.path)
         return problem(one.path, one.value + " and " + other.value + " are the same socket",
                        "remove one of them");
-      clash(one, other, "one port cannot serve both", "choose another port for one of them");
+      report_conflict(one, other, "one port cannot serve both", "choose another port for one of them");
     };
     // app.address must not be a listener of the daemon, or requests would be forwarded in an endless loop.
     const auto check_app = [&](const Setting& listener) {
       if (same_socket(app.value, listener.value))
-        clash(app, listener, "the daemon would forward to itself",
-              "set app.address to the address that your app listens on");
+        report_conflict(app, listener, "the daemon would forward to itself",
+                        "set app.address to the address that your app listens on");
     };
     check_app(peer);
     for (std::size_t i = 0; i < all.size(); ++i) {
@@ -77,7 +77,7 @@ class ConflictFinder {
       problem("listen.api", "the list is empty, so the API cannot be reached", "e.g. 127.0.0.1:7600");
   }
 
-  void client_tls() {
+  void check_client_tls() {
     if (has_failed("listen.api") || has_failed("listen.ingress") || has_failed("listen.telemetry")) return;
     const auto all = addresses_of({"listen.api", "listen.ingress", "listen.telemetry"});
     const auto https =
@@ -94,20 +94,21 @@ class ConflictFinder {
   }
 
   // Checks the options that protect connections between members.
-  void protection() {
+  void check_peer_security() {
     const TlsMode mode = config_.security.tls.mode;
     if (mode != TlsMode::automatic && !config_.security.cluster_key_file.empty())
-      clash(setting("security.cluster_key_file"), setting("security.tls.mode"),
-            mode == TlsMode::off ? "without TLS the key is not used"
-                                 : "members authenticate with either a key or certificates",
-            "remove one of them");
+      report_conflict(setting("security.cluster_key_file"), setting("security.tls.mode"),
+                      mode == TlsMode::off ? "without TLS the key is not used"
+                                           : "members authenticate with either a key or certificates",
+                      "remove one of them");
     for (const std::string_view path : {"security.tls.ca", "security.tls.cert", "security.tls.key"})
       if (mode == TlsMode::certs && text_of(path, config_).empty())
         problem("security.tls.mode", "certs needs " + std::string(path),
                 "set all of security.tls.ca, .cert and .key; `ringside cert` creates them");
   }
 
-  void exposure() {
+  // Reports listeners that other machines can reach without authentication.
+  void check_public_listeners() {
     const auto& security = config_.security;
     if (security.insecure) return;
     constexpr std::string_view trusted =
@@ -135,7 +136,7 @@ class ConflictFinder {
             "members");
   }
 
-  void app() {
+  void check_app_and_store() {
     if (!adapter_addresses(config_).empty() && config_.state.store.empty())
       problem(adapter_option, "actors keep their state in state.store, which is not set",
               "set state.store to file, or to a database for several machines");
@@ -146,14 +147,14 @@ class ConflictFinder {
     if (config_.app.protocol == AppProtocol::http1) return;
     const Setting protocol = setting("app.protocol");
     if (!config_.app.health.path.empty())
-      clash(setting("app.health.path"), protocol, "health check paths only work with HTTP/1.1 apps",
-            "remove the path; other apps are checked in their own protocol");
+      report_conflict(setting("app.health.path"), protocol, "health check paths only work with HTTP/1.1 apps",
+                      "remove the path; other apps are checked in their own protocol");
     if (!config_.drain.app_path.empty())
-      clash(setting("drain.app_path"), protocol, "only apps that speak HTTP/1.1 are notified",
-            "remove the path; GET /v1/events also reports a drain");
+      report_conflict(setting("drain.app_path"), protocol, "only apps that speak HTTP/1.1 are notified",
+                      "remove the path; GET /v1/events also reports a drain");
   }
 
-  void ingress() {
+  void check_ingress() {
     if (config_.ingress.proxy_protocol && config_.ingress.trusted.empty())
       problem("ingress.proxy_protocol", "no load balancer is trusted to send the header",
               "list your load balancers in ingress.trusted");
@@ -161,7 +162,7 @@ class ConflictFinder {
 
   // Reports routes that can never serve a client, because their path is reserved for ringside's own calls to
   // the app.
-  void callbacks() {
+  void check_reserved_paths() {
     for (const routes::Callback& callback : callbacks_of(config_)) {
       for (std::size_t i = 0; i < config_.routes.size(); ++i) {
         const routes::Rule& rule = config_.routes[i];
@@ -176,7 +177,8 @@ class ConflictFinder {
     }
   }
 
-  void turns() {
+  // A route's `turn` setting requires that each key handles one request at a time.
+  void check_turn_modes() {
     const int most = config_.app.key_concurrency;
     const bool has_one_turn = most == 1 || (most == 0 && !config_.state.store.empty());
     if (has_one_turn || config_.app.address.empty() || has_failed("state.store") ||
@@ -190,7 +192,8 @@ class ConflictFinder {
                 most == 0 ? "set state.store, or app.key_concurrency: 1" : "set app.key_concurrency: 1");
   }
 
-  void spill() {
+  // A route with `spill` may send a request to another member while the key's owner is busy.
+  void check_spill_routes() {
     if (config_.state.store.empty() && config_.app.key_concurrency == 0) return;
     for (std::size_t i = 0; i < config_.routes.size(); ++i)
       if (config_.routes[i].spill)
@@ -200,7 +203,7 @@ class ConflictFinder {
                 "remove spill, or remove state.store and app.key_concurrency");
   }
 
-  void sockets() {
+  void check_socket_routes() {
     for (std::size_t i = 0; i < config_.routes.size(); ++i)
       if (config_.routes[i].socket && config_.state.store.empty())
         problem("routes",
@@ -209,13 +212,13 @@ class ConflictFinder {
                 "set state.store or pass --state, even on a member without an app", "state.store");
   }
 
-  void identity() {
+  void check_identity() {
     if (config_.node.labels.size() > limits::labels)
       problem("node.labels", std::to_string(config_.node.labels.size()) + " labels are too many",
               "at most " + std::to_string(limits::labels));
     if (config_.ring.identity != Identity::address) return;
     const auto refuse = [&](const Setting& other, const std::string& reason, const std::string& remedy) {
-      clash(other, setting("ring.identity"), reason, remedy + " or use ring.identity: name");
+      report_conflict(other, setting("ring.identity"), reason, remedy + " or use ring.identity: name");
     };
     const std::string ringpop = "ringpop-node, which this identity is meant for, ";
     if (!config_.node.labels.empty())
@@ -233,7 +236,7 @@ class ConflictFinder {
              "leave ring.points at 100");
   }
 
-  void times() {
+  void check_timeouts() {
     require_at_least("gossip.ping_req_timeout", "gossip.ping_timeout",
                      "an indirect ping includes a direct ping, so it needs at least as long");
     require_at_least("gossip.suspect_timeout", "gossip.period",
@@ -242,17 +245,17 @@ class ConflictFinder {
                      "the request timeout includes the time to connect to the app");
   }
 
-  void statistics() {
+  void check_statsd() {
     const Setting file = setting("observability.statsd.file"),
                   address = setting("observability.statsd.address");
     if (!file.value.empty() && !address.value.empty())
-      clash(file, address, "statistics can only be sent to one destination", "remove one of them");
+      report_conflict(file, address, "statistics can only be sent to one destination", "remove one of them");
   }
 
   // Reports a conflict if the duration option `longer` is less than the option `shorter`.
   void require_at_least(const std::string& longer, const std::string& shorter, const std::string& reason) {
     if (*parse_duration(text_of(longer, config_)) < *parse_duration(text_of(shorter, config_)))
-      clash(setting(longer), setting(shorter), reason, "raise " + longer + " or lower " + shorter);
+      report_conflict(setting(longer), setting(shorter), reason, "raise " + longer + " or lower " + shorter);
   }
 
   [[nodiscard]] Setting setting(std::string_view path) const { return {path, text_of(path, config_)}; }
@@ -269,11 +272,12 @@ class ConflictFinder {
             b->is_wildcard());
   }
 
+  // Whether the option's value has already been rejected on its own.
   [[nodiscard]] bool has_failed(std::string_view path) const {
     return std::ranges::find(failed_, path) != failed_.end();
   }
 
-  void clash(Setting one, Setting other, const std::string& reason, const std::string& suggestion) {
+  void report_conflict(Setting one, Setting other, const std::string& reason, const std::string& suggestion) {
     if (loaded_.origin_of(one.path).source < loaded_.origin_of(other.path).source) std::swap(one, other);
     problem(one.path,
             one.value + " conflicts with " + std::string(other.path) + " " + other.value + " (" +

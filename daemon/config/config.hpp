@@ -19,13 +19,17 @@ namespace ringside::config {
 
 using swim::ChecksumDialect;
 enum class GossipProfile : std::uint8_t { ringside, ringpop };
+// Which property of a member the ring hashes.
 enum class Identity : std::uint8_t { name, address };
+// The status that a node gossips about itself when it leaves.
 enum class GoodbyeStatus : std::uint8_t { leave, faulty };
 enum class AppProtocol : std::uint8_t { http1, tchannel, h2c };
 enum class AppCheck : std::uint8_t { response, connection };
+// Whether a TChannel call without a key is refused or sent to this node's own app.
 enum class WithoutKey : std::uint8_t { refuse, local };
 enum class ForwardCheck : std::uint8_t { key, view, none };
 enum class TlsMode : std::uint8_t { automatic, certs, off };
+// Whether connections between members without TLS are refused, accepted, or also opened by this node.
 enum class PlainPeers : std::uint8_t { refuse, accept, dial };
 enum class ForwardedFields : std::uint8_t { replace, append, off };
 enum class NetIo : std::uint8_t { automatic, uring, epoll };
@@ -64,8 +68,8 @@ struct AppSettings {
     AppCheck check = AppCheck::response;
     Millis interval{2000};
     Millis timeout{1000};
-    int fail = 3;
-    int pass = 1;
+    int fail = 3;          // consecutive failed probes that mark the app as down
+    int pass = 1;          // consecutive successful probes that mark the app as up
     bool required = true;  // true: this node is in the ring only while the app is up
     friend bool operator==(const Health&, const Health&) = default;
   } health;
@@ -109,7 +113,7 @@ struct Config {
   } join;
   GossipSettings gossip;
   struct {
-    int points = 100;
+    int points = 100;  // points (virtual nodes) per member on the hash ring
     Identity identity = Identity::name;
     bool without_app = false;
   } ring;
@@ -219,6 +223,7 @@ struct Config {
   } observability;
 };
 
+// Whether the requests for a key take turns, which limits how many of them the app handles at once.
 [[nodiscard]] inline bool has_turns(const Config& config) {
   return !config.state.store.empty() || config.app.key_concurrency > 0;
 }

@@ -29,6 +29,7 @@ std::string set_switch(const std::string& text, bool& field) {
   return field || text == "false" ? "" : "'" + text + "' is not one of true, false";
 }
 
+// Parses `pin`: how long an idle key stays on its member, even if the ring assigns it to another.
 std::string set_pin(const std::string& text, std::optional<Millis>& field) {
   if (text == "false") return "";
   const auto time = text == "true" ? Millis(limits::pin_idle) : parse_duration(text);

@@ -17,6 +17,7 @@ struct Given {
   Origin origin;
 };
 
+// The values that one source sets, and the errors in it.
 struct Findings {
   std::vector<Given> given;
   std::vector<Problem> problems;

@@ -13,8 +13,8 @@ swim::Config swim_config(const Config& config) {
   out.labels = config.node.labels;
   out.weight = config.node.weight;
   out.points = config.ring.points;
-  // A draining member's turns are invalidated once it is considered unresponsive, so give it as long to
-  // respond as a suspect member gets.
+  // A draining member's turns (its exclusive rights to handle requests for keys) are invalidated once it is
+  // considered unresponsive, so give it as long to respond as a suspect member gets.
   if (has_turns(config)) out.left_member_max_wait = config.gossip.suspect_timeout;
   return out;
 }

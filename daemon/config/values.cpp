@@ -155,7 +155,7 @@ Error read(const Option& option, const Value& value, T& field) {
   return "expected " + form_of(option);
 }
 
-struct Print {
+struct ValuePrinter {
   Raw operator()(int v) const { return std::to_string(v); }
   Raw operator()(std::int64_t v) const { return print_size(v); }
   Raw operator()(bool v) const { return std::string(v ? "true" : "false"); }
@@ -170,7 +170,7 @@ struct Print {
   }
 };
 
-struct Form {
+struct SyntaxHint {
   const Option& option;
   std::string operator()(Access<std::string>) const { return option.syntax.placeholder; }
   std::string operator()(Access<int>) const { return "NUMBER"; }
@@ -188,7 +188,7 @@ struct Form {
   }
 };
 
-std::string bound(const Option& option, std::int64_t value) {
+std::string print_bound(const Option& option, std::int64_t value) {
   if (has_type<Millis>(option)) return print_duration(Millis{value});
   if (has_type<std::int64_t>(option)) return print_size(value);
   if (has_type<Percent>(option)) return std::to_string(value) + "%";
@@ -215,14 +215,14 @@ std::string variable_of(std::string_view path) {
 }
 
 std::string form_of(const Option& option) {
-  return std::visit(Form{option}, option.field);
+  return std::visit(SyntaxHint{option}, option.field);
 }
 
 std::string range_of(const Option& option) {
   const bool open = option.range.most == Range{}.most;
   if (open && option.range.least == Range{}.least) return "";
-  if (open) return "at least " + bound(option, option.range.least);
-  return bound(option, option.range.least) + " to " + bound(option, option.range.most);
+  if (open) return "at least " + print_bound(option, option.range.least);
+  return print_bound(option, option.range.least) + " to " + print_bound(option, option.range.most);
 }
 
 std::optional<std::string> assign(const Option& option, Config& config, const Raw& raw) {
@@ -235,7 +235,7 @@ std::optional<std::string> assign(const Option& option, Config& config, const Ra
 
 Raw value_of(const Option& option, const Config& config) {
   Config copy = config;  // the accessors need a non-const Config; calls are rare, so a copy is acceptable
-  return std::visit([&](auto access) { return Print{}(access(copy)); }, option.field);
+  return std::visit([&](auto access) { return ValuePrinter{}(access(copy)); }, option.field);
 }
 
 std::string text_of(std::string_view path, const Config& config) {

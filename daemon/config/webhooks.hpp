@@ -1,4 +1,4 @@
-// Parses the URLs in `events.webhooks`. The parser for the option as a whole is declared in yaml.hpp.
+// Parses the URLs in the option `events.webhooks`, to which ringside POSTs cluster events.
 #pragma once
 
 #include <string>

@@ -1,3 +1,10 @@
+// Passes gossip to the lease arbiter and carries out its decisions. The arbiter uses the members' leases in
+// the store to tell whether a silent member is dead or just cut off. Its verdict says whether this member
+// must stop serving.
+//
+// A turn is the period in which a request has access to its key, normally exclusive. A pinned key stays on
+// one member while it is in use, even if the ring changes. A view is the snapshot of the members and the ring
+// that the control thread publishes to the workers.
 #include "daemon/control/arbiter_driver.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
-// Connects gossip to the lease arbiter (ownership/lease_arbiter.hpp), which uses leases in the store to decide
-// whether a silent member is dead or just cut off. Also makes the calls to other members that the arbiter
-// needs. It is only active with state.store, and runs on the control thread.
+// Connects gossip to the lease arbiter (ownership/lease_arbiter.hpp), which uses leases in the store to
+// decide whether a silent member is dead or just cut off. Also makes the calls to other members that the
+// arbiter needs. It is only active with state.store, and runs on the control thread.
 #pragma once
 
 #include <functional>
@@ -16,8 +16,8 @@ namespace ringside::control {
 
 class ControlPlane;
 
-// Responds with `true` if the member owns keys and can reach its store (ownership::LeaseArbiter::vouches()), and
-// with `false` otherwise.
+// Responds with `true` if the member owns keys and can reach its store (ownership::LeaseArbiter::vouches()),
+// and with `false` otherwise.
 inline constexpr std::string_view has_store_endpoint = "/has-store";
 
 class ArbiterDriver {
@@ -34,9 +34,12 @@ class ArbiterDriver {
   [[nodiscard]] const ownership::LeaseArbiter::Verdict& verdict() const { return verdict_; }
 
  private:
+  // Calls the function with the arbiter, unless this driver is inactive.
   void use(const std::function<void(ownership::LeaseArbiter&)>&) const;
+  // Whether requests that got access to a key before keys last moved may still be running or uncommitted.
   [[nodiscard]] bool has_earlier_turns() const;
   void tick();
+  // Carries out the probes and accusations that the arbiter asks for, and applies its verdict.
   void follow();
   void take(ownership::LeaseArbiter::Verdict);
   void probe(const std::string& address);

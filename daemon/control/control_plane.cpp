@@ -1,5 +1,9 @@
 // Does the I/O for swim::Node, a pure state machine that this file calls "the core". ControlPlane::step()
 // feeds it input.
+//
+// A view is the snapshot of the members and the ring that the control thread publishes to the workers. A turn
+// is the period in which a request has access to its key, normally exclusive. In a handover, a key's new
+// owner waits for the former owner to finish with the key.
 #include "daemon/control/control_plane.hpp"
 
 #include <unistd.h>
@@ -105,7 +109,7 @@ void ControlPlane::assemble() {
 void ControlPlane::start() {
   assemble();
   arbiter_.start();
-  workers_.key_service().on_release([this] { post([this] { holders_.on_release(); }); });
+  workers_.key_service().on_release([this] { post([this] { handover_driver_.on_release(); }); });
   if (!may_own_keys())
     obs::log(obs::Level::info, "no_app",
              {{"meaning", "this node is a member but owns no keys"},
@@ -204,7 +208,7 @@ void ControlPlane::on_notice(const swim::Notice& notice) {
   if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();
   if (std::holds_alternative<swim::HealDue>(notice)) heal_with_seeds(nullptr);
   if (const auto* refuted = std::get_if<swim::Refuted>(&notice); refuted != nullptr) {
-    holders_.on_refuted();
+    handover_driver_.on_refuted();
     publish_soon();
     if (refuted->was_alive) check_own_address();
   }
@@ -230,8 +234,9 @@ void ControlPlane::on_app(bool is_urgent) {
   // During a handover, a joining member doesn't ask members that have no app. So an app that has been
   // unregistered is reported as down, rather than absent, until its turns have finished.
   may_have_turns_ =
-      !absent || (may_have_turns_ && has_turns(config) &&
-                  (all_metrics.sum(&obs::WorkerMetrics::app_open) > 0 || holders_.has_keys_to_release()));
+      !absent ||
+      (may_have_turns_ && has_turns(config) &&
+       (all_metrics.sum(&obs::WorkerMetrics::app_open) > 0 || handover_driver_.has_keys_to_release()));
   if (absent && may_have_turns_) last_turns_timer_.after(limits::handover_hold);
   const bool has_state = mismatched_setting != swim::SharedSetting::store && !store.lacks_connections &&
                          !arbiter_.verdict().lacks_store && (config.state.store.empty() || !store.id.empty());
@@ -285,7 +290,7 @@ void ControlPlane::publish() {
   const auto next = view_maker.make(
       *node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app, mismatched_setting,
               store.warnings, observer ? observer->view() : nullptr, arbiter_.verdict()});
-  holders_.complete(*next);
+  handover_driver_.complete(*next);
   view = next;
   arbiter_.on_view();
   app->set_only_owner(view->has_turns && view->ring->servers().size() == 1 && view->ring->find_address(self));
@@ -293,7 +298,7 @@ void ControlPlane::publish() {
   ringpop_tools_.on_view(now().wall, *view);
   webhooks->on_view(view);
   workers_.publish(view);
-  holders_.on_view();
+  handover_driver_.on_view();
   dial_unknown_peers();
   if (members_keeper->keeps()) remember_members();
 }

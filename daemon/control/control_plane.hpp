@@ -4,6 +4,10 @@
 //
 // Gossip shares the peer port with HTTP/2. This class accepts connections on that port, inspects their first
 // bytes, and hands those that are not for gossip to the workers.
+//
+// A View is an immutable snapshot of the members and the ring. A turn is the period in which a request has
+// access to its key, normally exclusive. A pinned key stays on one member while it is in use, even if the
+// ring changes.
 #pragma once
 
 #include <boost/asio/post.hpp>
@@ -66,7 +70,7 @@ class Workers {
   // Reads the time of the key's alarm from the store. Calls back on any thread.
   virtual void read_alarm(const std::string& key, std::function<void(Alarm)>) = 0;
   [[nodiscard]] virtual keys::KeyService& key_service() = 0;   // knows the pinned keys and the loads
-  [[nodiscard]] virtual bool features_delay_exit() const = 0;  // see worker::FeatureNode::delays_exit()
+  [[nodiscard]] virtual bool features_delay_exit() const = 0;  // a feature has work to finish before exit
   // Unpins keys that this member has lost to another member.
   virtual void give_up_keys(const std::vector<std::string>&) = 0;
   // Returns the adapter's observer, or null. It calls `changed` with the app's actor types, for gossip.
@@ -138,8 +142,8 @@ class ControlPlane final : api::Admin, ControlState {
   void check_app();
   // Probes another member now, because a connection to it broke or was refused.
   void peer_lost(const std::string& address);
-  void announce(std::string key,
-                std::function<void(ownership::Announced)> done);  // see PinDirectory::announce()
+  // Tells the key's owner that the key is now pinned to this node.
+  void announce(std::string key, std::function<void(ownership::Announced)> done);
 
  private:
   friend class PinDirectory;
@@ -165,6 +169,7 @@ class ControlPlane final : api::Admin, ControlState {
   void post(auto work) const { boost::asio::post(io, unless_stopped(std::move(work))); }
 
   // --- control_plane.cpp: startup, swim::Node's outputs, views and shutdown
+  // Creates swim::Node and the components around it.
   void assemble();
   void end(const std::string& error);
   void carry_out(swim::Outbox&);
@@ -173,6 +178,7 @@ class ControlPlane final : api::Admin, ControlState {
   void log_join_failure(const swim::JoinRound&);
   void on_app(bool is_urgent = false);  // `is_urgent` enters or leaves the ring without the usual delay
   [[nodiscard]] std::optional<swim::SharedSetting> find_mismatched_setting() const;
+  // Sets swim_timer_ to swim::Node's next deadline.
   void rearm();
   void publish_soon();
   void publish();
@@ -195,6 +201,7 @@ class ControlPlane final : api::Admin, ControlState {
   void adopt(PeerProtocol, net::Stream::Released, std::string remote);
   [[nodiscard]] bool allows(const std::string& remote) const;
   void on_turned_away(PeerPort::TurnedAway, const std::string& peer);
+  // Called when the TChannel handshake with a peer is complete.
   void on_met(const net::TchannelIdentity&);
   void on_other_cluster(const std::string& peer, const ClusterId& theirs);
   void on_misbehaved(const std::string& peer, const std::string& what);
@@ -254,9 +261,11 @@ class ControlPlane final : api::Admin, ControlState {
   [[nodiscard]] api::Response drain_progress();
   [[nodiscard]] bool evicts_at_once() const;
   void leave_ring();
+  // Tells the app which keys it is about to lose.
   void tell_app();
   void send_notice(const std::vector<std::string>& keys, bool complete);
   void advance_drain();
+  // Executes one step of the drain.
   void take(Drain::Step);
   [[nodiscard]] Drain::Inputs drain_inputs() const;
 
@@ -265,7 +274,7 @@ class ControlPlane final : api::Admin, ControlState {
   OnEnd on_end_;
   const std::shared_ptr<bool> stopped_ = std::make_shared<bool>(false);
   RingpopTools ringpop_tools_{*this};
-  HandoverDriver holders_{*this, timers};
+  HandoverDriver handover_driver_{*this, timers};
   PinDirectory directory_{*this, timers};
   ArbiterDriver arbiter_{*this, timers};
   bool may_have_turns_ = false;  // this node has an app, or its former app is still running turns

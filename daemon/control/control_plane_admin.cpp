@@ -3,6 +3,9 @@
 //
 // Also admin commands for this node, which change its labels, weight and app, or inject faults for tests.
 // These changes are not persisted, so the configuration applies again after a restart.
+//
+// Cluster keys are the shared secrets that secure connections between members. A pinned key stays on one
+// member while it is in use, even if the ring changes.
 #include <algorithm>
 
 #include "daemon/api/ringpop/ringpop_admin.hpp"

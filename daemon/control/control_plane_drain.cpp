@@ -1,4 +1,7 @@
 // Draining and leaving. Executes the steps that the Drain state machine returns (drain.hpp).
+//
+// A turn is the period in which a request has access to its key, normally exclusive. Saying goodbye tells the
+// other members that this one no longer serves anything.
 #include <algorithm>
 
 #include "daemon/api/api.hpp"
@@ -131,7 +134,7 @@ Drain::Inputs ControlPlane::drain_inputs() const {
     if (has_turns(config)) inputs.turns += worker->app_open.value() - tunnels;
   }
   inputs.sessions = all_metrics.sessions_and_keys(Clock::now());
-  inputs.has_keys_to_release = holders_.has_keys_to_release();
+  inputs.has_keys_to_release = handover_driver_.has_keys_to_release();
   inputs.app_ended = app->app().state != api::AppState::up;
   inputs.last = !view || view->ring->servers().empty();
   inputs.goodbye_said = goodbye_said;

@@ -65,9 +65,9 @@ void ControlPlane::dispatch(net::IncomingCall call) {
     return receive_keyring_verb(call);
   if (request.service == net::ringside_service && view && is_trusted) {
     if (request.arg1 == ownership::held_keys_endpoint || request.arg1 == ownership::released_keys_endpoint)
-      return holders_.receive(call);
+      return handover_driver_.receive(call);
     if (request.arg1 == has_store_endpoint) return arbiter_.receive(call);
-    if (request.arg1 == ownership::lost_keys_endpoint) return holders_.receive_loss(call);
+    if (request.arg1 == ownership::lost_keys_endpoint) return handover_driver_.receive_loss(call);
     if (request.arg1 == ownership::learned_keys_endpoint || request.arg1 == ownership::still_held_endpoint)
       return directory_.receive(call);
     if (request.arg1 == api::key_endpoint || request.arg1 == api::past_owner_endpoint)

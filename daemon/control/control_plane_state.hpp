@@ -116,6 +116,7 @@ struct ControlState {
   security::PeerSecurity security;
   security::AppTokenPtr app_token;  // sent with requests to the app; null: none
   PeerKinds kinds;
+  // The incompatible ringpop-node peers for which an error has already been logged.
   std::set<std::string> node_peers_named;
   obs::LogThrottle peer_warnings;
 };

@@ -1,3 +1,6 @@
+// The state machine that takes this member out of the ring without losing requests. Departing is its last
+// state, in which nothing new is accepted. A turn is the period in which a request has access to its key,
+// normally exclusive.
 #include "daemon/control/drain.hpp"
 
 #include <algorithm>

@@ -14,6 +14,9 @@
 //
 // At the deadline, requests still at the app are aborted, with a reason if the protocol can carry one.
 // If the node is leaving, requests that it only forwards get limits::drain_close_time beyond the deadline.
+//
+// A turn is the period in which a request has access to its key, normally exclusive. A pinned key stays on
+// one member while it is in use, even if the ring changes.
 #pragma once
 
 #include <cstdint>
@@ -47,7 +50,7 @@ class Drain {
     bool last = false;                 // no other member owns keys
     bool goodbye_said = false;         // Step::say_goodbye has been carried out
     bool workers_empty = false;        // no connection is left; used only while departing
-    bool features_delay_exit = false;  // see worker::FeatureNode::delays_exit()
+    bool features_delay_exit = false;  // a feature has work to finish before exit
   };
   enum class Step : std::uint8_t {
     none,

@@ -1,3 +1,10 @@
+// Does the I/O for a handover: after a ring change, a key's new owner asks the other members which keys they
+// still use, and waits until they release them.
+//
+// A turn is the period in which a request has access to its key, normally exclusive. A pinned key stays on
+// one member while it is in use, even if the ring changes. A claim is a member's report that a key is pinned
+// to it. Fencing a key makes the store reject writes from its former owner. A view is the snapshot of the
+// members and the ring that the control thread publishes to the workers.
 #include "daemon/control/handover_driver.hpp"
 
 #include <algorithm>
@@ -112,7 +119,8 @@ void HandoverDriver::send(const ownership::Takeover::Call& call, tchannel::CallR
 }
 
 void HandoverDriver::carry_out(const api::View& view, ownership::Takeover::AskForReport& ask) {
-  auto request = json_call(net::ringside_service, ownership::held_keys_endpoint, ownership::to_text(ask.question));
+  auto request =
+      json_call(net::ringside_service, ownership::held_keys_endpoint, ownership::to_text(ask.question));
   request.headers.emplace_back(ownership::member_header, view.name);
   if (!ask.after.empty()) request.arg2 = ">" + ask.after;
   // A member that was killed while draining is rarely pinged, and calls to its address may just time out, so
@@ -168,11 +176,12 @@ void HandoverDriver::tell_loser(const api::View& view, ownership::HeldBy loser) 
   if (loser.member.empty()) return plane_.workers_.give_up_keys(loser.keys);
   const api::MemberView* const member = api::find_member(view, loser.member);
   if (member == nullptr) return;
-  const std::string keys = ownership::to_text(ownership::HeldAnswer{view.ring->digest(), std::move(loser.keys)});
+  const std::string keys =
+      ownership::to_text(ownership::HeldAnswer{view.ring->digest(), std::move(loser.keys)});
   plane_.peers->call(member->address, json_call(net::ringside_service, ownership::lost_keys_endpoint, keys),
                      Clock::now() + limits::holders_ask_time,
                      [this, name = loser.member](const net::CallResult& result) {
-                       if (!result) return again_.after(limits::holders_ask_time);
+                       if (!result) return retry_timer_.after(limits::holders_ask_time);
                        if (result->code != 0)
                          obs::log(obs::Level::warn, "keys_pinned_twice",
                                   {{"member", name}, {"remedy", "restart ringside on that member"}});
@@ -230,7 +239,7 @@ void HandoverDriver::receive(const net::IncomingCall& call) {
   if (const auto former = questions_.extract(asker)) try_answer(asker, former.mapped(), true);
   if (try_answer(asker, question, questions_.size() >= limits::peer_connections)) return;
   questions_.emplace(asker, std::move(question));
-  if (!hold_.pending()) hold_.after(limits::handover_hold);
+  if (!long_poll_timer_.pending()) long_poll_timer_.after(limits::handover_hold);
 }
 
 void HandoverDriver::on_view() {
@@ -263,8 +272,8 @@ bool HandoverDriver::try_answer(const std::string& asker, const Question& questi
   } else {
     if (!is_due) return false;
     // Responding with a digest that differs from the caller's makes the caller ask again.
-    responder.answer(
-        0, ownership::to_text(ownership::HeldAnswer{question.report->ring == digest_ ? ~digest_ : digest_, {}}));
+    responder.answer(0, ownership::to_text(ownership::HeldAnswer{
+                            question.report->ring == digest_ ? ~digest_ : digest_, {}}));
   }
   return true;
 }
@@ -275,7 +284,8 @@ void HandoverDriver::report(const Question& question) {
   plane_.workers_.after_view(plane_.unless_stopped([this, question, view = plane_.view] {
     const auto& [call, asked] = question;
     if (plane_.view->ring != view->ring || asked->ring != digest_) return receive(call);
-    // Prefers the address that this node's ring has for the caller's name, as the caller may have moved since.
+    // Prefers the address that this node's ring has for the caller's name, as the caller may have moved
+    // since.
     const auto id = view->ring->find_name(tchannel::find(call.request.headers, ownership::member_header));
     const std::string& owner = id ? view->ring->server(*id).address : asked->owner;
     const std::string& page = call.request.arg2;

@@ -1,10 +1,14 @@
 // Does the I/O for both sides of a handover, in which keys move to a new owner after a ring change
-// (decisions/0067, 0104). As the new owner, ownership::Takeover asks other members for a report of the keys that
-// they still use or have pinned, and then waits for them to release the keys in use. As the former owner,
-// ownership::Releases responds to those queries. Runs on the control thread.
+// (decisions/0067, 0104). As the new owner, ownership::Takeover asks other members for a report of the keys
+// that they still use or have pinned, and then waits for them to release the keys in use. As the former
+// owner, ownership::Releases responds to those queries. Runs on the control thread.
 //
 // An incoming query is long-polled for up to limits::handover_hold, until this node has the same layout (ring
 // and actor types) as the caller, or until it releases a key.
+//
+// A turn is the period in which a request has access to its key, normally exclusive. A pinned key stays on
+// one member while it is in use, even if the ring changes. A learned key is an id that the app generated and
+// ringside found in a response; it is pinned to the member that responded.
 #pragma once
 
 #include <map>
@@ -51,6 +55,7 @@ class HandoverDriver {
   };
 
   // --- as the new owner
+  // Runs `event`, which updates takeover_, and then carries out the resulting actions.
   void step(const std::function<void(Instant now)>& event);
   void send(const ownership::Takeover::Call&, tchannel::CallRequest, net::CallDone then) const;
   void carry_out(const api::View&);
@@ -60,6 +65,7 @@ class HandoverDriver {
   void carry_out(const api::View&, ownership::Release&) const;
   void carry_out(const api::View&, ownership::Takeover::Claims&);
   static void carry_out(const api::View&, ownership::Takeover::Overdue&);
+  // Tells a member to unpin keys that are also pinned to another member.
   void tell_loser(const api::View&, ownership::HeldBy);
 
   // --- as the former owner
@@ -77,8 +83,8 @@ class HandoverDriver {
   ownership::Releases releases_;
   std::map<std::string, Question> questions_;  // pending queries, by the caller's address
   net::Timer deadline_{timers_, [this] { step([this](Instant now) { takeover_.on_time(now); }); }};
-  net::Timer again_{timers_, [this] { step([this](Instant now) { takeover_.ask_again(now); }); }};
-  net::Timer hold_{timers_, [this] { answer_questions(true); }};
+  net::Timer retry_timer_{timers_, [this] { step([this](Instant now) { takeover_.ask_again(now); }); }};
+  net::Timer long_poll_timer_{timers_, [this] { answer_questions(true); }};
 };
 
 }  // namespace ringside::control

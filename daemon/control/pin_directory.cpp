@@ -1,3 +1,6 @@
+// Keeps each owner informed of which members its keys are pinned to. A pinned key stays on one member while
+// it is in use, even if the ring changes. Its owner on the ring records that member, so that requests can be
+// routed there.
 #include "daemon/control/pin_directory.hpp"
 
 #include "daemon/control/control_plane.hpp"
@@ -74,7 +77,7 @@ void PinDirectory::send_to(const std::string& owner, std::vector<Announcement> a
         for (std::size_t i = 0; i < all.size(); ++i) {
           const auto answer = is_understood ? static_cast<Announced>(result->arg3[i]) : Announced::unknown;
           all[i].is_awaited = answer == Announced::in_use;
-          if (all[i].is_awaited) plane_.holders_.await_learned(all[i].key, owner);
+          if (all[i].is_awaited) plane_.handover_driver_.await_learned(all[i].key, owner);
           if (answer == Announced::later) pause = limits::holders_ask_pause;
           if (answer == Announced::in_use || answer == Announced::later)
             waiting_.push_back(std::move(all[i]));
@@ -100,7 +103,7 @@ Announced PinDirectory::record(const std::string& key, std::string_view sender, 
   if (service.with_key(key, lives_elsewhere)) return Announced::taken;
   const bool is_held_here = service.holder(key, ownership::PinUse::visit, Clock::now()).here;
   if (member != nullptr && !is_held_here &&
-      plane_.holders_.hand_over_learned(key, member->address, is_awaited))
+      plane_.handover_driver_.hand_over_learned(key, member->address, is_awaited))
     return Announced::in_use;
 
   Announced result{};

@@ -1,7 +1,10 @@
 // Each owner keeps a directory of the members that its keys are pinned to (the pin holders). This class makes
-// the calls that keep the directory up to date between ring changes (ownership/handover.hpp, decisions/0092). A
-// pin holder announces each newly learned key to the key's owner, and an owner periodically checks that its
+// the calls that keep the directory up to date between ring changes (ownership/handover.hpp, decisions/0092).
+// A pin holder announces each newly learned key to the key's owner, and an owner periodically checks that its
 // entries are still valid. Runs on the control thread.
+//
+// A pinned key stays on one member while it is in use, even if the ring changes. A learned key is an id that
+// the app generated and ringside found in a response.
 #pragma once
 
 #include <functional>
@@ -42,6 +45,7 @@ class PinDirectory {
   [[nodiscard]] ownership::Announced record(const std::string& key, std::string_view sender, bool is_awaited,
                                             bool& is_open_here) const;
   void tick();
+  // Asks `member` whether these keys are still pinned to it.
   void check(const std::string& member, std::vector<std::string> keys) const;
 
   ControlPlane& plane_;

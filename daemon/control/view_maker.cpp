@@ -1,3 +1,5 @@
+// Builds the view, which is the snapshot of members, ring, readiness and warnings that the workers and the
+// API read.
 #include "daemon/control/view_maker.hpp"
 
 #include <unistd.h>

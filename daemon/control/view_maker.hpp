@@ -40,7 +40,7 @@ struct PhaseInput {
   std::size_t known = 0;          // members that are not faulty, including this node
   int min_members = 1;
   std::string store_trouble{};  // why the state store has not been reached yet; empty: no error
-  std::string outvoted_by{};    // see ownership::LeaseArbiter::Verdict
+  std::string outvoted_by{};    // a member on the winning side of a partition that this node lost, or ""
 };
 struct PhaseOutput {
   api::Phase phase = api::Phase::joining;
@@ -76,6 +76,7 @@ class ViewMaker {
     std::optional<swim::SharedSetting> mismatched_setting{};
     std::span<const api::Warning> store_warnings{};
     std::shared_ptr<const api::AdapterView> adapter{};
+    // Whether the leases in the store show that this member is cut off and must stop serving.
     ownership::LeaseArbiter::Verdict silence{};
   };
   std::shared_ptr<api::View> make(const swim::Node&, const ViewInputs&);
@@ -85,6 +86,7 @@ class ViewMaker {
   [[nodiscard]] std::vector<api::SessionSuffix> session_suffixes(const std::vector<api::MemberView>&);
   void set_phase(const swim::Node&, const ViewInputs&, std::size_t known, api::View&);
   void warn_of_ringpop_node(api::View&) const;
+  // Warns if weights or ring.points make this node disagree with a Ringpop member on owners.
   void warn_of_shares(api::View&) const;
   void warn_of_settings(const std::vector<swim::MemberRow>&, const ViewInputs&, api::View&) const;
   void warn_of_self(const swim::Node&, const ViewInputs&, api::View&) const;

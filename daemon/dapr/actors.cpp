@@ -1,3 +1,5 @@
+// Tracks the Dapr actors that are active in this node's app, and their timers. An instance is the app's
+// in-memory object for an actor, and a stamp identifies the version of the state that it has cached.
 #include "daemon/dapr/actors.hpp"
 
 #include <algorithm>
@@ -111,11 +113,12 @@ Actors::Timer::Timer(Record& of, Due::Timer timer, const Schedule& times)
       what(std::move(timer)),
       schedule(times) {}
 
-// An actor has at most one timer call in flight, because a second call would only wait and waste a slot of
-// the messages::SendWindow. A timer that fires during the call is skipped; timer_ended() schedules it again.
+// An actor has at most one timer call in flight, because a second call would only wait and waste one of the
+// limited slots for concurrent sends. A timer that fires during the call is skipped; timer_ended() schedules
+// it again.
 std::optional<keys::FiredTimer> Actors::Timer::fire(Now) {
   if (record.timer_call != 0) return std::nullopt;
-  record.timer_call = number = ++record.actors.last_;
+  record.timer_call = number = ++record.actors.last_due_number_;
   return keys::FiredTimer{.key = key().name, .what = Due{key().name, number, what}};
 }
 
@@ -125,7 +128,7 @@ std::optional<keys::FiredTimer> Actors::Record::fire(Now now) {
     set(end);
     return std::nullopt;
   }
-  deactivation = ++actors.last_;
+  deactivation = ++actors.last_due_number_;
   return keys::FiredTimer{.key = key().name,
                           .what = Due{key().name, deactivation, {}, cleanup == Cleanup::activate}};
 }

@@ -27,9 +27,9 @@
 
 namespace ringside::dapr {
 
-// An actor's turn may last this many times as long as the turn of an ordinary key. Ending it early is unsafe,
-// because Dapr's save requests don't identify their turn, so ringside could not reject a late save
-// (decisions/0082).
+// An actor's turn (the exclusive right to handle a request for it) may last this many times as long as the
+// turn of an ordinary key. Ending it early is unsafe, because Dapr's save requests don't identify their turn,
+// so ringside could not reject a late save (decisions/0082).
 inline constexpr int turn_factor = 10;
 
 class Actors {
@@ -155,7 +155,7 @@ class Actors {
     std::optional<keys::FiredTimer> fire(Now) override;
     // An active instance keeps its key in use, because it may still save state while it is being deactivated.
     [[nodiscard]] bool uses_key() const override { return active && !stale; }
-    void hand_over(Instant due, keys::Lane) override;
+    void hand_over(Instant due, keys::Lane) override;  // the actor is moving: deactivates it at `due`
 
     Actors& actors;
     keys::TimerQueue& queue;
@@ -166,11 +166,11 @@ class Actors {
     bool active = false;
     bool outdated = false;    // the actor must be deactivated before its next call
     bool stale = false;       // the app's cached state is outdated, so any save is refused
-    bool erased = false;      // see has_erased_instance()
+    bool erased = false;      // the state was erased during a call, but the instance still has it
     bool has_left = false;    // the actor has moved, and its next host is waiting for the deactivation
-    bool is_awaited = false;  // a call is also waiting for the deactivation, so it runs in Lane::awaited
+    bool is_awaited = false;  // a call is also waiting for the deactivation, which is therefore urgent
     Cleanup cleanup = Cleanup::none;
-    int calls = 0;
+    int calls = 0;     // calls in progress at the app
     int refusals = 0;  // consecutive deactivations that got an error response
     int timeouts = 0;  // consecutive deactivations without a response
     int cleanups = 0;  // activations sent for Cleanup since the last normal call; at most refusals_max
@@ -181,17 +181,19 @@ class Actors {
   };
 
   [[nodiscard]] Record* find(std::string_view key) const;
-  Record& open(std::string_view key);
+  Record& open(std::string_view key);  // finds or creates the actor's record
   void erase(Record&);
   void activate(Record&, std::uint64_t stamp);
   void deactivate(Record&);
+  // Handles the end of a deactivation or activation that ringside itself has sent.
   void own_call_ended(Record&, std::optional<int> status, Instant now);
   void deactivated(Record&);
+  // Whether the app may still have an instance of this actor from an earlier run of the daemon.
   [[nodiscard]] bool may_be_inherited(std::string_view key) const;
   void drop_timer(Record&, std::string_view name);
-  void expire(Record&, Instant now);
+  void expire(Record&, Instant now);  // marks the actor as outdated, and schedules its deactivation
   void note_use(Record&, Instant now);
-  void make_room(Instant now);
+  void make_room(Instant now);  // near the actor limit, deactivates the least recently used actor
   void timer_ended(Record&, const Due&, End, Now);
 
   keys::Table& table_;
@@ -202,7 +204,7 @@ class Actors {
   boost::unordered_flat_set<std::size_t> cleared_;
   Counts counts_;
   std::list<Record*> by_use_;  // the active actors that make_room() can deactivate, least recently used first
-  std::uint64_t last_ = 0;
+  std::uint64_t last_due_number_ = 0;
 };
 
 }  // namespace ringside::dapr

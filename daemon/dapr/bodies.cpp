@@ -1,3 +1,4 @@
+// Parses the JSON and Protobuf bodies of Dapr requests for an actor's state, timers and reminders.
 #include "daemon/dapr/bodies.hpp"
 
 #include <algorithm>

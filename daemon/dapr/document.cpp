@@ -1,3 +1,5 @@
+// Encodes, decodes and edits an actor's document: the Protobuf message that holds its state and its
+// reminders.
 #include "daemon/dapr/document.hpp"
 
 #include <algorithm>

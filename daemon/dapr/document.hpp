@@ -98,6 +98,7 @@ struct Document {
 // Returns the stamp of an encoded document without decoding the rest; 0 if the stamp cannot be read.
 [[nodiscard]] std::uint64_t stamp_of(std::string_view) noexcept;
 
+// The result of find_value(). `readable` is false if the document is malformed.
 struct Found {
   bool readable = true;
   std::optional<std::string_view> value{};  // a view into the document

@@ -28,6 +28,7 @@ inline void expect(const protozero::pbf_reader& message, protozero::pbf_wire_typ
 [[nodiscard]] inline protozero::pbf_reader reader_of(std::string_view bytes) noexcept {
   return {bytes.data(), bytes.size()};
 }
+// Reads the current field as a nested message.
 [[nodiscard]] inline protozero::pbf_reader part_of(protozero::pbf_reader& message) {
   return reader_of(view_of(message));
 }

@@ -1,3 +1,4 @@
+// Converts the rows of Dapr's state store and the jobs of Dapr's scheduler into actors' state and reminders.
 #include "daemon/dapr/import.hpp"
 
 #include <algorithm>

@@ -11,6 +11,7 @@ namespace ringside::dapr {
 
 inline constexpr std::string_view actors_path = "/v1.0/actors/";
 
+// The kind of Dapr API request.
 enum class What : std::uint8_t {
   call,      // calls a method of an actor
   state,     // reads or changes an actor's state

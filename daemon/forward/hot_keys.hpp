@@ -27,6 +27,7 @@ class HotKeys {
     std::uint64_t count = 0;  // upper bound of the key's request count; 0: the slot is free
     std::uint64_t error = 0;  // `count` is too high by at most this much
     std::uint32_t bytes = 0;  // length of the whole key
+    // The key's first bytes, which shown() returns.
     std::array<char, limits::hot_key_bytes> first{};
     [[nodiscard]] std::string_view shown() const noexcept {
       return {first.data(), std::min<std::size_t>(bytes, first.size())};
@@ -39,7 +40,7 @@ class HotKeys {
   void count(std::string_view key, std::uint64_t hash) {
     if (++counted_ >= halved_after) halve();
     for (std::size_t i = 0; i < hashes_.size(); ++i)
-      if (hashes_[i] == hash && slots_[i].count > 0 && is(slots_[i], key)) {
+      if (hashes_[i] == hash && slots_[i].count > 0 && holds_key(slots_[i], key)) {
         ++slots_[i].count;
         return;
       }
@@ -62,7 +63,7 @@ class HotKeys {
   }
 
  private:
-  static bool is(const Slot& slot, std::string_view key) noexcept {
+  static bool holds_key(const Slot& slot, std::string_view key) noexcept {
     return slot.bytes == key.size() && slot.shown() == key.substr(0, slot.first.size());
   }
 

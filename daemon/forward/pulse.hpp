@@ -1,5 +1,5 @@
 // Detects whether the other end of a connection is still alive. While a response is outstanding, the caller
-// invokes on_time() at regular intervals. After one interval without input, the peer is probed with an HTTP/2
+// invokes on_tick() at regular intervals. After one interval without input, the peer is probed with an HTTP/2
 // PING, and after a second silent interval it is considered gone. A vanished host is thus detected within two
 // to three intervals, however long its requests may take, and a slow host is not mistaken for a dead one.
 #pragma once
@@ -13,7 +13,7 @@ class Pulse {
   void heard() noexcept { state_ = State::heard; }  // call whenever bytes are read from the connection
 
   // Returns true if a probe must be sent now.
-  [[nodiscard]] bool on_time() noexcept {
+  [[nodiscard]] bool on_tick() noexcept {
     switch (state_) {
       case State::heard: state_ = State::quiet; return false;
       case State::quiet: state_ = State::asked; return true;
@@ -23,9 +23,9 @@ class Pulse {
     return false;
   }
 
-  // Requests a probe without waiting for on_time(). Returns true if the caller must send the probe, and false
+  // Requests a probe without waiting for on_tick(). Returns true if the caller must send the probe, and false
   // if one is already outstanding.
-  [[nodiscard]] bool doubt() noexcept {
+  [[nodiscard]] bool probe_now() noexcept {
     if (state_ >= State::asked) return false;
     state_ = State::asked;
     return true;

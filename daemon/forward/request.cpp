@@ -1,3 +1,6 @@
+// The state machine of one forwarded request. A key's turn is a request's right to use the key: exclusive for
+// a write, shared among reads. A slot is one of the app.max_concurrency requests that the app may handle at
+// once. An "endless" response is one that may be silent indefinitely, such as an event stream.
 #include "daemon/forward/request.hpp"
 
 #include <array>

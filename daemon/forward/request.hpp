@@ -5,6 +5,9 @@
 // Routing chooses the member for each attempt. Request decides what an event means in the present state:
 // whether the request waits, is sent again, is passed on or has to end. The table of all states and events is
 // in README.md beside this file; request_test.cpp checks it against the code.
+//
+// A key's turn is a request's right to use the key: exclusive for a write, shared among reads. A slot is one
+// of the app.max_concurrency requests that the app may handle at once.
 #pragma once
 
 #include <algorithm>
@@ -166,6 +169,7 @@ class Request {
   void renew(const Policy&, const Subject&, std::string_view self_address, const Times&,
              bool awaits_continue = false);
 
+  // The functions from here on report the Event of the same name, where there is one.
   Action start(const Facts&);
   Action ring_changed(const Facts&);
   Action app_restarts(const Facts&);
@@ -203,6 +207,7 @@ class Request {
   void ended();
   Action timeout(const Facts&, const Progress&);
   void became_stream(Instant now, bool accepted, std::size_t backlog);
+  // Ends the request, because this node is leaving.
   Action cut();
 
   // Call while this node's app is hung. `read` says that the request is a read, and `sent` that it has been
@@ -242,6 +247,7 @@ class Request {
   using State = std::variant<Idle, AwaitingOwner, AwaitingApp, AwaitingSlot, AwaitingBody, AwaitingKey,
                              Delayed, Attempting, AwaitingStore, Replying, Tunnel>;
 
+  // Applies a decision of Routing.
   Action follow(const Step&);
   // Whether the attempt is for this node's app although another member owns the key and could serve it. Such
   // a request must not wait for the app, because no later ring change would end the wait.

@@ -20,46 +20,48 @@ class RetryBudget {
   explicit RetryBudget(int percent) : percent_(static_cast<std::uint64_t>(percent)) {}
 
   void count_request(Instant now) noexcept {
-    move_on(now);
-    ++slices_[place(second_)].requests;
+    advance_to(now);
+    ++buckets_[index_of(second_)].requests;
     ++requests_;
   }
 
   // Takes one retry from the budget. Returns false if the budget is exhausted.
   [[nodiscard]] bool take(Instant now) noexcept {
-    move_on(now);
-    if (repeats_ >= std::max(always, requests_ * percent_ / 100)) return false;
-    ++slices_[place(second_)].repeats;
-    ++repeats_;
+    advance_to(now);
+    if (retries_ >= std::max(always, requests_ * percent_ / 100)) return false;
+    ++buckets_[index_of(second_)].retries;
+    ++retries_;
     return true;
   }
 
  private:
-  static constexpr std::int64_t window = 10;  // number of one-second slices, including the current one
+  static constexpr std::int64_t window = 10;  // number of one-second buckets, including the current one
 
-  struct Slice {
-    std::uint64_t requests = 0, repeats = 0;
+  struct Bucket {
+    std::uint64_t requests = 0, retries = 0;
   };
 
-  static std::size_t place(std::int64_t second) noexcept { return static_cast<std::size_t>(second % window); }
+  static std::size_t index_of(std::int64_t second) noexcept {
+    return static_cast<std::size_t>(second % window);
+  }
 
-  // Drops the slices that have left the window.
-  void move_on(Instant now) noexcept {
+  // Drops the buckets that have left the window.
+  void advance_to(Instant now) noexcept {
     const auto second = std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
     if (second <= second_) return;
     for (auto gone = std::max(second_ + 1, second - window + 1); gone <= second; ++gone) {
-      Slice& slice = slices_[place(gone)];
-      requests_ -= slice.requests;
-      repeats_ -= slice.repeats;
-      slice = {};
+      Bucket& bucket = buckets_[index_of(gone)];
+      requests_ -= bucket.requests;
+      retries_ -= bucket.retries;
+      bucket = {};
     }
     second_ = second;
   }
 
   std::uint64_t percent_;
-  std::array<Slice, window> slices_{};
-  std::int64_t second_ = 0;                   // the second that the newest slice covers
-  std::uint64_t requests_ = 0, repeats_ = 0;  // sums over all slices
+  std::array<Bucket, window> buckets_{};
+  std::int64_t second_ = 0;                   // the second that the newest bucket covers
+  std::uint64_t requests_ = 0, retries_ = 0;  // sums over all buckets
 };
 
 }  // namespace ringside::forward

@@ -1,3 +1,6 @@
+// Decides where each attempt of a request goes. A pin holder is the member that a key is pinned to,
+// regardless of the ring. A detour goes through a third member when the target is unreachable. A key's turn
+// is a request's right to use the key: exclusive for a write, shared among reads.
 #include "daemon/forward/routing.hpp"
 
 #include <algorithm>

@@ -24,6 +24,9 @@
 // - A caller can require that this node owns the key (local_only), or ask for this node's app regardless of
 //   the owner (prefer_local). A prefer_local request falls back to the owner if the local app has certainly
 //   not run it.
+//
+// The entry member is the one that the client is connected to. An offer asks a less loaded member to serve a
+// request in place of the owner. A detour goes through a third member when the owner is unreachable.
 #pragma once
 
 #include <algorithm>
@@ -148,7 +151,7 @@ enum class Outcome : std::uint8_t {
   not_executed,    // connect refused, REFUSED_STREAM, stream id above a GOAWAY's, 503 with executed: no
   ring_differs,    // refused by a ringside whose ring names another owner, or that has not joined yet
   maybe_executed,  // any failure after the request was sent
-  outdated,        // the app has run the request in a shared turn, and another request changed the key first
+  outdated,        // the app has run the request alongside others, one of which changed the key first
   app_hangs,       // this node's app hangs with the request, and the key has moved to another member
 };
 
@@ -239,6 +242,7 @@ class Routing {
 
   Step try_owner(Instant now, const Cluster&);
   Step serve_here();
+  // Serves the request here in place of the owner, because this node owned the key recently.
   Step substitute() {
     substitutes_ = true;
     return serve_here();
@@ -251,11 +255,15 @@ class Routing {
     local_ = false;
     return SendToPeer{{owner_, owner_address_}, ++attempts_};
   }
+  // Waits for former owners to report whether they still use the key.
   Step wait_for_reports(Instant now);
   Step wait_for_owner(Instant now, Failure, const Cluster&);
+  // Handles an attempt that has certainly not reached an app. `differs`: the receiver has another ring.
   Step refused(Instant now, bool differs, const Cluster&);
   Step wait_to_retry_owner(Instant now, const Cluster&);
+  // Routes a sticky request by its key from now on.
   Step unstick(Instant now, const Cluster&);
+  // Retries a request that may have run.
   Step repeat(Instant now, Outcome, const Cluster&);
   Step back_off(Instant now, const Cluster&);
   Step try_again(Instant now, const Cluster&);
@@ -299,6 +307,7 @@ class Routing {
   Instant resume_at_ = never;   // when the delay in State::refused or State::backoff ends
   Instant ring_until_ = never;  // when Policy::ring_wait expires; never: that wait has not begun
   int attempts_ = 0;
+  // Retries used so far. Only those after an attempt that may have run count.
   int repeats_ = 0;
   bool executed_maybe_ = false;
   bool rerouted_ = false;

@@ -49,7 +49,7 @@ constexpr unsigned high_half = 0xd800, low_half = 0xdc00;
 
 // Returns high_half or low_half if the text begins with an escaped high or low surrogate, and some other
 // value otherwise.
-unsigned half_at(std::string_view text) {
+unsigned surrogate_at(std::string_view text) {
   unsigned unit = 0;
   if (text.size() >= escape_bytes && text.starts_with("\\u"))
     std::from_chars(&text[2], &text[2] + 4, unit, 16);
@@ -61,8 +61,8 @@ unsigned half_at(std::string_view text) {
 std::optional<std::string> without_lone_surrogates(std::string_view json) {
   std::optional<std::string> mended;
   for (auto at = json.find('\\'); at != json.npos; at = json.find('\\', at + 2)) {
-    const unsigned half = half_at(json.substr(at));
-    if (half == high_half && half_at(json.substr(at + escape_bytes)) == low_half)
+    const unsigned half = surrogate_at(json.substr(at));
+    if (half == high_half && surrogate_at(json.substr(at + escape_bytes)) == low_half)
       at += escape_bytes;
     else if (half == high_half || half == low_half)
       (mended ? *mended : mended.emplace(json)).replace(at, escape_bytes, "\\ufffd");

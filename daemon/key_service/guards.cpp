@@ -1,3 +1,6 @@
+// The RAII guards through which a worker's requests use keys. A *turn* is the right to have the app handle a
+// request for the key, normally held by one request at a time. A *pin* keeps a key on one member, regardless
+// of who owns it in the hash ring.
 #include "daemon/key_service/guards.hpp"
 
 #include <algorithm>

@@ -1,6 +1,9 @@
 // RAII guards through which a worker's requests use keys. Destroying a guard releases it, so a request can't
 // leak its turn, its place in a queue or its use of a pin. Everything here is confined to one worker's
 // thread.
+//
+// A *turn* is the right to have the app handle a request for the key, normally held by one request at a time.
+// A *pin* keeps a key on one member, regardless of who owns it in the hash ring.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -34,13 +37,13 @@ class AccessGuards final : net::Flushable {
 
   void in_shard(std::size_t shard, const auto& use);  // locks the shard; defers wakeups to flush()
   void flush() override;
-  void take(std::vector<Event>);
+  void take(std::vector<Event>);  // passes each event to the guard that waits for it
 
   net::WriteBatch& batch_;
   KeyService& service_;
   std::size_t worker_;
   Wakeups wakeups_;
-  std::uint64_t last_ = 0;
+  std::uint64_t last_ = 0;  // the sequence number of the latest AccessId
   ring::OwnershipHistoryPtr ownership_ = std::make_shared<const ring::OwnershipHistory>();
   std::int64_t cache_valid_since_ = 0;
   boost::unordered_flat_map<std::uint64_t, AccessGuard*> waiting_;  // by AccessId
@@ -58,7 +61,7 @@ class AccessGuard {
     virtual void on_granted(StateSnapshot&&) = 0;  // the request may run now
     virtual void on_store_unavailable() = 0;       // the request cannot run; the access has ended
     virtual void on_settled(const Settled&) = 0;   // the commit's result; the access has ended
-    virtual void on_moved() {}                     // see Begun::moved; only for handoff requests
+    virtual void on_moved() {}  // the key was released to its new owner; the access has ended
     // The ring changed while the guard was waiting. `has_new_ownership` is true if this member has gained or
     // lost the key.
     virtual void on_ring_change(bool /*has_new_ownership*/) {}
@@ -79,7 +82,7 @@ class AccessGuard {
   // Begins an access that inherits the turn of `running` when that guard commits, and keeps it until
   // release().
   void inherit(const AccessGuard& running);
-  void watch(std::string_view key, Table::IsAwaited);  // begins an access; see Table::watch()
+  void watch(std::string_view key, Table::IsAwaited);  // begins an access that waits for a matching change
   void set_transaction_id(std::uint64_t);  // replaces Access::transaction_id while the request runs
   // Ends the turn. `change` is null if the value stays as it is.
   [[nodiscard]] Committed commit(const Change* change);
@@ -93,7 +96,7 @@ class AccessGuard {
  private:
   friend class AccessGuards;
 
-  AccessGuards& all_;
+  AccessGuards& all_;  // the state shared by this worker's guards
   Listener& listener_;
   AccessId access_{};
   std::string key_;
@@ -115,7 +118,7 @@ class TransactionGuard {
   // Opens the transaction, aborting any earlier one of this guard.
   void open(std::uint64_t transaction_id, std::string_view key, const StateSnapshot&, Transaction::Terms);
   [[nodiscard]] bool is_active() const { return transaction_id_ != 0; }
-  void put_first(Operations);  // see Transaction::put_first()
+  void put_first(Operations);  // inserts operations before those that the turn has so far
   // The next three have no effect unless is_active().
   // seal() returns the change that the app's calls have made so far. Later calls wait for the commit.
   [[nodiscard]] std::optional<Change> seal();
@@ -125,7 +128,7 @@ class TransactionGuard {
  private:
   auto with_transactions(const auto& use) { return all_.service_.with_transactions(all_.worker_, use); }
 
-  AccessGuards& all_;
+  AccessGuards& all_;  // the state shared by this worker's guards
   std::uint64_t transaction_id_ = 0;
   Transaction transaction_;  // guarded by the transaction table's lock while is_active()
 };
@@ -143,10 +146,10 @@ class PinGuard {
   bool acquire(std::string_view key, ownership::PinUse,
                const std::function<bool(ownership::Pin&)>& may_enter);
   // The next three functions record the request's outcome, and must be called before release(). The default
-  // outcome is refused. A new pin is only kept if the request was accepted, and then lasts until it has been
-  // unused for `idle`. A request that got no response still restarts the idle timer of an existing pin,
-  // because the app may have served it. All three do nothing after accept(), or for a request that doesn't
-  // renew the pin (PinUse::visit).
+  // outcome is refused. A new pin is provisional: it is only kept if the request was accepted, and then lasts
+  // until it has been unused for `idle`. A request that got no response still restarts the idle timer of an
+  // existing pin, because the app may have served it. All three do nothing after accept(), or for a request
+  // that doesn't renew the pin (PinUse::visit).
   void accept(Millis idle);
   void await_response() { set_idle(Millis::zero()); }
   void refuse() { set_idle(std::nullopt); }

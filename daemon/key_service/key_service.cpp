@@ -1,3 +1,6 @@
+// The in-memory state of all keys, shared by this member's threads. A *shard* is a separately locked subset
+// of the keys in memory. A *pin* keeps a key on one member, regardless of who owns it in the hash ring. A
+// *claim* is another member's report that a key is pinned to it.
 #include "daemon/key_service/key_service.hpp"
 
 #include <algorithm>

@@ -3,6 +3,11 @@
 //
 // A call blocks only while another thread is using the same shard. Requests access keys through RAII guards
 // (guards.hpp), and dedicated threads talk to the store (store_threads.hpp).
+//
+// An *access* is one request's use of a key. A *turn* is the right to have the app handle a request for the
+// key, normally held by one request at a time. A *pin* keeps a key on one member, regardless of who owns it
+// in the hash ring. A *slice* is one of the fixed groups into which keys are divided by hash. A member
+// *releases* a key that has moved by telling the new owner that it has stopped using it.
 #pragma once
 
 #include <atomic>
@@ -59,13 +64,14 @@ class KeyService {
   };
   KeyService(const Options&, obs::StateMetrics&, std::size_t workers, std::uint64_t seed);
 
-  // Features register with these two before any other thread uses the service. See Table::add_part_type().
+  // Features register with these two before any other thread uses the service. Part types, which apply a
+  // feature's changes to a key, run in the order in which they are added.
   void add_part_type(PartType&);
   void add_store_poll(StorePoll& poll) { store_polls_.push_back(&poll); }
   [[nodiscard]] PartTypes part_types() const { return part_types_; }
   [[nodiscard]] std::span<StorePoll* const> store_polls() const { return store_polls_; }
 
-  const std::uint64_t process;  // random; identifies this run of the member, as in Presence::id
+  const std::uint64_t process;  // random; identifies this run of the member
   [[nodiscard]] bool gives_turns() const { return gives_turns_; }
   [[nodiscard]] std::size_t shards() const { return shards_.size(); }
   [[nodiscard]] std::size_t shard_of(std::uint32_t hash) const { return hash % shards_.size(); }
@@ -125,6 +131,7 @@ class KeyService {
 
   [[nodiscard]] bool has_pins() const { return has_pins_; }  // false until the first key is pinned
   [[nodiscard]] ring::Slices slices_with_pins();
+  // Returns the member that the key is pinned to, if any.
   [[nodiscard]] ownership::Holder holder(std::string_view key, ownership::PinUse, Instant now);
   void use_pin(std::string_view key, const std::function<void(ownership::Pin&)>& use);
   // Like scan(), but visits the pins of the keys that sort after `after`. Control thread only.
@@ -204,6 +211,7 @@ class KeyService {
   };
 
   void unlock(std::size_t shard, Wakeups&);
+  // Updates the totals with a shard's new counts.
   void publish(Table::Counts& before, const Table::Counts& now);
   [[nodiscard]] std::pair<Instant, std::size_t> earliest(Lane) const;  // the next due time and its shard
 
@@ -220,13 +228,13 @@ class KeyService {
   std::function<void()> on_release_ = [] {};
   // The store's clock minus the steady clock, or Duration::min() while that is unknown.
   std::atomic<Duration> clock_lead_ = Duration::min();
-  std::atomic<std::size_t> granted_ = 0;
+  std::atomic<std::size_t> granted_ = 0;  // pins assigned to other members and not yet confirmed
   // When the scheduler next checks for due timers.
   PerLane<std::atomic<Instant>> armed_{{never, never, never, never}};
 
   mutable std::mutex mutex_;  // guards the next two fields, which requests rarely need
   CallWaits call_waits_;
-  std::function<void()> sooner_;
+  std::function<void()> sooner_;  // the callback of on_sooner()
 };
 
 }  // namespace ringside::keys

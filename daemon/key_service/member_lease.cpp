@@ -1,3 +1,5 @@
+// Thread-safe access to this member's lease. The *lease* is a row that this member must keep renewing in the
+// store in order to confirm changes. The *epoch* is incremented whenever all cached rows become invalid.
 #include "daemon/key_service/member_lease.hpp"
 
 #include <algorithm>

@@ -4,7 +4,8 @@
 //   members' leases.
 // - Workers ask whether they may trust the cache, and writers ask whether they may confirm a change.
 //
-// Until open() is called, everything is permitted.
+// The lease is a row that the member must keep renewing, so that others can tell whether it still serves
+// keys. Server 0 is the store's main database server. Until open() is called, everything is permitted.
 #pragma once
 
 #include <atomic>
@@ -31,6 +32,7 @@ class MemberLease {
   // object.
   void open(std::string id, std::function<void()> on_news);
   void mute();  // stops further calls of `on_news`
+  // Calls the function with the arbiter, under the lock.
   void use(const std::function<void(ownership::LeaseArbiter&)>&);
 
   // --- workers
@@ -66,14 +68,14 @@ class MemberLease {
   [[nodiscard]] bool await_confirmation(ServerId, const std::function<void()>& meanwhile);
 
  private:
-  void publish();
+  void publish();  // copies the arbiter's decisions to the fields that other threads read
   bool await(const auto& is_over, const std::function<void()>& meanwhile);
   [[nodiscard]] bool may_confirm(ServerId) const;
 
   std::atomic<Instant> trusts_until_ = never, next_round_ = never;
   std::atomic<std::int64_t> epoch_ = 0;
   std::atomic<bool> is_in_round_ = false;
-  std::function<void()> sooner_;
+  std::function<void()> sooner_;  // the callback of on_sooner()
 
   std::mutex mutex_;  // guards the rest
   std::condition_variable changed_;

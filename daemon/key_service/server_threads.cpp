@@ -1,3 +1,7 @@
+// The writer and maintenance threads of one database server, and their connections. Server 0 is the store's
+// main database server, and any others are Citus workers. A *slice* is one of the fixed groups into which
+// keys are divided by hash. A *shard* is a separately locked subset of the keys in memory. The *lease* is a
+// row that this member must keep renewing in the store in order to confirm changes.
 #include "daemon/key_service/server_threads.hpp"
 
 #include <algorithm>
@@ -18,7 +22,7 @@ store::Answer<store::Store*> ServerThreads::store_of(Role role) {
   if (lacks_connections()) {
     store.reset();
     const std::lock_guard lock(mutex_);
-    return shortage_;
+    return connect_failure_;
   }
   if (store) return store.get();
   auto opened = shared_.connector(id_);
@@ -29,13 +33,14 @@ store::Answer<store::Store*> ServerThreads::store_of(Role role) {
 
 // Runs `check`, unless the server is a Citus worker that no longer holds any slices. In that case the role's
 // connection is closed instead.
-store::Answer<void> ServerThreads::while_used(Role role, const std::function<store::Answer<void>()>& check) {
+store::Answer<void> ServerThreads::check_if_used(Role role,
+                                                 const std::function<store::Answer<void>()>& check) {
   if (id_ == 0 || service_.store.slices_of(id_).any()) return check();
   stores_[static_cast<std::size_t>(role)].reset();
   return {};
 }
 
-store::Answer<store::Status> ServerThreads::ask_status(Role role) {
+store::Answer<store::Status> ServerThreads::fetch_status(Role role) {
   auto status = ask(role, [](store::Store& store) { return store.status(); });
   service_.store.servers[id_].is_down = !status;
   return status;
@@ -51,12 +56,12 @@ void ServerThreads::works(Role role) {
 // A member that can't get all its connections to server 0 owns no keys. So all its threads close their
 // connections to free them for other members, and retry together after a delay with jitter. The delay matters
 // because each refused login costs the full server a process.
-Duration ServerThreads::pause_after(Role role, const store::Failure& failure) {
+Duration ServerThreads::backoff_after(Role role, const store::Failure& failure) {
   if (!failure.lacks_connections) return limits::store_pause;
   if (id_ != 0) return limits::store_check;
   stores_[static_cast<std::size_t>(role)].reset();
   if (std::unique_lock lock(mutex_); !lacks_connections()) {
-    shortage_ = failure;
+    connect_failure_ = failure;
     connect_at_ = Clock::now() + limits::store_check + Millis(std::random_device()() % 500);
     lock.unlock();
     service_.to_read[id_].add(all_shards);
@@ -89,7 +94,7 @@ void ServerThreads::stop() {
   }
   has_queries_.notify_all();
   has_stopped_.notify_all();
-  has_crowd_.notify_all();
+  has_backlog_.notify_all();
   service_.to_read[id_].add(all_shards);  // wakes the thread, which then sees `stopping_`
   service_.to_write[id_].add(all_shards);
 }
@@ -162,7 +167,7 @@ void ServerThreads::serve_writes() {
 
     const auto outcome =
         shares.empty()
-            ? while_used(Role::writer, connect)
+            ? check_if_used(Role::writer, connect)
             : ask(Role::writer, [&](store::Store& store) { return write_batch(store, batch, shares); });
     idle_until = Clock::now() + limits::store_check;
     if (outcome && shares.empty()) {
@@ -171,11 +176,11 @@ void ServerThreads::serve_writes() {
     }
     if (outcome) continue;
     write_failed(0, outcome.error());
-    if (stops_within(pause_after(Role::writer, outcome.error()))) return;
+    if (stops_within(backoff_after(Role::writer, outcome.error()))) return;
   }
 }
 
-// Lets a writer renew the lease if that is overdue. A slow listing or sweep can keep the maintenance thread
+// Lets a writer renew the lease if that is overdue. A slow listing or cleanup can keep the maintenance thread
 // from renewing it, and no change can be confirmed without the lease. If the renewal fails during a batch,
 // the batch fails because the lease is missing. `store` is the writer's own connection, or null.
 std::optional<store::Failure> ServerThreads::renew_if_late(store::Store* store, std::size_t writer) {
@@ -192,7 +197,7 @@ std::optional<store::Failure> ServerThreads::renew_if_late(store::Store* store, 
 }
 
 bool ServerThreads::needs_extra_writers() const {
-  return Clock::now() < crowded_until_.load() &&
+  return Clock::now() < backlogged_until_.load() &&
          service_.store.servers[id_].writes_fail_since.load() == never;
 }
 
@@ -204,10 +209,10 @@ void ServerThreads::note_write_backlog(Duration took) {
   interval_ =
       std::min(took, 4 * round_trip) / limits::store_writers;  // one slow transaction must not delay the next
   const std::lock_guard lock(mutex_);
-  crowded_until_ = Clock::now() + limits::store_crowded;
+  backlogged_until_ = Clock::now() + limits::store_crowded;
   while (!stopping_ && extra_writers_.size() + 1 < limits::store_writers)
     extra_writers_.emplace_back(&ServerThreads::serve_as_extra_writer, this, extra_writers_.size() + 1);
-  has_crowd_.notify_all();
+  has_backlog_.notify_all();
 }
 
 // Extra writers are optional, so failing to get a connection for one isn't reported as a failure.
@@ -216,7 +221,7 @@ void ServerThreads::serve_as_extra_writer(std::size_t writer) {
   for (;;) {
     {
       std::unique_lock lock(mutex_);
-      has_crowd_.wait(lock, [this] { return stopping_ || needs_extra_writers(); });
+      has_backlog_.wait(lock, [this] { return stopping_ || needs_extra_writers(); });
       if (stopping_) return;
     }
     if (!store)
@@ -363,7 +368,7 @@ void ServerThreads::maintain() {
     for (const Query& query : take_queries(1, due)) queried = query(store_of(Role::maintainer));
     if (stopping_ || (queried && Clock::now() < due)) continue;
 
-    const auto outcome = while_used(Role::maintainer, [this] {
+    const auto outcome = check_if_used(Role::maintainer, [this] {
       is_checking_ = true;
       const auto checked = id_ == 0 ? check_and_renew() : check_server();
       is_checking_ = !checked;
@@ -371,7 +376,7 @@ void ServerThreads::maintain() {
     });
     has_failed = !outcome;
     due = Clock::now() +
-          (outcome ? Duration(limits::store_check) : pause_after(Role::maintainer, outcome.error()));
+          (outcome ? Duration(limits::store_check) : backoff_after(Role::maintainer, outcome.error()));
     if (outcome) {
       if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
       works(Role::maintainer);
@@ -388,7 +393,7 @@ void ServerThreads::maintain() {
 }
 
 store::Answer<void> ServerThreads::check_server() {
-  const auto status = ask_status(Role::maintainer);
+  const auto status = fetch_status(Role::maintainer);
   if (!status) return status.error();
   if (id_ == 0) shared_.on_status(*status);
   if (id_ == 0 && !incarnation_)

@@ -6,6 +6,10 @@
 // With only one transaction in flight, a change can wait for up to two round trips. So when a high-latency
 // server is busy, extra writers are started. They take it in turns to begin transactions, at even intervals
 // (decisions/0089).
+//
+// Server 0 is the store's main database server, and any others are Citus workers. A *shard* is a separately
+// locked subset of the keys in memory. The *lease* is a row that this member must keep renewing in the store
+// in order to confirm changes.
 #pragma once
 
 #include <deque>
@@ -66,12 +70,13 @@ class ServerThreads {
   // Opens the role's store on first use. If that fails, the next use tries again.
   [[nodiscard]] store::Answer<store::Store*> store_of(Role);
   template <class Ask>
+  // Calls the function with the role's connection, or returns the failure to open it.
   [[nodiscard]] std::invoke_result_t<Ask, store::Store&> ask(Role, const Ask&);
-  [[nodiscard]] store::Answer<void> while_used(Role, const std::function<store::Answer<void>()>& check);
-  [[nodiscard]] store::Answer<store::Status> ask_status(Role);  // sets ServerStatus::is_down
-  void works(Role);
+  [[nodiscard]] store::Answer<void> check_if_used(Role, const std::function<store::Answer<void>()>& check);
+  [[nodiscard]] store::Answer<store::Status> fetch_status(Role);  // sets ServerStatus::is_down
+  void works(Role);                                               // reports that the role's thread is healthy
   [[nodiscard]] bool lacks_connections() const { return Clock::now() < connect_at_.load(); }
-  [[nodiscard]] Duration pause_after(Role, const store::Failure&);
+  [[nodiscard]] Duration backoff_after(Role, const store::Failure&);
 
   void serve_reads();
   [[nodiscard]] store::Answer<void> connect_reader();
@@ -97,9 +102,9 @@ class ServerThreads {
   void maintain();
   [[nodiscard]] store::Answer<void> check_server();
   [[nodiscard]] store::Answer<void> check_and_renew();
-  [[nodiscard]] store::Answer<void> clean();
+  [[nodiscard]] store::Answer<void> clean();  // runs the store's cleanup if it is due
   [[nodiscard]] store::Answer<void> run_polls();
-  [[nodiscard]] bool stops_within(Duration);
+  [[nodiscard]] bool stops_within(Duration);  // sleeps, but returns true as soon as stop() is called
 
   const Shared& shared_;
   KeyService& service_;
@@ -120,18 +125,18 @@ class ServerThreads {
   // The minimum of round_trips_, because a busy host inflates some samples.
   std::atomic<Duration> round_trip_ = Duration();
   std::atomic<Duration> interval_ = Duration();  // gap between transactions while needs_extra_writers()
-  std::atomic<Instant> crowded_until_ = Instant();
+  std::atomic<Instant> backlogged_until_ = Instant();
 
   // --- state of the maintenance thread
-  std::optional<std::string> incarnation_;
-  std::array<Duration, 4> round_trips_{};  // measured by the latest server checks
+  std::optional<std::string> incarnation_;  // changes when the server restarts
+  std::array<Duration, 4> round_trips_{};   // measured by the latest server checks
   Instant clean_at_{}, poll_at_{};
   obs::LogThrottle sweep_failures_;
 
   std::mutex mutex_;
-  std::condition_variable has_queries_, has_stopped_, has_crowd_;
+  std::condition_variable has_queries_, has_stopped_, has_backlog_;
   std::deque<Query> queries_;
-  store::Failure shortage_;  // the failure that set connect_at_
+  store::Failure connect_failure_;  // the failure that set connect_at_
 
   std::vector<std::thread> threads_;
   std::vector<std::thread> extra_writers_;  // guarded by mutex_ until stop()

@@ -1,4 +1,6 @@
 // The parts of ServerThreads that both server_threads.cpp and server_threads_reads.cpp need.
+//
+// A *shard* is a separately locked subset of the keys in memory.
 #pragma once
 
 #include <algorithm>

@@ -38,7 +38,7 @@ void ServerThreads::serve_reads() {
     const ShardSet shards = read_failed ? 0 : service_.to_read[id_].take(idle_until);
     if (stopping_) return;
     const bool must_verify = must_verify_.exchange(false);
-    auto outcome = shards != 0 && !lacks_connections() ? read_rows(shards) : while_used(Role::reader, [&] {
+    auto outcome = shards != 0 && !lacks_connections() ? read_rows(shards) : check_if_used(Role::reader, [&] {
       return read_failed ? probe_reads() : connect_reader();
     });
     if (outcome) outcome = read_responses(shards);
@@ -50,12 +50,12 @@ void ServerThreads::serve_reads() {
       read_failed = true;
       // Check the server now. The waiting reads need to know whether it is down, and the maintenance thread
       // may take a second to notice an outage.
-      if (!stopping_ && !service_.store.servers[id_].is_down) static_cast<void>(ask_status(Role::reader));
+      if (!stopping_ && !service_.store.servers[id_].is_down) static_cast<void>(fetch_status(Role::reader));
       service_.in_shards(all_shards,
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
     }
     if (must_verify) service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
-    if (!outcome && stops_within(pause_after(Role::reader, outcome.error()))) return;
+    if (!outcome && stops_within(backoff_after(Role::reader, outcome.error()))) return;
   }
 }
 

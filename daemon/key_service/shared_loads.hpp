@@ -1,4 +1,6 @@
 // Thread-safe access to this member's own load and the last known loads of the others (ownership/loads.hpp).
+//
+// A load has two counts: sessions plus keys pinned to (kept on) the member, and requests in flight.
 #pragma once
 
 #include <algorithm>
@@ -23,8 +25,8 @@ class SharedLoads {
     return with([](ownership::Loads&, ownership::Load load) { return load; });
   }
 
-  // take() adds one request to this part of the load, and returns false instead if the part has reached
-  // `bound`. Each successful take() must be followed by give_back().
+  // take() adds one request to the chosen count of the load, and returns false instead if that count has
+  // reached `bound`. Each successful take() must be followed by give_back().
   using Part = std::uint32_t ownership::Load::*;
   [[nodiscard]] bool take(Part part, std::uint32_t bound) {
     const std::lock_guard lock(mutex_);
@@ -57,7 +59,7 @@ class SharedLoads {
   const obs::Gauge& held_keys_;
   std::mutex mutex_;
   ownership::Loads others_;
-  ownership::Load taken_;
+  ownership::Load taken_;  // added by take() and not yet given back
   std::uint32_t sessions_ = 0, new_sessions_ = 0, seconds_ = 0;
 };
 

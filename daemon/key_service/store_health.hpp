@@ -1,5 +1,7 @@
 // Tracks the health of the store's threads, and reports it to the log, the metrics and the control plane. All
 // functions are thread-safe.
+//
+// Server 0 is the store's main database server, and any others are Citus workers.
 #pragma once
 
 #include <array>
@@ -31,7 +33,7 @@ class StoreHealth {
     // Server 0 has run out of connections. It may still work for other members, so they should serve the
     // keys.
     bool lacks_connections = false;
-    Warnings warnings{};  // see set_warnings()
+    Warnings warnings{};  // shown by `ringside status`
 
     friend bool operator==(const Report&, const Report&) = default;
   };
@@ -39,7 +41,7 @@ class StoreHealth {
   StoreHealth(obs::StateMetrics& metrics, std::function<void(const Report&)> on_change)
       : metrics_(metrics), on_change_(std::move(on_change)) {}
 
-  void works(ServerId, Role, const std::string& store_id);
+  void works(ServerId, Role, const std::string& store_id);  // records a success of the server's thread
   void failed(ServerId, Role, const store::Failure&);
   void read_failed(const std::string& key, const store::Failure&);  // one key failed on a healthy server
   void set_layout(const store::Layout*);                            // null: there is only server 0
@@ -51,7 +53,7 @@ class StoreHealth {
 
   void count_reads(std::size_t rows);
   void count_writes(std::span<const Write>, std::span<const Written>, Duration took);
-  void report(std::span<const Loss>);
+  void report(std::span<const Loss>);  // logs confirmed changes that the store has lost
 
   [[nodiscard]] std::string trouble(ServerId) const;  // why the server is failing; empty if healthy
   // The cause of the latest read_failed() if that was for this key; otherwise empty.

@@ -1,5 +1,8 @@
 // Lets a feature read from the store regularly, for example to keep a gauge or a cluster-wide setting up to
 // date. The functions run on each server's maintenance thread (server_threads.hpp), so they may block.
+//
+// Server 0 is the store's main database server, and any others are Citus workers. Each holds some *slices*,
+// the fixed groups into which keys are divided by hash.
 #pragma once
 
 #include "daemon/store/store.hpp"

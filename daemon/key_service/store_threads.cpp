@@ -1,3 +1,5 @@
+// Starts and stops the threads of each database server, and runs the watchdog. A *slice* is one of the fixed
+// groups into which keys are divided by hash. Each slice lives on one server.
 #include "daemon/key_service/store_threads.hpp"
 
 #include <set>
@@ -25,7 +27,7 @@ Result<void, std::string> StoreThreads::start() {
   if (!opened) health_.failed(0, Role::maintainer, opened.error());
   servers_[0]->start();
   service_.store.note_awake(Clock::now());
-  watch_ = std::thread(&StoreThreads::watch_time, this);
+  watchdog_ = std::thread(&StoreThreads::run_watchdog, this);
   return {};
 }
 
@@ -39,8 +41,8 @@ void StoreThreads::stop() {
   for (const auto step : {&ServerThreads::stop, &ServerThreads::join})
     for (const auto& server : servers_)
       if (server) (*server.*step)();
-  if (!watch_.joinable()) return;
-  watch_.join();
+  if (!watchdog_.joinable()) return;
+  watchdog_.join();
   servers_[0]->resign();
 }
 
@@ -65,7 +67,7 @@ void StoreThreads::follow(const store::Status& status) {
   for (const ServerId id : gainers) servers_[id]->verify_rows();
 }
 
-void StoreThreads::watch_time() {
+void StoreThreads::run_watchdog() {
   const auto stops = [this] {
     std::unique_lock lock(mutex_);
     return has_stopped_.wait_for(lock, limits::state_pause / 3, [this] { return stopping_; });

@@ -2,6 +2,9 @@
 // threads (server_threads.hpp), so a failed server only affects the keys in its slices. The map of slices and
 // the clock follow what server 0 reports. One more thread is a watchdog that detects process pauses and
 // overdue reads.
+//
+// Server 0 is the store's main database server, and any others are Citus workers. A *slice* is one of the
+// fixed groups into which keys are divided by hash.
 #pragma once
 
 #include <array>
@@ -39,8 +42,8 @@ class StoreThreads {
   [[nodiscard]] std::string trouble(std::string_view key) const;
 
  private:
-  void follow(const store::Status&);
-  void watch_time();
+  void follow(const store::Status&);  // adopts server 0's clock and its map of slices
+  void run_watchdog();
 
   KeyService& service_;
   StoreHealth health_;
@@ -55,7 +58,7 @@ class StoreThreads {
   std::array<std::unique_ptr<ServerThreads>, most_servers>
       servers_;  // an element is set before StoreStatus::map refers to it
 
-  std::thread watch_;
+  std::thread watchdog_;
 };
 
 }  // namespace ringside::keys

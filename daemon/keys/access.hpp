@@ -1,5 +1,11 @@
 // The types that a request exchanges with the table of keys (table.hpp). An *access* is one request's use of
 // a key. It begins when the request asks for the key's turn, and ends when the result of its commit is known.
+//
+// A *turn* is the right to have the app handle a request for the key, normally held by one request at a time.
+// A *part* is the data that one feature keeps in a key's row. A *delivery* is a stored request that ringside
+// retries until it succeeds, and its *receipt* is the record that stops it from running twice. A *pin* keeps
+// a key on one member, regardless of who owns it in the hash ring. A member *releases* a key that has moved
+// by telling the new owner that it has stopped using it.
 #pragma once
 
 #include <cstdint>
@@ -41,8 +47,8 @@ struct Access {
   // another one has changed it first, this change is refused.
   bool may_share = false;
   bool reads_only = false;  // GET and HEAD: served from memory while the store is unavailable
-  // Since when this node has owned the key (ring/ownership_history.hpp). 0: this node is not the owner, or is
-  // not sure, so the row is read from the store again for this access.
+  // The time since which this node has owned the key without interruption. 0: this node is not the owner, or
+  // is not sure, so the row is read from the store again for this access.
   std::int64_t ownership = 0;
   // `transaction_id` identifies this access in the calls that the app makes while handling it (0: no id).
   // `callers` lists the transaction ids of the accesses that led to this call, 16 hex digits each, and is
@@ -83,7 +89,7 @@ struct Access {
 
 // The state that a request sees.
 struct StateSnapshot {
-  Version version;  // Row::value_version
+  Version version;  // the row's version when the value was last set or deleted
   ValuePtr value;
   WallTime alarm{};              // when the key's alarm is due (Row::alarm); WallTime{}: no alarm
   bool unchecked = false;        // served from a possibly stale cache, because the store is unavailable
@@ -91,10 +97,10 @@ struct StateSnapshot {
   bool has_expired = false;      // `value` is null because it expired; a running request may renew the value
   bool joins_turn = false;       // the request joins a shared turn that another request already holds
   bool has_row = false;          // the key has been changed at least once, in any way
-  Parts parts{};                 // Row::parts
-  ValuePtr calls{};              // Row::calls
+  Parts parts{};                 // the data that features keep for the key
+  ValuePtr calls{};              // the encoded list of recent API calls, used to deduplicate retries
   ResponseUse responses{};       // set only for a request with an Idempotency-Key
-  ValuePtr alarm_trace{};        // Row::alarm_trace
+  ValuePtr alarm_trace{};        // the trace span that set the alarm, and the alarm's delivery attempts
 };
 
 // A request's change to its key. The change is refused if it is stale, which depends on what it contains:
@@ -104,7 +110,7 @@ struct StateSnapshot {
 // - Only operations, the alarm or the stored response: stale if another member changed the key while this
 //   request ran.
 // - Operations: stale if their feature says that one of them no longer applies (PartType::apply()).
-// - A `call`: stale if it is no longer fresh (see calls.hpp).
+// - A `call`: stale if another attempt of the same API call has been recorded, or may have been.
 //
 // In addition, every change is stale if this node released the key while the request ran, or if the request
 // is a read in a shared turn and an unrelated request has changed the value.
@@ -134,6 +140,7 @@ struct Change {
   }
 };
 
+// The immediate result of beginning an access.
 enum class Begun : std::uint8_t {
   runs,               // the request can run now
   waits,              // an event follows: Runs, Refused or Moved
@@ -142,6 +149,7 @@ enum class Begun : std::uint8_t {
   moved,              // a handoff request whose key has been released; the access has ended
 };
 
+// The immediate result of committing a change.
 enum class Committed : std::uint8_t {
   stored,               // the response may be sent; the access has ended
   waits,                // an event follows: Settled
@@ -163,6 +171,7 @@ enum class CommitResult : std::uint8_t {
   dropped,  // the key's row stayed locked, or the store has rejected it: nothing was stored
 };
 
+// The event that tells a waiting access that it can run now.
 struct Runs {
   AccessId id;
   StateSnapshot snapshot;
@@ -170,7 +179,7 @@ struct Runs {
 struct Refused {  // the waiting access has ended, because the store is unavailable
   AccessId id;
 };
-struct Moved {  // like Begun::moved
+struct Moved {  // the waiting access has ended, because its key was released to another member
   AccessId id;
 };
 struct Settled {  // reports the result of a commit that waited for the store; the access has ended

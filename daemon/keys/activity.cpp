@@ -1,10 +1,13 @@
+// Tracks the requests, store reads and store writes that are in progress for one key. A *turn* is the right
+// to have the app handle a request for the key, normally held by one request at a time. Several reads may
+// share a turn. An *erasure* deletes the key's value, feature data and stored responses.
 #include "daemon/keys/activity.hpp"
 
 #include <algorithm>
 
 namespace ringside::keys {
 
-// Whether the change must be refused because the key has changed meanwhile. The rules are at struct Change.
+// Whether the change must be refused because the key has changed meanwhile.
 bool TurnQueue::Running::conflicts_with(const Change& change, Version latest) const {
   if (is_released) return true;
   const bool sets_alarm = change.alarm.value_or(WallTime{}) != WallTime{};

@@ -1,6 +1,11 @@
 // The requests and store operations that are in progress for one key. They are split into five classes, each of
 // which maintains one invariant. Key (key.hpp) owns the row and passes results between them. Pure: no
 // clock, I/O or threads.
+//
+// An *access* is one request's use of a key. A *turn* is the right to have the app handle a request for the
+// key, normally held by one request at a time. Several reads may share a turn. A *part* is the data that one
+// feature keeps in a key's row. A *delivery* is a stored request that ringside retries until it succeeds, and
+// its *receipt* is the record that stops it from running twice.
 #pragma once
 
 #include <utility>
@@ -9,14 +14,15 @@
 
 namespace ringside::keys {
 
+// Limits that apply to all keys of a table.
 struct Settings {
-  bool stored = true;             // false: there is no store, so keys only have turns and pins
+  bool stored = true;             // false: there is no store, so keys have no persistent state
   int concurrency = 1;            // maximum concurrent unshared turns per key; 0: no limit
   std::size_t queue = 64;         // maximum number of waiting requests per key
   std::size_t sharing = 64;       // maximum number of requests that share a turn
   std::size_t memory = 64 << 20;  // bytes per table above which unused rows are evicted
-  // state.idempotency_max_per_key. If it is 0, there is no limit, so requests never have to wait for a
-  // Listing.
+  // state.idempotency_max_per_key. If it is 0, there is no limit, so requests never have to wait for the
+  // store to list the key's stored responses.
   std::int64_t response_bytes = 0;
 };
 
@@ -37,15 +43,15 @@ struct TurnQueue {
 
   struct Running {
     AccessId id;
-    Version saw;
-    std::uint64_t transaction_id, turn;
+    Version saw;                         // the row version that the request saw when it began to run
+    std::uint64_t transaction_id, turn;  // the ids of this request and of the turn's holder
     bool takes_turn, reads_only;
     RepeatId repeat;
     Now began;
     bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
     bool replays;            // the request gets a stored response
     bool is_delivery, is_exclusive;
-    RepeatId marker{};
+    RepeatId marker{};       // an id that the request shows to other accesses' conditions while it runs
     bool is_stale = false;   // the request saw a change that was later refused, or an erased response
     bool is_erased = false;  // the key was erased during the request; the response may hold erased data
     Parts erased_parts{};    // if has_erased(): the parts that the erasure removed
@@ -67,6 +73,7 @@ struct TurnQueue {
       ++(shares ? shared : alone);
       has_exclusive = has_exclusive || is_exclusive;
     }
+    // Whether one more request of this kind may get the turn.
     [[nodiscard]] bool have_room(bool shares, bool is_exclusive, const Settings&) const;
   };
   struct Waiting : Access {
@@ -93,8 +100,8 @@ struct TurnQueue {
   [[nodiscard]] Count turns() const;
   [[nodiscard]] bool is_running(RepeatId) const;
   [[nodiscard]] bool mark_stale_callers(const Change&);
-  Running stop(std::vector<Running>::iterator);
-  void note(Changed, std::string_view callers = {});
+  Running stop(std::vector<Running>::iterator);       // removes and returns the running request
+  void note(Changed, std::string_view callers = {});  // records a change of the value in all running requests
   void note_erasure(std::string_view callers, const Parts& removed);
   void remove(AccessId);
 };
@@ -115,6 +122,7 @@ class CacheReads {
     return written_since_ && found.count() < stored.count();
   }
 
+  // Requests a read.
   void want() { is_wanted_ = true; }
   [[nodiscard]] std::uint64_t join_next(std::int64_t ownership);  // returns the number of the next read
   void start();
@@ -128,7 +136,7 @@ class CacheReads {
   void clear();
 
  private:
-  std::uint64_t begun_ = 0, done_ = 0;
+  std::uint64_t begun_ = 0, done_ = 0;  // the numbers of the latest reads to begin and to finish
   bool is_wanted_ = false, is_reading_ = false;
   bool written_since_ = false;  // a write has completed since the read began
   std::optional<Row> set_aside_;
@@ -146,7 +154,7 @@ class RowWrites {
   [[nodiscard]] const std::string& lock_cause() const { return lock_cause_; }
 
   [[nodiscard]] bool want();  // returns true if the caller must add the key to a CommitQueue
-  void start(Write&);         // fills in Write::had
+  void start(Write&);         // fills in Write::had, the parts that the store already has
   // Exactly one of the next three functions must be called to end the write in flight.
   [[nodiscard]] Version answered(const Written&);            // returns the version that the store has
   void found_locked(const std::string& cause, Instant now);  // the write has to be retried
@@ -198,7 +206,7 @@ class ResponseCache {
  private:
   struct Recorded {  // a response from this node's app, kept to replay it if the request is retried
     StoredResponsePtr response;
-    Version made;
+    Version made;                    // the row version that the response is stored with
     std::uint64_t first_lookup = 0;  // number of the first lookup after the response was stored; 0: unstored
   };
 
@@ -216,10 +224,10 @@ struct KeyActivity {
   TurnQueue queue;
   CacheReads cache;
   RowWrites writes;
-  ResponseCache repeats;
-  OutputGate gate;
-  // Counts what Actions have started and not finished. The key isn't released to its next owner until then.
-  // Table::end_hold() decrements it.
+  ResponseCache repeats;  // responses to replay to retried requests
+  OutputGate gate;        // holds back responses until their changes are stored
+  // Counts the unfinished work that features have started after a commit. The key isn't released to its next
+  // owner until this is zero. Table::end_hold() decrements it.
   std::size_t holds = 0;
   ServerId reader = 0;  // the store server that the key's reads and lookups are queued for
 

@@ -1,5 +1,8 @@
 // Row::calls is encoded as one DroppedCalls followed by a CallRecord for each slot, least recently used
 // first.
+//
+// Row::calls lists recent API calls, so that retries can be deduplicated. A *slot* carries one call at a
+// time, and a call's *stamp* is its start time, which increases with each call in the slot.
 #include "daemon/keys/calls.hpp"
 
 #include <algorithm>
@@ -16,8 +19,8 @@ using StoredNumber = boost::endian::little_int64_t;  // the same bytes on all ho
 struct CallRecord {
   boost::endian::little_uint64_t slot;
   StoredNumber stamp;
-  StoredNumber repeat_stamp;  // stamp of the slot's last call that was recorded by a retry; 0: none
-  StoredNumber first, second;
+  StoredNumber repeat_stamp;   // stamp of the slot's last call that was recorded by a retry; 0: none
+  StoredNumber first, second;  // the two numbers from which the call's response is rebuilt
   std::uint8_t has_result;
 };
 
@@ -31,7 +34,7 @@ std::string_view call_bytes(const ValuePtr& calls) {
   return calls ? calls->bytes() : std::string_view();
 }
 
-// Removes a part from the front of `bytes`. Missing bytes count as zero.
+// Removes one struct from the front of `bytes`. Missing bytes count as zero.
 template <class Part>
 Part take_call_part(std::string_view& bytes) {
   Part part{};

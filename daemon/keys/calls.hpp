@@ -1,5 +1,5 @@
 // Deduplicates calls to ringside's own API, so that a call takes effect only once even if its entry member
-// retries it (decisions/0107). Pure.
+// (the member that received it from the client) retries it (decisions/0107). Pure.
 //
 // The entry member assigns each call to a slot, and a slot carries one call at a time, as in NFS sessions
 // (RFC 8881 2.10.6). The key's row records the last call of each slot (Row::calls). The list therefore grows
@@ -12,6 +12,7 @@
 
 namespace ringside::keys {
 
+// Identifies one call to ringside's own API across its retries.
 struct OwnCallId {
   std::uint64_t slot = 0;
   // When the call began, in microseconds since 1970. Increases with each call in the slot. 0: the call has no
@@ -31,22 +32,24 @@ struct OwnCallId {
 // a few distinct ones.
 class CallSlots {
  public:
-  [[nodiscard]] OwnCallId take(std::uint32_t key_hash, WallTime now, Rng&);
+  [[nodiscard]] OwnCallId take(std::uint32_t key_hash, WallTime now, Rng&);  // returns an id in a free slot
   void release(OwnCallId id) { taken_.erase(id.slot); }
 
  private:
-  std::uint64_t first_ = 0;  // random; drawn for the first call
+  std::uint64_t first_ = 0;  // the base of all slot numbers; drawn at random for the first call
   std::int64_t last_stamp_ = 0;
   boost::unordered_flat_set<std::uint64_t> taken_;
 };
 
-// The two numbers from which the response to a call can be rebuilt. For a call that sets the value, they are
-// Row::value_version and Parts::undelivered() before the call. For operations, the feature chooses them.
+// Two numbers that are stored with a call, so that its response can be rebuilt for a retry. Their meaning
+// depends on the kind of call: one that changes a feature's data stores whatever that feature needs.
 struct CallResult {
-  std::int64_t first = 0, second = 0;
+  std::int64_t first = 0;   // if the call sets the value: the value's new version
+  std::int64_t second = 0;  // if it sets the value: how many outgoing requests the key had yet to deliver
   friend bool operator==(const CallResult&, const CallResult&) = default;
 };
 
+// What the key's row says about earlier attempts of a call.
 struct FoundCall {
   enum class Is : std::uint8_t {
     fresh,    // no attempt has had an effect

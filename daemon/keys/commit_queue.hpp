@@ -26,7 +26,7 @@ struct Batch {
   bool retries_locked = false;
   std::vector<Write> writes{};  // not sorted
   std::size_t bytes = 0;
-  std::size_t queued = 0;  // requests that wait for the turns of these keys, and may soon change them again
+  std::size_t queued = 0;  // requests that are queued for these keys, and may soon change them again
 };
 
 // The recent health of one store server.
@@ -43,8 +43,8 @@ struct ServerStatus {
   std::atomic<bool> is_down = false;
 };
 
-// The status of the store's servers, and which slices each one holds. All shards share one StoreStatus, so
-// the fields that change are atomic.
+// The status of the store's servers, and which slices (fixed groups of keys, by hash) each one holds. All
+// shards share one StoreStatus, so the fields that change are atomic.
 struct StoreStatus {
   Duration timeout = limits::store_timeout;                    // a slower server is treated as unavailable
   Duration lock_retry_delay = std::chrono::milliseconds(100);  // the delay before a locked row is retried
@@ -55,7 +55,7 @@ struct StoreStatus {
   // server forwards the work for slices that it doesn't hold.
   std::array<std::atomic<ServerId>, ring::slice_count> map{};
 
-  std::atomic<bool> fails_only_here = false;  // LeaseArbiter::Verdict::lacks_store
+  std::atomic<bool> fails_only_here = false;  // the store fails for this member, but works for others
 
   // The time of the last note_awake(), and of the last call that came after the process had stalled.
   std::atomic<Instant> awake_at = never, resumed_at = Instant::min();

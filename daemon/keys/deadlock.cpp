@@ -1,3 +1,5 @@
+// Detects deadlocks between handlers that call each other's keys. A *wait path* is a chain of requests, each
+// of which waits for the next one.
 #include "daemon/keys/deadlock.hpp"
 
 #include <algorithm>

@@ -4,6 +4,8 @@
 // call's wait paths propagate to the node of its caller, and from there to the calls that wait for the
 // caller. A call whose path reaches one of its own callers is deadlocked. (Chandy, Misra, Haas: Distributed
 // Deadlock Detection, 1983, where probes travel in the other direction.)
+//
+// A *turn* is the right to have the app handle a request for the key, normally held by one request at a time.
 #pragma once
 
 #include <cstdint>

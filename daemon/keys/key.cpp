@@ -1,3 +1,8 @@
+// The state machine of one key: it queues requests, applies their changes, and asks for reads and writes of
+// the row. A *turn* is the right to have the app handle a request for the key, normally held by one request
+// at a time. A *delivery* is a stored request that ringside retries until it succeeds, and its *receipt* is
+// the record that stops it from running twice. A *fence* is an increment of the row's version, which makes a
+// late write by the former owner fail.
 #include "daemon/keys/key.hpp"
 
 #include <algorithm>
@@ -226,7 +231,7 @@ bool Key::apply(const Change& change, const TurnQueue::Running& run, Now now, Ke
   return true;
 }
 
-// Makes the draft and the rest of its change the key's next version.
+// Makes the draft (the features' updated data) and the rest of its change the key's next version.
 void Key::change_row(Draft&& draft, Now now, KeyContext& context) {
   const Change& change = draft.commit->change;
   const TurnQueue::Running& run = draft.commit->request;

@@ -13,10 +13,14 @@
 // A value in memory is valid only if this node has owned the key continuously since the value was read.
 // Otherwise it is read again before the request runs.
 //
-// A request with a RepeatId runs only once: its response is stored together with its change, and a retry gets
-// the stored response. Before such a request runs, the key looks for a stored response, unless it knows that
-// the id is new. It looks again if another member has changed the key since. If two members run the same
-// request, the store accepts only one of the changes, and the other member finds the stored response.
+// A request with a RepeatId (an id that its retries share) runs only once: its response is stored together
+// with its change, and a retry gets the stored response. Before such a request runs, the key looks for a
+// stored response, unless it knows that the id is new. It looks again if another member has changed the key
+// since. If two members run the same request, the store accepts only one of the changes, and the other member
+// finds the stored response.
+//
+// An *access* is one request's use of a key. A *part* is the data that one feature keeps in a key's row. An
+// *adapter* implements another system's API on top of ringside.
 #pragma once
 
 #include <boost/intrusive/list_hook.hpp>
@@ -63,7 +67,7 @@ class Attachment {
   // false.
   [[nodiscard]] virtual bool uses_key() const { return false; }
   // Called when the key has moved to another member. If uses_key(), the attachment must stop using the key, by
-  // setting a timer in the given lane for the time `at`.
+  // setting a timer in the given lane (class of timers) for the time `at`.
   virtual void hand_over(Instant /*at*/, Lane) {}
 
  private:
@@ -74,7 +78,7 @@ class Attachment {
   std::unique_ptr<Attachment> next_;  // the key's next attachment
 };
 
-// Whether the key's former owner still uses the key (takeover.hpp).
+// Whether the key's former owner still uses the key after a ring change.
 enum class Handover : std::uint8_t {
   done,
   awaited,  // the former owner still uses the key, so requests wait
@@ -84,8 +88,8 @@ enum class Handover : std::uint8_t {
 // Asks the store for the ids of all stored responses of a key (ResponseIds::start_listing()).
 struct Listing {
   std::string key;
-  Version since;
-  std::size_t most;  // the listing fails if the key has more responses
+  Version since;     // the row's version when this node began to track the ids
+  std::size_t most;  // the listing fails if the key has more responses than this
 };
 
 // Millions of records may be cached, so the order of the fields avoids padding.
@@ -116,6 +120,7 @@ struct Key {
   boost::intrusive::list_member_hook<> by_use{}, by_residence{};  // hooks for the table's lists
 
   [[nodiscard]] bool has_unstored() const { return row.version != stored; }
+  // Whether the record must stay in memory even if its row is evicted.
   [[nodiscard]] bool is_resident() const { return handover != Handover::done || attachments; }
   [[nodiscard]] const Parts& stored_parts() const {
     return has_unstored() ? activity->writes.stored_parts : row.parts;
@@ -141,7 +146,8 @@ struct Key {
   [[nodiscard]] Committed commit(AccessId, const Change*, Now, KeyContext&);
   void end(AccessId, Now, KeyContext&);
   void add_successor(AccessId, AccessId successor);
-  void give_turns(Now, KeyContext&);
+  void give_turns(Now, KeyContext&);  // starts the waiting requests that can run now
+  // Call when the former owner has released the key. `needs_fence`: one of its writes may still arrive.
   void take_over(bool needs_fence, Now, KeyContext&);
 
   // --- reads. Call give_turns() after the last looked_up() or lookup_failed() of a batch.
@@ -159,10 +165,12 @@ struct Key {
   [[nodiscard]] Write start_write();
   void written(const Written&, Now, KeyContext&);
   void write_failed(KeyContext&);
+  // Ends all responses that wait for the store with this result.
   void settle_all(CommitResult, const std::string& cause, KeyContext&);
 
  private:
   [[nodiscard]] bool is_valid_for(const Access&, const Settings&) const;
+  // Whether the access waits for its Access::condition.
   [[nodiscard]] bool is_held_back(TurnQueue::Waiting&) const;
   [[nodiscard]] bool shares(const Access& access) const {
     return access.may_share && !last_read_changed_value;
@@ -177,10 +185,11 @@ struct Key {
   void want_read(TurnQueue::Waiting&, KeyContext&);
   void want_lookup(TurnQueue::Waiting&, KeyContext&);
   void want_write(KeyContext&);
-  void fence(Now, KeyContext&);
+  void fence(Now, KeyContext&);  // increments the row's version, so that a late write fails
   [[nodiscard]] ServerQueue& reads_queue(KeyContext&);
-  void confirm(Version, WallTime now, KeyContext&);
+  void confirm(Version, WallTime now, KeyContext&);  // records that the store has this version
   void drop_changes(const Row& found, CommitResult, const std::string& cause, WallTime now, KeyContext&);
+  // Replaces the cached row with the store's row.
   void take(const Row&, std::int64_t valid_in, WallTime now, KeyContext&);
   void check_for_loss(Version found, WallTime now, KeyContext&) const;
   void note_stored(Version, WallTime now);

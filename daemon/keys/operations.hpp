@@ -1,6 +1,6 @@
-// An *operation* is one thing that a request does to a part of its key (part.hpp), such as appending to it.
-// Each feature defines a plain struct or variant for its operations. API calls and effects both parse into
-// that type, and the feature's PartType applies it (part_type.hpp). Pure.
+// An *operation* is one thing that a request does to a part of its key (the data that one feature keeps
+// there), such as appending to it. Each feature defines a plain struct or variant for its operations. API
+// calls and effects both parse into that type, and the feature's PartType applies it (part_type.hpp). Pure.
 #pragma once
 
 #include <memory>

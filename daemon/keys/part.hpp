@@ -18,8 +18,8 @@ class Part;
 class Parts;
 using PartPtr = boost::intrusive_ptr<const Part>;
 
-// Parts are immutable, so threads may share them, and a turn's snapshot costs one pointer. A change makes a
-// new part, which should share whatever is large with the old one.
+// Parts are immutable, so threads may share them, and a request's snapshot of them costs one pointer. A
+// change makes a new part, which should share whatever is large with the old one.
 //
 // A part need not hold all of the feature's data. It must hold the changes that aren't stored yet, but may
 // drop the rest in trimmed(), and read it from the store when a request needs it.
@@ -34,10 +34,11 @@ class Part : public boost::intrusive_ref_counter<Part> {
   [[nodiscard]] virtual PartPtr trimmed(const Parts& /*stored*/, Version /*version*/) const { return this; }
   // When the last of the part's data expires.
   [[nodiscard]] virtual WallTime lasts_until() const { return WallTime::max(); }
-  // How many requests the part has yet to deliver. An erasure tells its caller how many it has discarded.
+  // How many requests the part has yet to deliver. A call that erases the key reports how many it has
+  // discarded.
   [[nodiscard]] virtual std::int64_t undelivered() const { return 0; }
-  // How long to collect changes between two commits of this key, given that `queued` requests are waiting for
-  // its turn. Zero means the usual interval.
+  // How long to collect changes between two commits of this key, given that `queued` requests are waiting to
+  // run. Zero means the usual interval.
   [[nodiscard]] virtual Duration commit_interval(std::size_t /*queued*/) const { return {}; }
 };
 

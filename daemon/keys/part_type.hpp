@@ -3,6 +3,10 @@
 // A commit copies the key's parts into a Draft, and lets each feature apply its operations to it. If they all
 // agree, the draft becomes the key's row. An open turn uses the same function to see its own operations before
 // they are committed, so the two can't disagree.
+//
+// A *part* is the data that one feature keeps in a key's row. An *operation* is one change to a part. A
+// *turn* is the time during which the app handles a request for the key, and it is *open* until that request
+// commits.
 #pragma once
 
 #include <span>
@@ -28,6 +32,7 @@ struct Commit {
   std::vector<ActionPtr> actions{};  // run once the commit is stored
 };
 
+// The proposed new parts of a key, while the features apply their operations.
 struct Draft {
   const Operations& operations;
   const Parts& before;
@@ -60,7 +65,7 @@ class PartType {
   explicit PartType(TypeTag own_part) : part(own_part) {}
   virtual ~PartType() = default;
 
-  const TypeTag part;
+  const TypeTag part;  // identifies the feature's Part class
 
   // Whether an open turn keeps seeing the part as it was when the turn began. By default it also sees the changes
   // that are made outside of turns.

@@ -1,3 +1,5 @@
+// Builds and decodes the ids of deliveries. A *delivery* is a stored request that ringside retries until it
+// succeeds, and its *receipt* is the record that stops it from running twice.
 #include "daemon/keys/receipt.hpp"
 
 #include <algorithm>

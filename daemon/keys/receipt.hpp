@@ -11,9 +11,9 @@
 
 namespace ringside::keys {
 
-// A delivery id consists of the time for which the delivery was scheduled (48 bits), the slice of the key that
-// stores it (16 bits) and 64 random bits. This keeps ids close together in an index, and means that the id
-// alone is enough to find the stored request in any store.
+// A delivery id consists of the time for which the delivery was scheduled (48 bits), the slice (fixed group
+// of keys, by hash) of the key that stores it (16 bits) and 64 random bits. This keeps ids close together in
+// an index, and means that the id alone is enough to find the stored request in any store.
 [[nodiscard]] RepeatId delivery_id(WallTime, std::string_view sender, Rng&);
 [[nodiscard]] RepeatId with_time(RepeatId delivery, WallTime);  // the same id, scheduled for another time
 [[nodiscard]] WallTime time_of(RepeatId delivery);

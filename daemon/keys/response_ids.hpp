@@ -14,11 +14,12 @@
 namespace ringside::keys {
 
 // Adds up the sizes of responses, grouped by expiry time. A response counts until its group ends, which is at
-// most one second, or a fifteenth of the longest lifetime, after the response expires. Receipts and erased
-// responses don't count.
+// most one second, or a fifteenth of the longest lifetime, after the response expires. Erased responses don't
+// count, and neither do receipts (the empty responses that deduplicate ringside's own deliveries).
 class ResponseSizes {
  public:
   void add(const ResponseId&, WallTime now);
+  // The total size of unexpired responses.
   [[nodiscard]] ResponseUse use(std::size_t key_bytes, WallTime now) const;
   [[nodiscard]] std::size_t bytes() const { return sizeof(Group) * groups_.capacity(); }  // memory usage
 
@@ -79,6 +80,7 @@ class ResponseIds {
   }
 
  private:
+  // The progress of listing the ids that are in the store.
   enum class List : std::uint8_t { unknown, requested, failed, known };
 
   Version since_;

@@ -1,4 +1,7 @@
 // The stored state of one key (Row), and the types that are used to read it from the store and write it back.
+//
+// A *part* is the data that one feature keeps in the row. A *slice* is one of the fixed groups into which
+// keys are divided by hash.
 #pragma once
 
 #include <atomic>
@@ -58,7 +61,7 @@ struct Row {
   ValuePtr value;
   WallTime expires{};  // when the value expires or was deleted; the epoch: never
   WallTime alarm{};    // when the app gets an alarm request for the key; the epoch: never
-  // The span that set the alarm, followed by the alarm's delivery attempts. Null if there is neither.
+  // The trace span that set the alarm, followed by the alarm's delivery attempts. Null if there is neither.
   ValuePtr alarm_trace{};
   Parts parts{};  // the data that features keep for the key
   // The store's generation when the row was read or found missing. Changes to the row preserve it.
@@ -86,9 +89,10 @@ struct RepeatId {
 struct WantedResponse {  // a request to the store to look up a stored response
   RepeatId id;
   std::string_view key;  // the key that the request is for
-  // The response is a receipt (receipt.hpp), which the store returns even if it has expired. If the delivery
-  // is_late() and its sender no longer has it, the store reports a receipt even without finding one, because
-  // the real receipt may have been deleted.
+  // The response is a receipt, which records that a delivery (a request that ringside retries until it
+  // succeeds) has taken effect. The store returns it even if it has expired. If the delivery is_late() and
+  // its sender no longer has it, the store reports a receipt even without finding one, because the real
+  // receipt may have been deleted.
   bool is_receipt = false;
 };
 
@@ -131,8 +135,8 @@ inline constexpr std::string_view erased_response = "erased";
 struct Write {
   std::string_view key;
   Row row;
-  Version was;
-  std::vector<StoredResponsePtr> answers{};
+  Version was;                               // the version that this write replaces
+  std::vector<StoredResponsePtr> answers{};  // the responses to store with the row
   bool erases = false;  // also replaces the key's previously stored responses by erased_response
   Parts had{};          // the parts at version `was`; only the difference is written
 };
@@ -158,7 +162,7 @@ struct Written {
 // The store has lost a change that it had confirmed, as when a lagging replica was promoted.
 struct Loss {
   std::string key;
-  Version had, has;
+  Version had, has;  // the version that the store confirmed, and the one that it has now
 
   friend bool operator==(const Loss&, const Loss&) = default;
 };

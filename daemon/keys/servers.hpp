@@ -1,4 +1,5 @@
-// Identifies the database servers of a store. Each slice of keys (ring/slice.hpp) lives on one of them.
+// Identifies the database servers of a store. Keys are divided by hash into a fixed number of *slices*, and
+// each slice lives on one server.
 #pragma once
 
 #include <array>

@@ -1,3 +1,7 @@
+// The in-memory records of one shard's keys, with their LRU cache and their batches for the store. An
+// *access* is one request's use of a key. A *pin* keeps a key on one member, regardless of who owns it in the
+// hash ring. A *fence* is an increment of the row's version, which makes a late write by the former owner
+// fail.
 #include "daemon/keys/table.hpp"
 
 #include <algorithm>
@@ -267,7 +271,8 @@ std::size_t Table::take_lookups(std::vector<WantedResponse>& wanted, Instant now
 }
 
 std::optional<Listing> Table::take_listing(ServerId server) {
-  // Besides the responses that the limit allows, there may be receipts and expired responses.
+  // Besides the responses that the limit allows, there may be expired ones, and receipts (the empty responses
+  // that deduplicate ringside's own deliveries).
   const std::size_t most = limits::response_ids + static_cast<std::size_t>(context_.settings.response_bytes) /
                                                       limits::response_overhead_bytes;
   for (const Lookup& lookup : context_.queue(server).looking_up) {

@@ -4,6 +4,12 @@
 // A record is in use while it has requests or store operations. After that its row is cached, and the least
 // recently used rows are evicted. A record is resident while it has an attachment or a pending
 // handover. A record that is neither in use, nor cached, nor resident is removed.
+//
+// An *access* is one request's use of a key. A *turn* is the right to have the app handle a request for the
+// key, normally held by one request at a time. A *part* is the data that one feature keeps in a key's row. A
+// *pin* keeps a key on one member, regardless of who owns it in the hash ring. An *adapter* implements
+// another system's API on top of ringside. In a *handover*, a key's new owner waits until the former owner
+// has *released* the key, meaning that it has stopped using it.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -115,8 +121,9 @@ class Table {
   // --- handovers, at the former owner
 
   [[nodiscard]] bool is_in_use(std::string_view key) const;
-  // Whether the turn is held by a request that is neither a read nor a delivery. Those two kinds are excluded
-  // because they can arrive for a new key even before an app has announced it in a response (a learned key).
+  // Whether the turn is held by a request that is neither a read nor a delivery (a stored request that
+  // ringside sends itself). Those two kinds are excluded because they can arrive for a new key even before an
+  // app has announced it in a response (a learned key).
   [[nodiscard]] bool has_client_turn(std::string_view key) const;
   // Whether the request with this transaction id is running, and nothing is known to have happened that would
   // make all of its changes stale.
@@ -145,7 +152,7 @@ class Table {
   [[nodiscard]] Key& record(std::string_view key);
   // Calls `use` with the key's record, which has a KeyActivity during the call.
   void use(std::string_view key, const std::function<void(Key&)>& use);
-  void end_hold(std::string_view key);  // see KeyActivity::holds
+  void end_hold(std::string_view key);  // ends post-commit work that has delayed the key's release
   // The key must not have an attachment of this type yet.
   template <class T>
   T& attach(Key& key, std::unique_ptr<T> attachment) {
@@ -168,9 +175,11 @@ class Table {
   [[nodiscard]] bool list_served(std::vector<std::string>& keys, std::size_t bytes) const;
 
   struct Counts {
-    std::size_t keys = 0, bytes = 0;                // totals of the records that are in use or cached
-    std::size_t unstored = 0;                       // keys with changes that the store does not have yet
-    std::size_t held = 0, placed = 0, granted = 0;  // as in Pins::Counts
+    std::size_t keys = 0, bytes = 0;  // totals of the records that are in use or cached
+    std::size_t unstored = 0;         // keys with changes that the store does not have yet
+    // Keys pinned to this node; those plus the pins that it tracks as their owner; and the pins that it has
+    // assigned to other members without confirmation so far.
+    std::size_t held = 0, placed = 0, granted = 0;
 
     friend bool operator==(const Counts&, const Counts&) = default;
   };
@@ -191,16 +200,17 @@ class Table {
   };
   struct Awaited {
     std::string former_owner;
-    bool needs_fence = false;  // the fence required by an earlier release hasn't been stored yet
+    bool needs_fence = false;  // an earlier release required a version increment, which isn't stored yet
   };
   template <auto hook>
   using KeyList =
       boost::intrusive::list<Key,
                              boost::intrusive::member_hook<Key, boost::intrusive::list_member_hook<>, hook>>;
 
-  Key& open(std::string_view name);
+  Key& open(std::string_view name);  // finds or creates the record, and marks it as in use
   [[nodiscard]] const KeyActivity& activity_of(std::string_view name) const;
-  // Decides what happens to a handoff request. Returns nullopt if it may begin like any other access.
+  // Decides what happens to a handoff request, which is one for a key that has moved away but isn't released
+  // yet. Returns nullopt if it may begin like any other access.
   [[nodiscard]] std::optional<Begun> admit_handoff(std::string_view name, const Access&);
   void finish_use(Key&);
   void evict(Key&);
@@ -222,7 +232,7 @@ class Table {
   // Maps a key to the arguments of watch().
   std::multimap<std::string, std::pair<IsAwaited, AccessId>, std::less<>> watches_;
   ownership::Pins pins_;
-  std::vector<std::unique_ptr<KeyActivity>> spare_;
+  std::vector<std::unique_ptr<KeyActivity>> spare_;  // idle objects, kept for reuse
   std::size_t bytes_ = 0;
   bool has_evicted_served_ = false;
 };

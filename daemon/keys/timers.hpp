@@ -1,6 +1,9 @@
 // The timers of keys. A feature or an adapter attaches a timer to a key's record (key.hpp) when it has work to do
 // for that key later. Each table keeps its timers in queues, and the member's scheduler fires them. Pure: no
 // clock, I/O or threads.
+//
+// An *adapter* implements another system's API on top of ringside. A *pin* keeps a key on one member,
+// regardless of who owns it in the hash ring.
 #pragma once
 
 #include <any>
@@ -19,8 +22,8 @@ enum class Lane : std::uint8_t {
   stored,  // work that is in the store, such as the key's alarm, and so outlives this node
   memory,  // the timers of pins and adapters, except for those in the next two lanes
   moved,   // timers that end an adapter's use of a key that has moved; thousands can fire at once
-  // Like `moved`, but a request is waiting for the timer. This lane has a large window, because the waiting
-  // requests may be calls made by the very handlers that fill the other lanes' windows.
+  // Like `moved`, but a request is waiting for the timer. Many of this lane's requests may run at once,
+  // because the waiting requests may be calls made by the very handlers that use up the other lanes' limits.
   awaited,
 };
 inline constexpr std::array lanes{Lane::stored, Lane::memory, Lane::moved, Lane::awaited};

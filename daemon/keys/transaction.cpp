@@ -1,3 +1,5 @@
+// Collects the API calls that the app makes during a turn (while it handles one request for a key) into one
+// change. A *part* is the data that one feature keeps in a key's row. An *operation* is one change to a part.
 #include "daemon/keys/transaction.hpp"
 
 #include <algorithm>

@@ -1,5 +1,8 @@
-// Each turn is one transaction (decisions/0093). The API calls that the app makes during a turn are collected
-// here, and are either committed together with its response or not at all. Pure.
+// Each turn (the time during which the app handles one request for a key) is one transaction
+// (decisions/0093). The API calls that the app makes during a turn are collected here, and are either
+// committed together with its response or not at all. Pure.
+//
+// A *part* is the data that one feature keeps in a key's row. An *operation* is one change to a part.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -17,7 +20,10 @@ using Edit = std::function<std::optional<Change>(const StateSnapshot&)>;
 struct Transaction {
   enum class State : std::uint8_t { open, committing, committed, aborted, unknown };
 
-  enum class Of : std::uint8_t { request, delivery, observer };  // observer: a route with `turn: none`
+  // The kind of request. A `delivery` is one that ringside has stored and sends itself, and an `observer` is
+  // on a route with `turn: none`.
+  enum class Of : std::uint8_t { request, delivery, observer };
+  // The properties of the turn, which are fixed when it begins.
   struct Terms {
     Of of = Of::request;
     bool lasts_for_body = false;  // the turn continues after its commit, until the response body ends

@@ -6,6 +6,12 @@
 //
 // If the response is cut off, the state goes from `gathering` back to `running`. released() returns to `idle`
 // from any state. After a conflict, the request may ask() again.
+//
+// A *turn* is the right to have the app handle a request for the key, normally held by one request at a time.
+// An *access* is one request's use of a key. A *delivery* is a stored request that ringside retries until it
+// succeeds, and its *receipt* is the record that stops it from running twice. A *call chain* is a request
+// together with the calls that its handler makes, directly or indirectly. An *adapter* implements another
+// system's API on top of ringside.
 #pragma once
 
 #include <algorithm>
@@ -33,7 +39,7 @@ class Turn {
   struct Request {
     std::uint64_t transaction_id = 0;  // identifies the request in call chains (Access::transaction_id)
     RepeatId repeat{};                 // identifies retries of the request; zero: don't store the response
-    RepeatId delivery{};               // the delivery id (receipt.hpp); zero: the request is not a delivery
+    RepeatId delivery{};               // the delivery's id; zero: the request is not a delivery
     bool is_own_delivery = false;      // the key delivers to itself, so no receipt is needed
     bool is_read = false;
     bool is_long_poll = false;  // the request waits for a change, so it must not block that change
@@ -48,12 +54,14 @@ class Turn {
   };
 
   // --- actions
+  // What to do once the request has the turn.
   enum class Start : std::uint8_t {
     run,
     run_and_record,    // run the request, and store its response for retries
     replay,            // respond with StateSnapshot::response
     confirm_delivery,  // the delivery has already taken effect
   };
+  // What to do with the response after the commit.
   enum class End : std::uint8_t {
     pass_on,    // the response may be sent
     wait,       // settled() follows

@@ -1,3 +1,6 @@
+// Serves the internal calls with which members coordinate message deliveries. An isolated retry runs a
+// message that is suspected of crashing the app apart from other deliveries. An attempt marker is stored
+// before such an attempt and cleared by its result, so a crash leaves evidence.
 #include "daemon/messages/delivery_call.hpp"
 
 #include "daemon/messages/worker.hpp"

@@ -1,5 +1,11 @@
 // Serves the internal calls with which members coordinate message deliveries (proto/spec/forwarding.md).
 // These paths are not reachable through client listeners.
+//
+// A delivery is the request that carries a stored message to its receiving key. The message stays in the
+// sending key's outbox until it has been handled. An isolated retry runs a message that is suspected of
+// crashing the app apart from other deliveries. An attempt marker is stored before such an attempt and
+// cleared by its result, so a crash leaves evidence. A receipt is the receiver's stored record that it has
+// handled a message.
 #pragma once
 
 #include "daemon/messages/model/outbox.hpp"
@@ -20,9 +26,10 @@ inline constexpr std::string_view paused_path = "/v1/deliveries/paused";
 // Members tell each other about a delivery with these two headers. The first is absent on a first attempt.
 inline constexpr std::string_view attempt_field = "Ringside-Attempt", isolated_retry_field = "Ringside-Trial";
 
-// Ringside-Trial announces an isolated retry. Its value is one of these words, followed by the encoded key of
-// the outbox. "lost" means that the previous isolated retry left an attempt marker but no result, so the app
-// must have died during it, unless the receiver has a receipt for the message.
+// The header Ringside-Trial marks a delivery as an isolated retry. Its value is one of these words, which
+// says which of the message's isolated retries this is, followed by the encoded key of the outbox. "lost"
+// means that the previous isolated retry left an attempt marker but no result, so the app must have died
+// during it, unless the receiver has a receipt for the message.
 inline constexpr std::array<std::string_view, limits::message_crashes> isolated_retry_words{"first", "second",
                                                                                             "last"};
 inline constexpr std::string_view lost_isolated_retry = "lost";

@@ -1,5 +1,8 @@
 // Decides what happens after an attempt to deliver a message or an alarm. These functions are pure; the
 // Scheduler acts on their results.
+//
+// A message stays in the sending key's outbox until it has been handled. An attempt marker is stored there
+// before an attempt that may crash the app, so that a crash leaves evidence.
 #pragma once
 
 #include <functional>
@@ -9,7 +12,7 @@
 
 namespace ringside::messages {
 
-// The outcome of an OwnRequest.
+// The outcome of a request that this node has made itself (OwnRequest).
 struct OwnResult {
   using Outcome = FailedAttempt::Outcome;
   enum class End : std::uint8_t {

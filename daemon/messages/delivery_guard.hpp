@@ -1,5 +1,9 @@
 // Tracks the message deliveries in progress on this member, across all workers. It shares one DeliveryLimiter
-// (messages/model/delivery_limiter.hpp) among them, and lets a cancellation find the delivery that it affects.
+// (messages/model/delivery_limiter.hpp) among them, and lets a cancellation find the delivery that it
+// affects.
+//
+// A delivery is the request that carries a stored message to its receiving key. The limiter holds deliveries
+// back while a message that is suspected of crashing the app is retried.
 #pragma once
 
 #include <atomic>
@@ -55,8 +59,8 @@ class DeliveryGuard
   // Asks the limiter for admission. See DeliveryLimiter::enter() for the result.
   [[nodiscard]] Instant enter(DeliveryLimiter::Kind, Duration max_wait, Instant now);
   void note_sent() { entry_.is_at_app = true; }
-  void note_end_of_app();
-  void leave();  // leaves the limiter, but can still be cancelled
+  void note_end_of_app();  // the app has died during this delivery
+  void leave();            // leaves the limiter, but can still be cancelled
   void end();
 
   [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
@@ -89,7 +93,7 @@ class WorkerDeliveries {
   friend class SharedDeliveries;
 
   void cancel(const Cancelled&);
-  void visit(const auto& is_wanted, const auto& call);
+  void visit(const auto& is_wanted, const auto& call);  // calls the listener of each matching guard
 
   SharedDeliveries& shared_;
   const Post post_;

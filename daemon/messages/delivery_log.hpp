@@ -1,4 +1,4 @@
-// Counts and logs the results of deliveries.
+// Counts and logs the results of attempts to deliver messages and alarms.
 #pragma once
 
 #include "daemon/messages/delivery_end.hpp"

@@ -1,3 +1,5 @@
+// Implements the effects `send` and `cancel`. An effect is an action that the app requests in its response. A
+// turn is a request's exclusive access to its key, and its changes are committed together.
 #include "daemon/messages/effects.hpp"
 
 #include "daemon/messages/message_edit.hpp"

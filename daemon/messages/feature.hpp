@@ -1,4 +1,5 @@
-// Messages: jobs, alarms and schedules that a key stores, and that ringside delivers to the app. See README.md.
+// Messages: jobs, alarms and schedules that a key stores, and that ringside delivers to the app. See
+// README.md.
 #pragma once
 
 #include "daemon/worker/exchange/feature.hpp"

@@ -1,4 +1,9 @@
 // The limits and timeouts of messages, including alarms and reminders.
+//
+// A key's outbox holds the messages that it has yet to deliver. A delivery is the request that carries a
+// stored message to its receiving key. An isolated retry runs a message that is suspected of crashing the app
+// apart from other deliveries. A turn is a request's exclusive access to its key, and its changes are
+// committed together.
 #pragma once
 
 #include "daemon/base/limits.hpp"
@@ -51,7 +56,8 @@ inline constexpr auto alarm_ahead = 2s;                 // a poll fetches alarms
 inline constexpr std::size_t failing_timers = 100'000;  // most keys that wait in memory to retry a failure
 // A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
 inline constexpr std::size_t alarms_untried = 20'000;
-// Extra delivery slots reserved for urgent events (EventProducer::is_urgent), on top of those for other messages.
+// Extra delivery slots reserved for urgent events (EventProducer::is_urgent), on top of those for other
+// messages.
 inline constexpr std::size_t urgent_at_once = 8;
 
 }  // namespace ringside::limits

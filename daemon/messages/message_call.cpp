@@ -45,7 +45,7 @@ MessageEdit::Scope MessageCall::edit_scope() const {
 }
 
 void MessageCall::start(const worker::IncomingRequest& call, bool end) {
-  if (!is_send()) return choose();
+  if (!is_send()) return cancel_or_retry();
   if (auto problem = validate_send(call)) return refuse(std::move(*problem));
   auto message = read_message(
       context_, {api::Arguments(call.http().fields), call.http(), call.key, after_key(call.http().target),
@@ -77,7 +77,7 @@ void MessageCall::send() {
              deduplicates ? worker::repeat_id(head, outbox_key()) : keys::RepeatId());
 }
 
-void MessageCall::choose() {
+void MessageCall::cancel_or_retry() {
   constexpr std::string_view retry = "/retry";
   const std::string_view target = request().http().target;
   const bool retries = request().http().method == "POST";

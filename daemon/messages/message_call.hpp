@@ -1,10 +1,12 @@
-// Serves the calls that change an outbox (messages/model/outbox.hpp):
+// Serves the calls that change a key's outbox, which holds the messages that it has yet to deliver:
 //
 //   POST   /v1/send/{receiver}/{path}      adds a message to the outbox of the calling turn's key, or
 //                                          to the receiver's outbox if the call is not part of a turn
 //   DELETE /v1/messages/{key}/{id}         cancels a message; {id} can also be a name or a list of ids
 //                                          separated by commas
 //   POST   /v1/messages/{key}/{id}/retry   retries a failing or dead-lettered message now
+//
+// A turn is a request's exclusive access to its key, and its changes are committed together.
 #pragma once
 
 #include "daemon/messages/message_edit.hpp"
@@ -29,7 +31,7 @@ class MessageCall final : public worker::KeyCall {
   [[nodiscard]] std::string_view outbox_key() const;
   [[nodiscard]] MessageEdit::Scope edit_scope() const;
   void send();
-  void choose();
+  void cancel_or_retry();
   void on_end(const MessageEdit::End&);
 
   Message message_;  // the message to send, while its body is arriving

@@ -1,3 +1,5 @@
+// Adds, cancels and retries the messages in a key's outbox, which holds those that it has yet to deliver. A
+// turn is a request's exclusive access to its key, and its changes are committed together.
 #include "daemon/messages/message_edit.hpp"
 
 #include "daemon/api/api.hpp"

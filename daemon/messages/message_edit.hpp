@@ -1,4 +1,8 @@
-// Changes an outbox (messages/model/outbox.hpp) on behalf of an API call or of an effect in a response.
+// Changes a key's outbox (the messages that it has yet to deliver) on behalf of an API call or of an effect
+// in a response.
+//
+// An effect is an action that the app requests in its response. A turn is a request's exclusive access to its
+// key, and its changes are committed together.
 #pragma once
 
 #include "daemon/api/effects.hpp"
@@ -31,12 +35,12 @@ void inherit_trace_context(MessageOptions&, const http::RequestHead&);
 
 class MessageEdit {
  public:
-  struct Scope {               // the views must be valid until the edit ends
-    std::string_view key{};    // the key of the outbox
-    std::uint64_t turn = 0;    // see RowEdit::Options
-    keys::OwnCallId call{};    // see RowEdit::Options
-    bool has_reserve = false;  // the turn is a delivery, which may use limits::outbox_reserve_factor
-    std::string_view callers{};
+  struct Scope {                 // the views must be valid until the edit ends
+    std::string_view key{};      // the key of the outbox
+    std::uint64_t turn = 0;      // the transaction id of the turn to join; 0: none
+    keys::OwnCallId call{};      // identifies the call, so that a retry is recognised
+    bool has_reserve = false;    // the turn is a delivery, which may use limits::outbox_reserve_factor
+    std::string_view callers{};  // the call's Ringside-Call-Chain
   };
   enum class Verb : bool { cancel, retry };
   using End = Result<keys::RepeatId, api::Problem>;  // after send(): the id of the message

@@ -134,7 +134,7 @@ void MessageList::serve_pauses(std::string pattern) {
 }
 
 void MessageList::ask_members(std::string_view target, std::function<void(const std::string&)> then) {
-  const worker::OwnCall::Then take =
+  const worker::OwnCall::Callback take =
       [this, last = std::make_shared<decltype(then)>(std::move(then)),
        bodies = std::make_shared<std::string>()](const worker::OwnCall::Answer& answer) {
         if (answer.status == 200) *bodies += answer.body;

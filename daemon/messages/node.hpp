@@ -1,5 +1,8 @@
-// The state of messages that all threads of a member share: the outboxes' timers, the deliveries in progress, the
-// paused paths, and the size of the backlog.
+// The state of messages that all threads of a member share: the outboxes' timers, the deliveries in progress,
+// the paused paths, and the size of the backlog.
+//
+// A key's outbox holds the messages that it has yet to deliver. A delivery is the request that carries a
+// stored message to its receiving key.
 #pragma once
 
 #include <atomic>

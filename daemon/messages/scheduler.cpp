@@ -1,3 +1,5 @@
+// Polls the store for due messages and alarms, delivers them, and records each result in the sending key's
+// outbox.
 #include "daemon/messages/scheduler.hpp"
 
 #include <algorithm>
@@ -25,11 +27,11 @@ std::size_t deliveries_at_once(const config::Config& config) {
 }
 
 // Whether the app is handling only the requests that let moved keys be released. Otherwise some slots must
-// remain free for the calls of running turns.
+// remain free for the calls that running handlers make.
 bool serves_only_moves(const worker::Context& context) {
   const api::View& view = *context.view;
   return api::awaits_app(view.drain) && !view.ring->find_address(view.address) &&
-         context.all_metrics.sum(&obs::WorkerMetrics::at_app) == context.moves_at_app &&
+         context.all_metrics.sum(&obs::WorkerMetrics::at_app) == context.key_move_requests_at_app &&
          !(view.routes && routes::has_pinning_route(*view.routes));
 }
 
@@ -45,7 +47,8 @@ std::size_t awaited_moves_at_once(const config::Config& config) {
   return static_cast<std::size_t>(std::max(1, config.forward.in_flight / 2));
 }
 
-// Returns the value of Ringside-Trial, or an empty string if the attempt is not an isolated retry.
+// Returns the value of Ringside-Trial, or an empty string if the attempt is not an isolated retry (one that
+// runs apart from other deliveries, because the message may crash the app).
 std::string isolated_retry_of(const Due& due) {
   const Attempts& attempts = due.message->attempts;
   if (!needs_isolated_retry(attempts.poison_status)) return {};
@@ -197,16 +200,17 @@ void Scheduler::start() {
 void Scheduler::on_ring() {
   if (context_.store == nullptr) return;
   ring_changed_ = service_.now().wall;
-  gained_ =
-      gained_.after(*context_.view->ring, context_.self_address, ring_changed_.time_since_epoch().count(), 0);
+  ownership_history_ = ownership_history_.after(*context_.view->ring, context_.self_address,
+                                                ring_changed_.time_since_epoch().count(), 0);
 }
 
 void Scheduler::cut(worker::Cut what) {
   for (const Delivery& delivery : deliveries_) delivery.exchange_->cut(what);
 }
 
-// Returns the slices that may contain keys served by this node: those in its ring ranges and those with keys
-// pinned here. This node also serves actors in place of members whose apps lack those actor types.
+// Returns the slices (fixed hash ranges by which rows are indexed) that may contain keys served by this node:
+// those in its ring ranges and those with keys pinned here. This node also serves actors in place of members
+// whose apps lack those actor types.
 ring::Slices Scheduler::own_slices() const {
   const api::View& view = *context_.view;
   const api::MemberView* const self = api::member_at(view, view.address);
@@ -305,10 +309,10 @@ void Scheduler::run() {
   if (const auto& config = context_.config; config.app.max_concurrency > 0)
     windows_.of(Lane::moved)
         .resize(serves_only_moves(context_) ? deliveries_at_once(config) : moves_at_once(config));
-  while (reserve_.opens_at() <= now.steady && service_.peek_due(Lane::stored) == urgent_time) {
+  while (urgent_window_.opens_at() <= now.steady && service_.peek_due(Lane::stored) == urgent_time) {
     auto due = take_due(Lane::stored, now);
     if (!due) break;
-    deliver(Lane::stored, reserve_, std::move(*due), now);
+    deliver(Lane::stored, urgent_window_, std::move(*due), now);
   }
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
@@ -345,8 +349,8 @@ void Scheduler::deliver(Lane lane, SendWindow& window, Due due, Now now) {
   delivery.has_attempt_marker_ = delivery.is_gone_ = false;
   if (lane != Lane::stored) return adapter_->deliver(delivery);
   const keys::ServerId server = service_.store.server_of(ring::fingerprint32(delivery.due.key));
-  if (serves(delivery.due.key) && service_.member_lease.is_valid(server)) return look(delivery);
-  if (!delivery.due.message && is_pinned_elsewhere(delivery.due.key)) return ask_holder(delivery);
+  if (serves(delivery.due.key) && service_.member_lease.is_valid(server)) return read_row_and_send(delivery);
+  if (!delivery.due.message && is_pinned_elsewhere(delivery.due.key)) return ask_pin_holder(delivery);
   delivery.finish(DueEnd::elsewhere);
 }
 
@@ -355,7 +359,7 @@ void Scheduler::deliver(Lane lane, SendWindow& window, Due due, Now now) {
 // Reads the key's row and sends its next message. A message that has waited for a permit may have been
 // cancelled or paused in the meantime. The row is opened for a change, so that nothing is sent while the
 // store would be unable to record the result.
-void Scheduler::look(Delivery& delivery) {
+void Scheduler::read_row_and_send(Delivery& delivery) {
   Due& due = delivery.due;
   const auto claim = [this, &delivery, &due](const keys::StateSnapshot& snapshot) {
     delivery.snapshot = snapshot;
@@ -376,7 +380,8 @@ void Scheduler::look(Delivery& delivery) {
                      {.awaits_store = false, .rereads = false});
 }
 
-// The send window protects this node's app, so a delivery to another member gives up its slot in the window.
+// The send window (the limit on requests in flight) protects this node's app, so a delivery to another member
+// gives up its slot in the window.
 void Scheduler::take_permits(Delivery& delivery) {
   const std::string& receiver = delivery.due.message->receiver;
   const std::string member(worker::place_of(context_, receiver).member.address);
@@ -397,7 +402,8 @@ void Scheduler::take_permits(Delivery& delivery) {
 bool Scheduler::is_inherited(const Due& due) const {
   if (due.message->attempts.poison_status == PoisonStatus::inherited) return true;
   if (due.message->due >= ring_changed_) return false;
-  const std::int64_t since = gained_.since(ring::fingerprint32(due.key));  // 0: here by pin or actor type
+  const std::int64_t since =
+      ownership_history_.since(ring::fingerprint32(due.key));  // 0: here by pin or actor type
   return since == 0 || due.message->due < WallTime(Millis(since));
 }
 
@@ -455,7 +461,7 @@ void Scheduler::send_message(Delivery& delivery) {
 }
 
 // Records the result in the outbox. The next message need not wait until a success is stored, because if that
-// write is lost, the receiver's receipt prevents a second run.
+// write is lost, the receiver's receipt (its stored record of the message) prevents a second run.
 void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
   Due& due = delivery.due;
   const Message& message = *due.message;
@@ -492,8 +498,8 @@ Message Scheduler::after_attempt(const Delivery& delivery, Message message, cons
                                  context_.rng, node_.outboxes.event_producer());
 }
 
-// Works on the outbox's current version of the message, which may since have been given an attempt marker,
-// retried or redeclared.
+// Works on the outbox's current version of the message, which may since have been marked as running (an
+// attempt marker), retried or redeclared.
 void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
   const auto edit = [this, &delivery, result, is_logged = false](
                         const keys::StateSnapshot& snapshot) mutable -> std::optional<keys::Change> {
@@ -540,9 +546,9 @@ void Scheduler::on_cancelled(const Cancelled& message) {
   }
 }
 
-// Uses HEAD /v1/state to ask the pin holder whether the key is still pinned there. If it is not, this node
-// handles the key's messages itself.
-void Scheduler::ask_holder(Delivery& delivery) {
+// Uses HEAD /v1/state to ask the pin holder (the member that keeps the key until it is idle) whether the key
+// is still pinned there. If it is not, this node handles the key's messages itself.
+void Scheduler::ask_pin_holder(Delivery& delivery) {
   delivery.send(
       {.method = "HEAD", .target = "/v1/state/", .is_state_call = true}, [this, &delivery](const OwnResult&) {
         delivery.finish(is_pinned_elsewhere(delivery.due.key) ? DueEnd::elsewhere : DueEnd::goes_on);

@@ -5,9 +5,13 @@
 // POST to its receiver, which is routed, waits for its turn and changes state like any other request. The
 // adapter sends the requests for its own keys.
 //
-// The messages of a pinned key are sent by the member that it is pinned to (ownership/pin.hpp). The ring owner is
-// not notified when a pin expires. So when a message is due, the owner asks the pin holder, and sends the
-// message itself if the key is no longer pinned there.
+// A pinned key stays on one member, the pin holder, until it has been idle for a while, and that member sends
+// its messages. The ring owner is not notified when a pin expires. So when a message is due, the owner asks
+// the pin holder, and sends the message itself if the key is no longer pinned there.
+//
+// A turn is a request's exclusive access to its key, and its changes are committed together. An adapter
+// serves some keys to the app through another protocol. A lane is a class of timers with its own limit on
+// requests in flight, called its window. Lane::stored has the messages and alarms.
 #pragma once
 
 #include <deque>
@@ -52,9 +56,9 @@ class Delivery final : worker::Downstream {
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override { report(); }
   void more_body() override { exchange_.send_body(unsent_); }
-  void report();
-  void leave_window();
-  void release();  // makes the object available for the next timer
+  void report();        // schedules the call of `then_`
+  void leave_window();  // frees the delivery's slot for another request
+  void release();       // makes the object available for the next timer
 
   Scheduler& scheduler_;
   keys::Lane lane_{};
@@ -88,8 +92,8 @@ class Scheduler {
 
   void set_adapter(TimerAdapter& adapter) { adapter_ = &adapter; }  // required if Context::adapter is set
   void start();
-  void on_ring();  // call when the view has a new ring
-  void cut(worker::Cut);
+  void on_ring();         // call when the view has a new ring
+  void cut(worker::Cut);  // aborts the selected kind of requests in flight
   // Stops starting deliveries. `on_idle` is called when all deliveries in flight have ended.
   void drain(std::function<void()> on_idle) { on_idle_ = std::move(on_idle); }
   [[nodiscard]] bool idle() const { return spare_.size() == deliveries_.size(); }
@@ -97,7 +101,7 @@ class Scheduler {
  private:
   friend class Delivery;
 
-  [[nodiscard]] ring::Slices own_slices() const;
+  [[nodiscard]] ring::Slices own_slices() const;  // the hash ranges that may contain keys of this node
   void poll();
   void read_pages();
   void add(std::span<const keys::Alarm>);
@@ -106,16 +110,16 @@ class Scheduler {
   [[nodiscard]] std::optional<Due> take_due(keys::Lane, Now);
   [[nodiscard]] std::optional<Due> take_next(keys::Lane, Now);
   void deliver(keys::Lane, SendWindow&, Due, Now);
-  void look(Delivery&);
-  void take_permits(Delivery&);
+  void read_row_and_send(Delivery&);
+  void take_permits(Delivery&);  // applies the limits per receiving key and member
   void begin_attempt(Delivery&);
-  [[nodiscard]] bool is_inherited(const Due&) const;
+  [[nodiscard]] bool is_inherited(const Due&) const;  // was due before its key moved here
   void send_message(Delivery&);
   void message_ended(Delivery&, const OwnResult&);
   [[nodiscard]] Message after_attempt(const Delivery&, Message, const OwnResult&);
   void record_failure(Delivery&, const OwnResult&);
   void on_cancelled(const Cancelled&);
-  void ask_holder(Delivery&);
+  void ask_pin_holder(Delivery&);
   [[nodiscard]] bool is_pinned_elsewhere(std::string_view key) const;
   [[nodiscard]] bool serves(std::string_view key) const;
 
@@ -130,16 +134,16 @@ class Scheduler {
   keys::PerLane<SendWindow> windows_;
   // Slots reserved for urgent messages, so that long jobs cannot hold up the clients that are waiting for
   // them.
-  SendWindow reserve_{limits::urgent_at_once, 0};
+  SendWindow urgent_window_{limits::urgent_at_once, 0};
   std::deque<Delivery> deliveries_;  // grows to the peak number in flight
-  std::vector<Delivery*> spare_;
-  std::size_t committing_ = 0;  // deliveries that have left their window to wait for the store
-  std::size_t stalled_ = 0;     // Destinations::count_stalled() at the last poll
+  std::vector<Delivery*> spare_;     // the unused elements of deliveries_
+  std::size_t committing_ = 0;       // deliveries that have left their window to wait for the store
+  std::size_t stalled_ = 0;          // Destinations::count_stalled() at the last poll
   bool runs_soon_ = false, has_resumed_ = false;
   std::function<void()> on_idle_;  // null: not draining
   std::list<worker::OwnCall> aborts_;
-  PausedPaths paused_;             // the paused paths last applied to polls_
-  ring::OwnershipHistory gained_;  // like View::ownership, but by the store's clock
+  PausedPaths paused_;                        // the paused paths last applied to polls_
+  ring::OwnershipHistory ownership_history_;  // like View::ownership, but by the store's clock
   WallTime ring_changed_{};
   DeliveryLog log_{context_};
   obs::LogThrottle slow_;

@@ -1,5 +1,11 @@
 // The two stages of a request that delivers a message, an alarm or a reminder (decisions/0114). DeliveryStage
 // runs before TurnStage, and IsolatedRetryStage runs after it.
+//
+// A stage is a step in the handling of a request, and TurnStage waits for the turn (exclusive access to the
+// key). A message stays in the sending key's outbox until it has been handled. An isolated retry runs a
+// message that is suspected of crashing the app apart from other deliveries. An attempt marker is stored
+// before such an attempt and cleared by its result, so a crash leaves evidence. A receipt is the receiver's
+// stored record that it has handled a message.
 #pragma once
 
 #include "daemon/messages/delivery_call.hpp"

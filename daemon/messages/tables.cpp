@@ -1,3 +1,6 @@
+// Stores each key's undelivered messages (its outbox) in the table ringside_messages. A slice is one of the
+// fixed hash ranges by which stored rows are indexed.
+//
 // The `request` column consists of four lines followed by the body. The fields of a line are separated by
 // spaces, and percent-encoded like keys. Most messages have only the first field of each line.
 //

@@ -1,5 +1,8 @@
-// Stores outboxes in the table ringside_messages, and queries it for the API and the metrics. The paused paths
-// are in a column of ringside_store. All functions run on a store thread, and may block.
+// Stores outboxes in the table ringside_messages, and queries it for the API and the metrics. The paused
+// paths are in a column of ringside_store. All functions run on a store thread, and may block.
+//
+// A key's outbox holds the messages that it has yet to deliver. A slice is one of the fixed hash ranges by
+// which stored rows are indexed.
 #pragma once
 
 #include "daemon/messages/model/outbox.hpp"
@@ -23,6 +26,7 @@ struct MessageScan {
   std::string after{};  // the page starts after message `after_number` of this key
   std::int64_t after_number = 0;
   bool only_failed = false;  // only failing and dead-lettered messages; uses an index
+  // Only messages that pass this filter are listed.
   std::function<bool(const Message&)> has = [](const Message&) { return true; };
 };
 // Returns up to `most` messages. Their bodies and baggage may be truncated.

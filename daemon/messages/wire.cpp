@@ -30,7 +30,8 @@ api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
   json["receiver"] = receiver.text;
   if (receiver.percent) json["receiver_encoding"] = "percent";
   json["state"] = state_of(message, states);
-  // Omit the query from an event's path. It comes from a client's handshake, where a browser has to put its token.
+  // Omit the query from an event's path. It comes from a client's handshake, where a browser has to put its
+  // token.
   if (!message.target.empty())
     json["path"] = options.event.empty() ? message.target : std::string(message.path());
   if (!message.name.empty()) json["name"] = message.name;

@@ -1,3 +1,5 @@
+// Adds the handling of messages to a worker thread. A turn is a request's exclusive access to its key, and
+// its changes are committed together.
 #include "daemon/messages/worker.hpp"
 
 #include "daemon/messages/message_edit.hpp"

@@ -1,4 +1,4 @@
-// The state of messages in one worker thread. Any worker may receive a delivery, but only the first one sends
+// The state of messages in one worker thread. Any worker may receive a message, but only the first one sends
 // them.
 #pragma once
 
@@ -22,7 +22,7 @@ class Worker final : public worker::FeatureWorker {
   void start() override;
   void on_view(const worker::ViewChange&) override;
   void drain() override;
-  void cut(worker::Cut) override;
+  void cut(worker::Cut) override;  // aborts the selected kind of requests in flight
   [[nodiscard]] bool is_idle() const override { return !scheduler_ || scheduler_->idle(); }
 
   std::function<void()> on_idle_;

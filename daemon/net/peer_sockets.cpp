@@ -1,3 +1,5 @@
+// Uses sock_diag(7) to learn how many bytes the other end of a local TCP connection had read when it closed.
+// A report is the netlink message that the kernel sends when it destroys a socket.
 #include "daemon/net/peer_sockets.hpp"
 
 #include <linux/filter.h>

@@ -1,3 +1,5 @@
+// Dispatches socket events from epoll or io_uring. A round is one pass over all the sockets that were ready
+// at the same time.
 #include "daemon/net/poller.hpp"
 
 #include <sys/epoll.h>

@@ -1,3 +1,5 @@
+// A buffered socket with optional TLS. The stream's owner is the object that receives its StreamEvents
+// callbacks.
 #include "daemon/net/stream.hpp"
 
 #include <netinet/in.h>
@@ -196,8 +198,8 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     tls->take_output(sealed);
   }
 
-  // Runs pump() from the event loop. Set `has_unreported` if there is buffered input that the owner has not been told
-  // about.
+  // Runs pump() from the event loop. Set `has_unreported` if there is buffered input that the owner has not
+  // been told about.
   void pump_later(bool has_unreported = false) {
     report_posted = report_posted || has_unreported;
     if (std::exchange(pump_posted, true)) return;

@@ -1,3 +1,5 @@
+// The handshake, framing and shutdown of one TChannel connection. Its owner is the object that receives the
+// TchannelEvents callbacks and tracks the calls.
 #include "daemon/net/tchannel_connection.hpp"
 
 #include <boost/system/errc.hpp>

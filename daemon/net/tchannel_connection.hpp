@@ -134,6 +134,7 @@ class TchannelConnection final : public StreamEvents {
   void on_eof() override;
   void on_drained() override;
   void on_broken(boost::system::error_code) override;
+  // Called when the handshake, or the wait for the peer's EOF, has timed out.
   void on_time();
   void on_stall();
   [[nodiscard]] bool take_frame();

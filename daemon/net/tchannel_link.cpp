@@ -191,7 +191,7 @@ bool TchannelLink::is_foreign(const FrameView& frame) const {
 
 void TchannelLink::on_foreign(const FrameView& frame) {
   if (frame.type == FrameType::cancel) {
-    if (!foreign_.at(frame.id).answered) hand_on(tchannel::bytes_of(frame));
+    if (!foreign_.at(frame.id).answered) pass_to_worker(tchannel::bytes_of(frame));
     foreign_.erase(frame.id);
     return flush_if_ending();
   }
@@ -211,10 +211,10 @@ void TchannelLink::on_foreign(const FrameView& frame) {
     return refuse_foreign(frame.id, ErrorCode::busy, "too many open calls");
   if (foreign_unreleased_ + frame.size > limits::tchannel_foreign_bytes)
     return refuse_foreign(frame.id, ErrorCode::busy, "the calls in flight on this connection are too large");
-  hand_on(tchannel::bytes_of(frame));
+  pass_to_worker(tchannel::bytes_of(frame));
 }
 
-void TchannelLink::hand_on(std::string_view frame) {
+void TchannelLink::pass_to_worker(std::string_view frame) {
   foreign_unreleased_ += frame.size();
   events_.on_foreign_frame(*this, frame);
 }
@@ -226,7 +226,7 @@ void TchannelLink::refuse_foreign(std::uint32_t id, ErrorCode code, const std::s
   wants_flush();
   std::string cancel;
   tchannel::write(cancel, id, tchannel::Cancel{0, {}, message});
-  hand_on(cancel);
+  pass_to_worker(cancel);
   auto& call = foreign_.at(id);
   call.answered = true;
   if (call.asked) foreign_.erase(id);

@@ -130,6 +130,7 @@ class TchannelLink final : public TchannelEvents,
   void on_cancel(const tchannel::FrameView&);
   void send(std::uint32_t id, Outbound&, tchannel::CallRequest);
   void finish(std::uint32_t id, CallResult);
+  // Called when an outgoing call reaches its deadline.
   void on_late(std::uint32_t id);
   void on_idle();
   [[nodiscard]] Duration idle_time() const;
@@ -137,7 +138,7 @@ class TchannelLink final : public TchannelEvents,
   [[nodiscard]] bool is_foreign(const tchannel::FrameView&) const;
   void on_foreign(const tchannel::FrameView&);
   void refuse_foreign(std::uint32_t id, tchannel::ErrorCode, const std::string& message);
-  void hand_on(std::string_view frame);
+  void pass_to_worker(std::string_view frame);
 
   void flush();
   void flush_if_ending();

@@ -1,3 +1,5 @@
+// The control thread's pool of TChannel connections to its peers. Each connection is a link (TchannelLink).
+// Draining a link stops new calls, and closes it once its open calls have ended.
 #include "daemon/net/tchannel_peers.hpp"
 
 #include <unistd.h>

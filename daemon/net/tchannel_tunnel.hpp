@@ -1,4 +1,4 @@
-// Calls for the app ("foreign calls", see tchannel_link.cpp) can arrive on a connection that belongs to the
+// Calls for the app ("foreign calls") can arrive on a connection that belongs to the
 // control thread, but a worker has to relay them. This file defines how the two threads exchange the frames.
 #pragma once
 

@@ -1,3 +1,5 @@
+// Sends and receives through io_uring(7). An inbox holds the bytes that the kernel has received for one
+// socket.
 #include "daemon/net/uring.hpp"
 
 #include <liburing.h>

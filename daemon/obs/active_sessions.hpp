@@ -1,6 +1,6 @@
-// Counts the sessions that are active at this node's app, meaning that they had a request within
-// limits::session_idle. All workers share one fixed-size, lock-free table. A drain waits until no session is
-// active (control/drain.hpp).
+// Counts the clients' sticky sessions that are active at this node's app, meaning that they had a request
+// within limits::session_idle. All workers share one fixed-size, lock-free table. A drain waits until no
+// session is active (control/drain.hpp).
 #pragma once
 
 #include <atomic>

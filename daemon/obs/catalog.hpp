@@ -28,8 +28,10 @@ struct WorkerMetrics {
   Counter reroutes;  // requests forwarded again because the ring had changed
   Counter breakers_opened;
   Gauge breakers_open;
-  Histogram request_seconds;  // from request headers to response headers, on the entry member
-  // For the requests that this node serves (worker/stages/timing.hpp).
+  Histogram
+      request_seconds;  // from request headers to response headers, on the member that the client called
+  // For the requests that this node serves: the wait for the key's turn (the exclusive right to handle a
+  // request for the key), and the time at the app.
   Histogram turn_wait_seconds, app_seconds;
 
   // Connections of clients and members.
@@ -63,10 +65,12 @@ struct WorkerMetrics {
   Counter stream_readers_slow;                                 // disconnected for not reading
   Gauge sockets_open, sockets_bytes;  // this worker's sockets, and their buffered input and output
   Counter sockets_refused, socket_messages_in, socket_messages_out, socket_outputs_lost;
-  // Closed sockets, by sockets::Connection::Cause.
+  // Closed sockets, by cause. `leaving`: this member is shutting down. `unlisted`: the socket's key no longer
+  // lists it.
   Counter sockets_by_client, sockets_by_app, sockets_vanished, sockets_invalid, sockets_failed,
       sockets_overloaded, sockets_leaving, sockets_unlisted;
-  // Requests refused because of overload, by the limit that was reached.
+  // Requests refused because of overload, by the limit that was reached. `full_answers` is for
+  // state.idempotency_max_per_key.
   Counter full_in_flight, full_owner, full_key, full_queue, full_queue_wait, full_answers;
   Histogram refusal_seconds;  // from request headers to refusal; excludes full_queue_wait
   // Active requests of each route that sets `concurrency`, by index in `routes`.
@@ -107,16 +111,18 @@ struct WorkerMetrics {
 // Gauge::add_shared().
 struct StateMetrics {
   Gauge store_up;
-  Gauge cache_trusted;  // written by the control thread
-  Gauge servers, servers_failing;
-  Gauge clock_offset;  // in seconds
-  Counter lost;
+  Gauge cache_trusted;  // 0 while every read is checked against the store; set by the control thread
+  Gauge servers, servers_failing;  // database servers behind the store
+  Gauge clock_offset;              // in seconds
+  Counter lost;                    // keys for which the store lost a change that it had confirmed
   Gauge messages_due, messages_failing, messages_dead, paused_paths;  // across the whole store
   Gauge oldest_due;                                                   // in seconds
-  Gauge keys, bytes;   // number of keys in memory, and their total size
-  Gauge unstored;      // keys whose last change the store has not confirmed yet
-  Gauge held, placed;  // see ownership::Pins::Counts
-  Counter reads;       // rows read from the store
+  Gauge keys, bytes;  // number of keys in memory, and their total size
+  Gauge unstored;     // keys whose last change the store has not confirmed yet
+  // `held` counts the keys pinned to this member, which stay here whatever the ring says. `placed` adds the
+  // keys that it owns and knows to be pinned elsewhere.
+  Gauge held, placed;
+  Counter reads;  // rows read from the store
   Counter writes, writes_refused, writes_locked, writes_rejected;
   Counter store_failures;
   Histogram write_seconds;  // duration of each write transaction (one batch of changes)
@@ -128,14 +134,14 @@ struct ControlMetrics {
   Counter pings_sent, pings_received, ping_reqs_sent, ping_reqs_received, joins_received;
   Counter ping_failures;  // direct pings that got no valid response
   Counter full_syncs, reverse_full_syncs;
-  Counter refutations;
-  Counter deaths_proved;
-  Counter dampings;   // times this node left the ring for a while because it was flapping
-  Counter overslept;  // times this process was not scheduled in time
+  Counter refutations;    // times this node refuted gossip about itself
+  Counter deaths_proved;  // members declared faulty because they refused connections from several nodes
+  Counter dampings;       // times this node left the ring for a while because it was flapping
+  Counter overslept;      // times this process was not scheduled in time
   // Gossip records that were refused, by reason.
   Counter refused_above_cap, refused_ahead_of_time, refused_bad_address, refused_too_many_new,
       refused_malformed;
-  Gauge other_dialect_peers;
+  Gauge other_dialect_peers;  // peers whose membership checksum format differs from gossip.checksum
   Counter member_changes;
   Counter ring_changes;
   Counter gossip_errors;  // malformed or refused frames and bodies
@@ -144,7 +150,7 @@ struct ControlMetrics {
   // Security of the peer port.
   // The earliest certificate expiry, in seconds since 1970; 0: no certificates.
   Gauge certificates_end;
-  // Connections closed on the peer port, by reason.
+  // Connections closed on the peer port, by reason. A stranger is an address outside security.allow_cidrs.
   Counter connections_strangers, connections_too_many, connections_silent, connections_plain, connections_tls,
       connections_other_cluster;
   Gauge cluster_keys;  // number of cluster keys that this node accepts

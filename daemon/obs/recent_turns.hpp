@@ -1,4 +1,5 @@
 // The most recent turns that one worker has served, which are shown when a key is inspected (decisions/0117).
+// A turn is the handling of one request while it has exclusive access to its key.
 //
 // Because every turn is recorded, entries have a fixed size and live in small ring buffers called groups. The
 // key's hash selects the group, so a busy key only displaces the keys that share its groups. Reads go to a

@@ -18,7 +18,8 @@
 
 namespace ringside::obs {
 
-// What a request is currently doing on a member. A request is always in exactly one step.
+// What a request is currently doing on a member. A request is always in exactly one step. Its turn is the
+// exclusive right to use its key.
 enum class Step : std::uint8_t {
   routing,   // just arrived
   owner,     // waiting for a member that can serve its key
@@ -77,9 +78,9 @@ class SlowKeys {
   struct Slot {
     std::uint32_t hash = 0, bytes = 0;  // of the whole key
     KeyTimes times{};                   // since the key got the slot; no requests: a free slot
-    std::array<char, limits::hot_key_bytes> first{};
+    std::array<char, limits::hot_key_bytes> key_prefix{};  // the start of the key
     [[nodiscard]] std::string_view shown() const {
-      return {first.data(), std::min<std::size_t>(bytes, first.size())};
+      return {key_prefix.data(), std::min<std::size_t>(bytes, key_prefix.size())};
     }
   };
 
@@ -87,7 +88,7 @@ class SlowKeys {
   // memory.
   void count(std::string_view key, std::uint32_t hash, const KeyTimes& times, Instant now) {
     if (now >= period_ends_) begin_period(now);
-    Set& set = (*present_)[hash % present_->size()];
+    Set& set = (*current_)[hash % current_->size()];
     const std::string_view shown = key.substr(0, limits::hot_key_bytes);
     Slot* fastest = &set.front();
     for (Slot& slot : set) {
@@ -99,7 +100,7 @@ class SlowKeys {
     fastest->hash = hash;
     fastest->bytes = static_cast<std::uint32_t>(key.size());
     fastest->times = times;
-    std::ranges::copy(shown, fastest->first.begin());
+    std::ranges::copy(shown, fastest->key_prefix.begin());
   }
 
   // Calls `visit` for each used slot of the current and the previous period. A key may appear in both.
@@ -109,9 +110,9 @@ class SlowKeys {
         for (const Slot& slot : set)
           if (slot.times.requests > 0) visit(slot);
     };
-    if (!present_) return;
+    if (!current_) return;
     if (now < period_ends_) visit_all(*previous_);
-    if (now < period_ends_ + limits::slow_keys_period) visit_all(*present_);
+    if (now < period_ends_ + limits::slow_keys_period) visit_all(*current_);
   }
 
  private:
@@ -119,16 +120,16 @@ class SlowKeys {
   using Table = std::array<Set, limits::slow_keys_kept / std::tuple_size_v<Set>>;
 
   [[gnu::cold]] void begin_period(Instant now) {
-    const bool follows = present_ && now < period_ends_ + limits::slow_keys_period;
+    const bool follows = current_ && now < period_ends_ + limits::slow_keys_period;
     period_ends_ = (follows ? period_ends_ : now) + limits::slow_keys_period;
-    for (auto* table : {&present_, &previous_})
+    for (auto* table : {&current_, &previous_})
       if (!*table) *table = std::make_unique<Table>();
-    std::swap(present_, previous_);
-    present_->fill({});
+    std::swap(current_, previous_);
+    current_->fill({});
     if (!follows) previous_->fill({});
   }
 
-  std::unique_ptr<Table> present_, previous_;
+  std::unique_ptr<Table> current_, previous_;
   Instant period_ends_ = Instant::min();
 };
 

@@ -4,6 +4,9 @@
 //   omitted. Each item is `LENGTH:TEXT`.
 // - A ReleaseAnswer is encoded like a HeldAnswer, with `has_more` (0 or 1) in place of RING. The first list
 //   has the keys that need no fence, and the second list has those that do.
+//
+// These messages are exchanged when keys move to a new owner. A key needs a *fence* if the new owner must
+// increment its row's version, so that a late write by the former owner fails.
 #include "daemon/ownership/handover.hpp"
 
 #include <algorithm>

@@ -1,6 +1,10 @@
 // The messages that members exchange during a handover, and their encoding (decisions/0067, 0104). After a
 // ring change, an owner asks other members which of its keys are pinned to them or still in use there. The
 // messages are TChannel calls to the service `ringside` (proto/README.md). This file does no I/O.
+//
+// A *handover* moves keys to their new owner. A *pin* keeps a key on one member, regardless of who owns it in
+// the hash ring. That member is the *pin holder*. A *learned* key is an id that the app generated and
+// ringside found in a response. A member *releases* a key when it stops using it.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +37,7 @@ inline constexpr std::string_view learned_keys_endpoint = "/learned-keys";
 // The owner asks a member whether these keys are still pinned to it. Each character is `y` or `n`.
 inline constexpr std::string_view still_held_endpoint = "/still-held";
 
+// The owner's answer about one newly learned key.
 enum class Announced : char {
   known = 'y',  // the owner has recorded the pin holder
   taken = 't',  // the key is pinned to another member
@@ -44,7 +49,8 @@ enum class Announced : char {
   unknown = '?',  // the owner has not answered in time
 };
 
-// `ring` in both messages is the sender's Layout::digest(). An answer is valid only if the digests match.
+// `ring` in both messages is the digest of the sender's layout (the ring and whatever else determines where
+// keys are placed). An answer is valid only if the digests match.
 struct HeldQuestion {
   std::uint32_t ring = 0;
   std::uint32_t since = 0;  // the digest of the last layout for which the owner received all reports

@@ -1,5 +1,8 @@
 // The inputs that determine where keys are placed (Layout), and the reports that keys have to wait for after
 // the layout has changed (AwaitedReports). Pure: no clock, I/O or threads.
+//
+// A *report* is a former owner's list of the keys that it still uses. A *pinned* key stays on one member,
+// regardless of the layout.
 #pragma once
 
 #include <set>

@@ -1,3 +1,6 @@
+// Decides what a member may do when others stop responding. Each member holds a *lease* by renewing its row
+// in the store, and each renewal is a *round*. A member starts a *doubt*, by setting `doubts` in its row,
+// when some key may have two owners. No member trusts its cache during a doubt.
 #include "daemon/ownership/lease_arbiter.hpp"
 
 #include <algorithm>
@@ -13,7 +16,7 @@ namespace {
 // The owners on one side of a network partition.
 struct SplitSide {
   std::set<std::pair<std::string, std::string>> owners{};  // their names and addresses
-  bool is_alone = false;      // the side's only owner can't reach any member, not even a gateway
+  bool is_alone = false;      // the side's only owner can't reach any member, not even one without an app
   std::size_t ring_size = 0;  // how many owners there should be, according to their rows
 
   void add(const MemberRecord& member) { owners.emplace(member.name, member.address); }
@@ -261,8 +264,8 @@ void LeaseArbiter::end_round(Instant now, const Round& round, Renewal renewal,
   count_votes();
   accuse(now);
   review_doubt(now);
-  // A row that someone has locked can't be removed, so fall back on the second condition of rule 3 (see
-  // lease_arbiter.hpp).
+  // A row that someone has locked can't be removed, so changes wait instead until this member's own row has
+  // had `doubts` set for longer than a lease.
   for (const Presence& row : round.removes)
     if (const auto kept = watched_.find(row.id);
         kept != watched_.end() && kept->second.has_ended && is_rival(kept->second))
@@ -332,8 +335,8 @@ void LeaseArbiter::accuse(Instant now) {
   }
 }
 
-// A doubt starts as soon as a member is suspected, so the wait required by rule 3 (see lease_arbiter.hpp) is
-// usually over by the time its keys are taken over.
+// A doubt starts as soon as a member is suspected, because changes to its keys may have to wait until the
+// doubt has outlasted a lease. That wait is then usually over by the time the keys are taken over.
 void LeaseArbiter::review_doubt(Instant now) {
   // The extra second gives the changes that were held back time to be stored.
   const bool has_lasted = doubt_ && (!doubt_->may_have_served_foreign_keys ||

@@ -12,6 +12,9 @@
 // 3. After giving up on another member, a member confirms no changes until either the other's row is gone, or
 //    its own row has had `doubts` set for longer than a lease. A member whose own row was removed must wait
 //    for the second condition.
+//
+// A *round* is one renewal of the lease, which may also read or remove other members' rows. A row's `beat`
+// counts its renewals. To *confirm* a change is to tell the client that it is stored.
 #pragma once
 
 #include <map>
@@ -26,10 +29,10 @@ namespace ringside::ownership {
 // The state of the cluster according to gossip.
 struct GossipView {
   enum class Status : std::uint8_t {
-    heard,
+    heard,  // alive and reachable
     suspect,
     gone,    // the member has announced that it no longer serves any keys
-    absent,  // faulty, silent or unknown, so its keys are taken over without a release
+    absent,  // faulty, silent or unknown, so its keys are taken over without waiting for it
   };
   struct Peer {
     Status status = Status::heard;
@@ -39,8 +42,8 @@ struct GossipView {
   MemberRecord self{};
   bool has_joined = false;              // false: this member has never served a key, and needs no row yet
   std::map<std::string, Peer> peers{};  // by address
-  Instant isolated_since = never;       // as swim::Node::isolated_since()
-  bool is_unanswered = false;           // as swim::Node::is_unanswered()
+  Instant isolated_since = never;       // since when no member of the ring has been heard from
+  bool is_unanswered = false;           // nothing was heard since a failed ping was sent
   bool lacks_report = false;            // this member has taken keys from a live member without a handover
 };
 
@@ -48,7 +51,7 @@ class LeaseArbiter {
  public:
   // The store statements of one lease renewal, in the order in which they run.
   struct Round {
-    Presence own;
+    Presence own;  // this member's row, as it is to be written
     bool inserts = false;
     std::vector<Presence> removes{};  // each row is only removed if its `beat` is unchanged
     bool reads = false;               // whether to read the rows of all members
@@ -63,6 +66,7 @@ class LeaseArbiter {
     // keep working without their coordinator.
     Instant quiet_until{};
   };
+  // The arbiter's conclusions about this member's place in the cluster.
   struct Verdict {
     // If this member is on the losing side of a network partition, the name of the first member of the
     // winning side. Otherwise empty.
@@ -71,6 +75,7 @@ class LeaseArbiter {
     bool in_doubt = false;      // some member's row has `doubts` set
     bool awaits_lease = false;  // this process has never been permitted to confirm a change
 
+    // Whether this member must give up its keys.
     [[nodiscard]] bool gives_way() const { return lacks_store || !outvoted_by.empty(); }
     friend bool operator==(const Verdict&, const Verdict&) = default;
   };
@@ -106,6 +111,7 @@ class LeaseArbiter {
   [[nodiscard]] Verdict verdict(Instant now) const;
 
  private:
+  // The outcome of the latest attempt to renew the lease.
   enum class Contact : std::uint8_t { works, fails, store_down };
   // A member that gossip has given up on. The entry is kept until a round has looked for the member's row.
   struct Lost {
@@ -122,7 +128,7 @@ class LeaseArbiter {
     bool lives = false;      // it has renewed its lease while gossip couldn't reach it
     bool was_lost = false;   // its keys were taken over, although it may be reachable again by now
     bool is_probed = false;
-    bool is_refusing = false;
+    bool is_refusing = false;  // its address refuses connections
 
     // A firewall can refuse connections too, so a refusal doesn't prove death if there is any sign of life.
     [[nodiscard]] bool is_dead() const { return is_refusing && !lives && !row.doubts; }
@@ -135,7 +141,7 @@ class LeaseArbiter {
 
   [[nodiscard]] GossipView::Status status_of(const Presence&) const;
   [[nodiscard]] bool may_serve(const Watched&) const;
-  [[nodiscard]] bool is_rival(const Watched&) const;
+  [[nodiscard]] bool is_rival(const Watched&) const;  // whether it and this member may serve the same key
   [[nodiscard]] bool has_suspects() const;
   [[nodiscard]] bool has_rivals() const;
   [[nodiscard]] bool is_removable(const Watched&) const;
@@ -143,11 +149,11 @@ class LeaseArbiter {
   [[nodiscard]] bool must_delay_changes() const;
   [[nodiscard]] bool pauses_reads(Instant now) const;
   [[nodiscard]] bool wants_rows(Instant now) const;
-  [[nodiscard]] bool all_agree() const;
+  [[nodiscard]] bool all_agree() const;  // whether all serving members have settled on the same ring
   [[nodiscard]] Presence make_row() const;
-  void count_votes();
-  void watch(Instant now, const std::vector<Presence>& rows);
-  void accuse(Instant now);
+  void count_votes();  // decides whether this member is on the losing side of a partition
+  void watch(Instant now, const std::vector<Presence>& rows);  // updates `watched_`
+  void accuse(Instant now);                                    // finds the members for take_accused()
   void review_doubt(Instant now);
   void begin_doubt(bool may_have_served_foreign_keys);
 

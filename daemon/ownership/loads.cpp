@@ -1,3 +1,4 @@
+// Chooses a member with spare capacity for a new key or request, from the loads that members have reported.
 #include "daemon/ownership/loads.hpp"
 
 #include <algorithm>

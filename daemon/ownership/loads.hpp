@@ -1,6 +1,9 @@
 // Tracks the load of each member, as far as this node knows it, and chooses the member that a request is
 // offered to (decisions/0092). The known loads may be stale, so each offer carries a bound, and the receiver
 // refuses the offer if its actual load has reached that bound. Pure.
+//
+// An *offer* is a forwarded request that the receiver may refuse. On a route with `spill`, a request may go
+// to another member if its key's owner is busy. A *pinned* key stays on the member that was chosen for it.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -45,8 +48,9 @@ class Loads {
 
   // Chooses the member for a new key or session, or returns nullopt if this node should keep it. If
   // `may_keep` is false, another member is chosen as long as the ring has one that hasn't refused, up to the
-  // limit on offers. `margin` is as described for limits::room_margin. To spread out bursts, the choice
-  // counts as one more key of the chosen member until that member's next report.
+  // limit on offers. A load must differ from the mean by at least `margin` keys to count as different. To
+  // spread out bursts, the choice counts as one more key of the chosen member until that member's next
+  // report.
   [[nodiscard]] std::optional<Choice> begin(const Question&, bool may_keep, std::uint32_t margin, Rng&);
 
   // Chooses the member for a request on a route with `spill`, which may be this node. This is consistent

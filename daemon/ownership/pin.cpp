@@ -1,3 +1,6 @@
+// A *pin* keeps a key on one member, regardless of who owns it in the hash ring. The key's owner records that
+// member in a *registration*. A *grant* is a request that the owner forwards to a member in order to assign
+// it the pin.
 #include "daemon/ownership/pin.hpp"
 
 #include <algorithm>

@@ -6,6 +6,10 @@
 //
 // A pin is provisional until the app has accepted a request. A provisional pin ends with its last open
 // request, so that rejected requests leave nothing behind (decisions/0097).
+//
+// A *hint* is another member's unconfirmed guess at the pin holder. A *learned* key is an id that the app
+// generated and ringside found in a response. A *slice* is one of the fixed groups into which keys are
+// divided by hash.
 #pragma once
 
 #include <boost/flyweight.hpp>
@@ -25,6 +29,7 @@
 
 namespace ringside::ownership {
 
+// Where a key is pinned, as far as this node knows.
 struct Holder {
   bool here = false;     // the key is pinned to this node
   std::string member{};  // the name of the other member that the key is pinned to; empty: none is known
@@ -53,6 +58,7 @@ struct ClaimRound {
 class Pin {
  public:
   [[nodiscard]] Holder holder(Instant now) const;
+  // Whether this node's app is handling a request for the key.
   [[nodiscard]] bool is_open() const { return open_ > 0; }
   void touch(Instant now);  // renews a hint when a request for the key passes through this node
 
@@ -61,7 +67,7 @@ class Pin {
   // Call when a request is passed to this node's app. The pin can't expire until leave() is called.
   void enter(PinUse, Instant now);
   void accept() { is_accepted_ = true; }  // the app has accepted an open request, other than a PinUse::visit
-  void set_unannounced(bool is) { is_unannounced_ = is; }  // as in Holder
+  void set_unannounced(bool is) { is_unannounced_ = is; }  // the key's owner hasn't recorded the pin
   // Restarts the idle timeout, which is the longest `idle` passed so far (at most limits::pin_max). Pass
   // nullopt for a request that was rejected or is a PinUse::visit, so that it doesn't renew the pin.
   void leave(std::optional<Millis> idle, Instant now);
@@ -82,7 +88,8 @@ class Pin {
   // Assigns the pin to `member`. Attempts to send it a request then carry this assignment, and are called
   // *grants*. The member becomes the pin holder when it accepts the first one.
   void grant(std::string_view member, std::uint32_t bound, Instant now);
-  // The Choice::bound to send with each grant. There is no bound once a grant has ended without a response.
+  // The load at which the member should refuse the request, sent with each grant. There is no bound once a
+  // grant has ended without a response.
   [[nodiscard]] std::uint32_t grant_bound() const { return limit_ == 0 ? UINT32_MAX : limit_; }
   // Returns whether an attempt sent to `member` now would be a grant. If so, end_grant() must follow.
   [[nodiscard]] bool begin_grant(std::string_view member);
@@ -100,6 +107,7 @@ class Pin {
 
  private:
   friend class Pins;
+  // How this node knows the pin holder.
   enum class Basis : std::uint8_t {
     none,     // no pin holder is known; the Pin only counts open requests
     here,     // this node's app has served the key

@@ -1,3 +1,6 @@
+// Picks the member that serves a key. A *layout* is the ring plus the actor types that each member supports,
+// and a *host* is a member whose app can serve the key. A *pin* keeps a key on one member, regardless of who
+// owns it in the hash ring. An *adapter* implements another system's API on top of ringside.
 #include "daemon/ownership/placement.hpp"
 
 #include <algorithm>

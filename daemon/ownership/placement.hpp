@@ -1,5 +1,9 @@
 // The only function that picks the member to serve a key: for requests, /v1/state calls, alarms, an adapter's
 // timers and `ringside lookup`. Pure. forward::Routing decides what happens if that member refuses a request.
+//
+// A *pin* keeps a key on one member, regardless of who owns it in the hash ring. In a *handover*, a key's new
+// owner waits for the former owners to *report* which keys they still use. A *layout* is the ring plus the
+// actor types that each member supports. An *adapter* implements another system's API on top of ringside.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +36,8 @@ struct PlacementInputs {
   // False if this node has never joined. It then places no keys, because its ring may be missing the real
   // owners.
   bool has_joined = true;
-  // The address of the member that the request is being offered to (loads.hpp), or empty.
+  // The address of the member that the request is being offered to for load balancing, or empty. That member
+  // may refuse it.
   std::string_view offered{};
   bool may_be_pinned = false;  // the key could be pinned to any member, so it must wait for all reports
 };
@@ -41,7 +46,7 @@ struct Place {
   // The first rule that applies decides.
   enum class Rule : std::uint8_t {
     holder,    // the key is pinned to a member other than its owner in the ring
-    offered,   // the request is offered to a member in the ring that has room for it
+    offered,   // the request is offered to a member in the ring that has spare capacity
     owner,     // the key's owner in the ring
     host,      // the next member in the ring whose app can serve the key; the owner's app cannot
     no_host,   // no app of a member in the ring can serve the key

@@ -1,4 +1,6 @@
 // A member's row in the store. Writing the row renews the member's lease (lease_arbiter.hpp).
+//
+// The lease lets other members tell whether this one has died or is merely cut off from gossip.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +19,12 @@ struct MemberRecord {
   std::string cluster{}, name{}, address{};
   Role role = Role::idle;
   std::int64_t ring = 0;    // the checksum of its ring
-  bool is_settled = false;  // all turns that began before the member adopted that ring have ended
+  bool is_settled = false;  // all requests that began before the member adopted that ring have ended
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
 
+// The complete row, including the state of the lease.
 struct Presence : MemberRecord {
   std::string id{};       // identifies the process
   std::int64_t beat = 0;  // incremented by each renewal
@@ -34,8 +37,9 @@ struct Presence : MemberRecord {
   friend bool operator==(const Presence&, const Presence&) = default;
 };
 
+// The result of renewing the lease.
 enum class Renewal : std::uint8_t {
-  calm,
+  calm,      // renewed, and no other member's row has `doubts` set
   in_doubt,  // another member's row has `doubts` set
   removed,   // another member has declared this one dead; nothing was written
 };

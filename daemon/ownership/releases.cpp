@@ -1,3 +1,5 @@
+// Tracks the keys that this node still uses after they have moved, and the *releases* that tell each new
+// owner when it has stopped using one.
 #include "daemon/ownership/releases.hpp"
 
 #include <algorithm>

@@ -2,6 +2,9 @@
 // and to which new owner. takeover.hpp has the other side. Pure: no clock, I/O or threads.
 //
 // An answer may be lost, so each release is sent again until the new owner acknowledges it.
+//
+// A *handover* moves keys to their new owner after a ring change. A *release* tells that owner that this node
+// has stopped using a key.
 #pragma once
 
 #include <functional>
@@ -18,6 +21,7 @@ class Releases {
  public:
   void on_reported(const std::string& owner, std::span<const std::string> in_use);
   void on_released(const Release&);
+  // The owner has acknowledged the releases of these keys.
   void on_received(const std::string& owner, std::span<const std::string> keys);
   void forget_owners(const std::function<bool(const std::string& owner)>& is_gone);
 
@@ -29,7 +33,7 @@ class Releases {
  private:
   struct Owner {
     std::set<std::string> in_use;
-    std::map<std::string, bool> released;  // maps each key to its Release::needs_fence
+    std::map<std::string, bool> released;  // by key: whether a write by this node may still reach the store
   };
 
   std::map<std::string, Owner> owners_;

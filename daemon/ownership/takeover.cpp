@@ -1,3 +1,7 @@
+// The new owner's side of moving keys between members. Each change of the *layout* (the ring and the members'
+// actor types) starts a *round*, in which this node asks the former owners for *reports* of the keys that
+// they still use. Each such key waits for its *release*. A report also has the member's *claims*, which are
+// the keys pinned to (kept on) that member.
 #include "daemon/ownership/takeover.hpp"
 
 #include <algorithm>
@@ -34,7 +38,7 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
   }
 
   if (!before.layout.ring || !before.has_joined) {
-    // A member that was outvoted in a partition joins again.
+    // A member that was on the losing side of a partition joins again.
     for (auto& [address, member] : members_) abandon_keys(member);
     members_.clear();
     is_first_round_ = true;

@@ -8,6 +8,11 @@
 //
 // Members may pass through different layouts before they converge. So a report also names the members that
 // may have owned the keys without this node knowing, and it only counts once those members have reported too.
+//
+// A *layout* is the ring plus the actor types that each member supports. A *turn* is the app's handling of
+// one request for a key. A *pin* keeps a key on one member, regardless of who owns it in the hash ring. A
+// *claim* is a member's report that a key is pinned to it. A *fence* is an increment of the row's version,
+// which makes a late write by the former owner fail.
 #pragma once
 
 #include <deque>
@@ -54,7 +59,7 @@ class Takeover {
     std::string to;  // an address
     std::uint64_t number = 0;
     std::string via{};    // the member that relays the call, as the direct link may be broken; empty: none
-    std::size_t way = 0;  // Member::way at the time of the call
+    std::size_t way = 0;  // how many calls to the member had failed before this one
   };
   struct AskForReport {
     Call call;
@@ -68,10 +73,11 @@ class Takeover {
   struct Await {                    // don't start a turn for the key until its Release
     std::string key, former_owner;  // `former_owner` is an address
   };
-  struct Claims {  // the round has ended
-    std::vector<HeldBy> all;
-    Instant asked;
+  struct Claims {             // the round has ended
+    std::vector<HeldBy> all;  // the pinned keys that each member has claimed in this round
+    Instant asked;            // when the round began
   };
+  // The member has been silent for Cluster::max_wait.
   struct Overdue {
     std::string name;
   };
@@ -84,7 +90,8 @@ class Takeover {
   // For these two events, nullopt means that the call has failed.
   void on_report(Instant now, const Call&, std::optional<HeldAnswer>);
   void on_releases(Instant now, const Call&, std::optional<ReleaseAnswer>);
-  // Call when a key that was just learned on this node is still in use at its owner (Announced::in_use).
+  // Call when a key that was just learned on this node (found in a response of its app) is still in use at
+  // its owner (Announced::in_use).
   void on_in_use(Instant now, const std::string& owner, const std::string& key);
   void on_time(Instant now);  // call at next_deadline()
 
@@ -104,9 +111,9 @@ class Takeover {
   struct Member {
     enum class Report : std::uint8_t { not_needed, wanted, given };
 
-    Report report = Report::not_needed;  // in the present round
-    std::string after{};
-    std::set<std::string> others{};       // HeldAnswer::others
+    Report report = Report::not_needed;   // in the present round
+    std::string after{};                  // the last key of the report's previous page
+    std::set<std::string> others{};       // addresses of further members that its report says to ask
     std::set<std::string> keys{};         // the keys that the member has yet to release
     std::vector<std::string> received{};  // releases that this node has yet to acknowledge
     std::uint64_t call = 0;               // the question in flight; 0: none
@@ -125,6 +132,7 @@ class Takeover {
     }
     [[nodiscard]] bool blocks_round() const { return report == Report::wanted && !is_overdue; }
   };
+  // A layout that has been replaced.
   struct Past {
     Layout layout;  // a null ring means unknown, as before this node joined
     Instant replaced;

@@ -1,3 +1,5 @@
+// Tracks since when this server has owned each hash. A piece is a run of consecutive hashes with the same
+// time.
 #include "daemon/ring/ownership_history.hpp"
 
 #include <algorithm>

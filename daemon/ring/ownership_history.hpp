@@ -36,10 +36,10 @@ class OwnershipHistory {
     std::int64_t since;  // when this server gained the hashes, in milliseconds since 1970; 0: not owned
   };
   void add(std::uint32_t last, std::int64_t since);
-  void bound(std::size_t ranges);
+  void bound(std::size_t ranges);  // merges pieces if there are far more than `ranges`
 
   std::vector<Piece> pieces_;
-  std::int64_t highest_ = 0;
+  std::int64_t highest_ = 0;  // the highest `now` or `seen` passed to after() so far
 };
 
 using OwnershipHistoryPtr = std::shared_ptr<const OwnershipHistory>;

@@ -1,4 +1,5 @@
-// See points.hpp.
+// Builds the index for lookups on the ring. The hash space is cut into equal slices, and the index stores the
+// position of the first point in each.
 #include "daemon/ring/points.hpp"
 
 #include <algorithm>

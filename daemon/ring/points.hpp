@@ -1,9 +1,9 @@
-// A ring's points, sorted by hash, with an index for fast lookups. The hash space is cut into equal slices
-// that hold one or two points on average, and the index stores where each slice starts. Hashes are evenly
-// distributed, so a key's point is rarely more than two steps from the start of its slice, whatever the size
-// of the ring. A binary search would need log2(n) steps and mispredict half of its branches. The last point
-// is followed by sentinel points (the padding) that name the first point's server, so a search that runs past
-// the last point stops there and in effect wraps around.
+// A ring's points (the servers' virtual nodes), sorted by hash, with an index for fast lookups. The hash
+// space is cut into equal slices that hold one or two points on average, and the index stores where each
+// slice starts. Hashes are evenly distributed, so a key's point is rarely more than two steps from the start
+// of its slice, whatever the size of the ring. A binary search would need log2(n) steps and mispredict half
+// of its branches. The last point is followed by sentinel points (the padding) that name the first point's
+// server, so a search that runs past the last point stops there and in effect wraps around.
 //
 // A point stores hash and server together, because a lookup reads both. This saves a cache line.
 #pragma once

@@ -1,3 +1,4 @@
+// Computes which hash ranges each server owns. A point is one of a server's virtual nodes on the ring.
 #include "daemon/ring/ranges.hpp"
 
 #include <algorithm>

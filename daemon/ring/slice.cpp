@@ -1,3 +1,5 @@
+// Finds the slices (fixed ranges of key hashes) whose keys a member may have to serve. A member is skipped if
+// it can't host a key.
 #include "daemon/ring/slice.hpp"
 
 #include <vector>

@@ -1,5 +1,5 @@
 // Slices partition the keys by their hash on the ring. All stored data of a key belongs to the key's slice,
-// and each slice lives on one store server (decisions/0089). Pure.
+// and each slice lives on one store server (decisions/0089). Pure: no clock, I/O or threads.
 #pragma once
 
 #include <bitset>
@@ -23,8 +23,9 @@ inline const Slices all_slices = Slices().set();
 }
 [[nodiscard]] Slice slice_of(std::string_view key);
 
-// Returns the slices that contain keys which place() could assign to the member at `self`, based on the ring.
-// `may_be_skipped` returns whether PlacementInputs::can_host could be false for the member at the given address.
+// Returns the slices that contain keys which the ring could assign to the member at `self`. `may_be_skipped`
+// returns whether the member at the given address might be unable to host a key, which then goes to the next
+// member on the ring.
 [[nodiscard]] Slices slices_at(const Snapshot&, std::string_view self,
                                const std::function<bool(std::string_view address)>& may_be_skipped);
 

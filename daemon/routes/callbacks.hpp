@@ -1,5 +1,6 @@
-// The app's callbacks: the paths at which ringside calls the app for an alarm, a drain, an event or an actor.
-// The app trusts these requests, so clients must never be able to reach these paths.
+// The app's callbacks: the paths at which ringside calls the app for a key's alarm (its timer), a drain
+// (graceful shutdown), an event or an actor. The app trusts these requests, so clients must never be able to
+// reach these paths.
 //
 // Servers and routers map many spellings of a path to the same handler (spellings.hpp), so a callback matches
 // all of those spellings. The rules are in proto/spec/forwarding.md, section "Callbacks". Pure: no clock, I/O
@@ -34,6 +35,7 @@ class Callback {
 
  private:
   Callback(std::string_view option, std::string_view target);
+  // Matches one of the ways in which a server might read the path. `is_safe`: the method is safe, like GET.
   [[nodiscard]] bool matches_reading(std::string_view path, bool is_safe) const;
 
   std::string_view option_;

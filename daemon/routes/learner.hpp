@@ -1,4 +1,6 @@
 // Extracts keys from a response as it streams through, using the templates in a route's `learn` option.
+//
+// These keys are then pinned to the member that responded, so that later requests for them go there too.
 #pragma once
 
 #include <span>

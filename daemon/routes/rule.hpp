@@ -1,4 +1,7 @@
 // One item of `routes` as the operator wrote it; Table checks and compiles it.
+//
+// A key's turn is a request's right to use the key: exclusive for a write, shared among reads. A pinned key
+// remains on one member while it is in use, even if the ring changes.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,8 @@
 // The compiled routes of the ingress listener. A Table is immutable, and matching a request allocates memory
 // only for its key.
+//
+// The route options `pin` and `learn` keep a key on one member even if the ring changes; `learn` finds such
+// keys in the app's responses.
 #pragma once
 
 #include <cstddef>

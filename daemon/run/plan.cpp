@@ -1,3 +1,5 @@
+// Works out the daemon's flags and the app's environment for `ringside run`. Defaults depend on the slot,
+// which is this instance's number among the app's instances on this machine.
 #include "daemon/run/plan.hpp"
 
 #include <algorithm>

@@ -45,7 +45,7 @@ struct PlanInput {
   std::string app_id;
   std::string group;       // the cluster name shared by the local instances
   std::string host;        // the host's name
-  int slot = 1;            // this instance's number (slots.hpp), from 1
+  int slot = 1;            // this instance's number on this machine, from 1
   std::string seeds_file;  // file with the other instances' addresses; may be empty
   std::string data_dir{};  // this instance's node.data_dir; may be empty
 };

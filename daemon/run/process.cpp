@@ -24,7 +24,7 @@ boost::system::error_code system_error(int number) {
   return {number, boost::system::system_category()};
 }
 
-std::vector<char*> pointers(std::vector<std::string>& texts) {
+std::vector<char*> c_string_array(std::vector<std::string>& texts) {
   std::vector<char*> all;
   for (std::string& text : texts) all.push_back(text.data());
   all.push_back(nullptr);
@@ -77,7 +77,7 @@ Result<pid_t> start_process(const Command& command) {
   // The child's arguments are built here, because it must not allocate memory between fork and exec.
   std::vector<std::string> words = command.words, variables;
   for (const auto& [name, value] : command.environment) variables.push_back(name + "=" + value);
-  std::vector<char*> argv = pointers(words), envp = pointers(variables);
+  std::vector<char*> argv = c_string_array(words), envp = c_string_array(variables);
   const pid_t parent = ::getpid();
   std::array<int, 2> report{};  // a successful exec closes this pipe; on failure the child writes errno
   if (::pipe2(report.data(), O_CLOEXEC) != 0) return system_error(errno);

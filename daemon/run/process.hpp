@@ -33,6 +33,7 @@ struct Command {
 [[nodiscard]] int code_of(const boost::system::error_code& start_failure);
 
 void signal_group(pid_t leader, int number);  // signals the child and the processes that it has started
+// Whether any process is left in the leader's process group.
 [[nodiscard]] bool group_lives(pid_t leader);
 
 // Blocks these signals and returns a signalfd for them. Call it before starting any thread. This also works

@@ -1,3 +1,5 @@
+// A slot is a numbered file that one instance of an app keeps locked while it runs. The file holds the
+// instance's addresses, so that the other instances on this machine can find it.
 #include "daemon/run/slots.hpp"
 
 #include <fcntl.h>
@@ -25,7 +27,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 using Folder = Result<std::string, std::string>;
 
-std::string reason() {
+std::string errno_text() {
   return std::strerror(errno);
 }
 
@@ -33,9 +35,9 @@ std::string reason() {
 // refused, because it could make this instance join that user's cluster.
 std::optional<std::string> make_private(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
-    return "the folder " + path + " cannot be created: " + reason();
+    return "the folder " + path + " cannot be created: " + errno_text();
   struct stat found{};
-  if (::lstat(path.c_str(), &found) != 0) return "the folder " + path + " cannot be read: " + reason();
+  if (::lstat(path.c_str(), &found) != 0) return "the folder " + path + " cannot be read: " + errno_text();
   if (!S_ISDIR(found.st_mode)) return path + " is not a folder; remove it";
   if (found.st_uid != ::geteuid())
     return "the folder " + path + " belongs to another user; set XDG_RUNTIME_DIR";
@@ -107,13 +109,13 @@ Result<Slot, std::string> Slot::take(const config::Environment& environment, con
   for (int number = 1; number <= limits::run_slots; ++number) {
     const std::string path = file_of(folder, number);
     Descriptor file = open_private(path, O_RDWR | O_CREAT);
-    if (!file) return path + " cannot be opened: " + reason();
+    if (!file) return path + " cannot be opened: " + errno_text();
     if (!try_lock(file)) {
-      if (errno != EAGAIN && errno != EACCES) return path + " cannot be locked: " + reason();
+      if (errno != EAGAIN && errno != EACCES) return path + " cannot be locked: " + errno_text();
       continue;
     }
     Descriptor daemon_lock = open_private(path + ".lock", O_RDWR | O_CREAT);
-    if (!daemon_lock) return path + ".lock cannot be opened: " + reason();
+    if (!daemon_lock) return path + ".lock cannot be opened: " + errno_text();
     if (await_lock(daemon_lock)) return Slot(folder, number, std::move(file), std::move(daemon_lock));
   }
   return std::to_string(limits::run_slots) +

@@ -53,6 +53,7 @@ class Slot {
 
   // A descriptor that is readable when the folder has changed; -1 if the system cannot watch it.
   [[nodiscard]] int watch() const { return watch_.get(); }
+  // Discards the pending notifications on watch().
   void drain_watch() const;
 
  private:
@@ -61,7 +62,7 @@ class Slot {
   int number_;
   Descriptor file_, daemon_lock_, watch_;
   std::vector<Descriptor> ports_;  // locked files of reserved ports
-  std::string seeds_;
+  std::string seeds_;              // the text last written to seeds_file()
 };
 
 // Returns the folder for data shared by all instances of a group: $XDG_STATE_HOME/ringside/GROUP, or

@@ -1,3 +1,5 @@
+// The state machine of `ringside run`, whose two children are the daemon and the app. It does no I/O, and
+// appends the actions for its caller to perform to an Outbox.
 #include "daemon/run/supervisor.hpp"
 
 #include <algorithm>
@@ -34,10 +36,10 @@ void Supervisor::on_signal(Instant now, int number, Outbox& out) {
         out.emplace_back(Signal{child, number});
     return;
   }
-  if (phase_ == Phase::running || phase_ == Phase::orphaned) return end_daemon(now, Phase::draining, out);
+  if (phase_ == Phase::running || phase_ == Phase::orphaned) return stop_daemon(now, Phase::draining, out);
   // Shutdown has already begun. Another SIGTERM is ignored, because process managers may repeat it, or send
   // it to both the process group and its leader. SIGINT (Ctrl-C) stops waiting for the child to exit.
-  if (number == SIGINT) end_wait(now, out);
+  if (number == SIGINT) escalate_shutdown(now, out);
 }
 
 void Supervisor::on_ended(Instant now, Child child, End end, Outbox& out) {
@@ -49,7 +51,7 @@ void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
   switch (phase_) {
     case Phase::running:
       if (schedule_restart(now, Child::daemon, end, out)) return;
-      code_ = daemon_failed;
+      exit_code_ = daemon_failed;
       if (!process(Child::app).up) return finish(out);
       phase_ = Phase::orphaned;
       deadline_ = now + settings_.grace;
@@ -58,7 +60,7 @@ void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
       return;
     case Phase::draining:
       if (end.code != 0) out.emplace_back(Say{describe(Child::daemon, end) + " instead of leaving"});
-      return end_app(now, out);
+      return stop_app(now, out);
     case Phase::leaving:
     case Phase::hurried: return finish(out);
     case Phase::orphaned:
@@ -71,13 +73,13 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
   switch (phase_) {
     case Phase::running:
       if (schedule_restart(now, Child::app, end, out)) return;
-      code_ = end.code;
+      exit_code_ = end.code;
       out.emplace_back(Say{describe(Child::app, end) + "; the daemon is leaving the cluster"});
-      return end_daemon(now, Phase::leaving, out);
-    case Phase::draining: code_ = end.code; return;
+      return stop_daemon(now, Phase::leaving, out);
+    case Phase::draining: exit_code_ = end.code; return;
     case Phase::orphaned: return finish(out);
     case Phase::stopping:
-      if (!code_) code_ = end.code;
+      if (!exit_code_) exit_code_ = end.code;
       return finish(out);
     case Phase::leaving:
     case Phase::hurried:
@@ -90,21 +92,21 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
 // is still intact and this host's clients are waiting for the daemon's port.
 bool Supervisor::schedule_restart(Instant now, Child child, End end, Outbox& out) {
   Process& which = process(child);
-  const bool calm = now - which.started >= limits::restart_calm;
+  const bool was_stable = now - which.started >= limits::restart_calm;
   const bool has_crashed = child == Child::daemon && end.code > 128;
-  const bool keeps_crashing = !calm && 2 * which.pause > limits::restart_pause_max;
+  const bool keeps_crashing = !was_stable && 2 * which.restart_delay > limits::restart_pause_max;
   if (!end.started || (!settings_.restart && (!has_crashed || keeps_crashing))) return false;
-  which.pause = calm || which.pause == Millis{0}
-                    ? Millis(limits::restart_pause)
-                    : std::min<Millis>(2 * which.pause, limits::restart_pause_max);
-  which.restart_at = now + which.pause;
-  out.emplace_back(Say{describe(child, end) + "; restarting it in " + print_duration(which.pause)});
+  which.restart_delay = was_stable || which.restart_delay == Millis{0}
+                            ? Millis(limits::restart_pause)
+                            : std::min<Millis>(2 * which.restart_delay, limits::restart_pause_max);
+  which.restart_at = now + which.restart_delay;
+  out.emplace_back(Say{describe(child, end) + "; restarting it in " + print_duration(which.restart_delay)});
   return true;
 }
 
-void Supervisor::end_daemon(Instant now, Phase phase, Outbox& out) {
+void Supervisor::stop_daemon(Instant now, Phase phase, Outbox& out) {
   for (Process& each : processes_) each.restart_at = never;
-  if (!process(Child::daemon).up) return end_app(now, out);
+  if (!process(Child::daemon).up) return stop_app(now, out);
   phase_ = phase;
   deadline_ =
       now + (phase == Phase::draining ? settings_.drain_timeout : Millis{0}) + limits::daemon_end_time;
@@ -112,7 +114,7 @@ void Supervisor::end_daemon(Instant now, Phase phase, Outbox& out) {
   if (phase == Phase::draining) out.emplace_back(Say{"draining before stopping the app"});
 }
 
-void Supervisor::end_app(Instant now, Outbox& out) {
+void Supervisor::stop_app(Instant now, Outbox& out) {
   if (!process(Child::app).up) return finish(out);
   phase_ = Phase::stopping;
   deadline_ = now + settings_.drain_timeout;
@@ -120,10 +122,10 @@ void Supervisor::end_app(Instant now, Outbox& out) {
 }
 
 // Forces the next step of the shutdown, because the phase has timed out or the user has pressed Ctrl-C again.
-void Supervisor::end_wait(Instant now, Outbox& out) {
+void Supervisor::escalate_shutdown(Instant now, Outbox& out) {
   deadline_ = never;
   switch (phase_) {
-    case Phase::orphaned: return end_app(now, out);
+    case Phase::orphaned: return stop_app(now, out);
     case Phase::leaving:
       phase_ = Phase::hurried;
       deadline_ = now + limits::daemon_end_time;
@@ -146,7 +148,7 @@ void Supervisor::end_wait(Instant now, Outbox& out) {
 void Supervisor::on_deadline(Instant now, Outbox& out) {
   for (const Child child : children)
     if (process(child).restart_at <= now) begin(now, child, out);
-  if (deadline_ <= now) end_wait(now, out);
+  if (deadline_ <= now) escalate_shutdown(now, out);
 }
 
 Instant Supervisor::next_deadline() const {
@@ -157,7 +159,7 @@ void Supervisor::finish(Outbox& out) {
   phase_ = Phase::over;
   deadline_ = never;
   for (Process& each : processes_) each.restart_at = never;
-  out.emplace_back(Exit{code_.value_or(0)});
+  out.emplace_back(Exit{exit_code_.value_or(0)});
 }
 
 }  // namespace ringside::run

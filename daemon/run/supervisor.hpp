@@ -36,6 +36,7 @@ struct End {
 
 [[nodiscard]] std::string describe(Child, End);  // e.g. "the app exited with code 3"
 
+// The actions that the caller must perform: start or signal a child, print a line, or exit.
 struct Start {
   Child child;
 };
@@ -79,23 +80,24 @@ class Supervisor {
     bool up = false;
     Instant started{};
     Instant restart_at = never;
-    Millis pause{};
+    Millis restart_delay{};  // the current backoff; 0: not restarted yet
   };
   Process& process(Child child) { return processes_[static_cast<std::size_t>(child)]; }
+  // Starts the child.
   void begin(Instant now, Child, Outbox&);
   bool schedule_restart(Instant now, Child, End, Outbox&);
   void daemon_ended(Instant now, End, Outbox&);
   void app_ended(Instant now, End, Outbox&);
-  void end_daemon(Instant now, Phase, Outbox&);
-  void end_app(Instant now, Outbox&);
-  void end_wait(Instant now, Outbox&);
+  void stop_daemon(Instant now, Phase, Outbox&);
+  void stop_app(Instant now, Outbox&);
+  void escalate_shutdown(Instant now, Outbox&);
   void finish(Outbox&);
 
   Settings settings_;
   Phase phase_ = Phase::running;
   Instant deadline_ = never;  // when the current phase times out
   std::array<Process, 2> processes_;
-  std::optional<int> code_;
+  std::optional<int> exit_code_;
 };
 
 }  // namespace ringside::run

@@ -32,7 +32,7 @@ Identity pem_of(X509* certificate, EVP_PKEY* key) {
   return {std::string(written_to(certificate_text.get())), std::string(written_to(key_text.get()))};
 }
 
-void extend(X509* certificate, X509* issuer, int id, const char* value) {
+void add_extension(X509* certificate, X509* issuer, int id, const char* value) {
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
   const ExtensionPtr extension(X509V3_EXT_conf_nid(nullptr, &context, id, value));
@@ -40,7 +40,7 @@ void extend(X509* certificate, X509* issuer, int id, const char* value) {
 }
 
 // Creates an unsigned certificate without extensions.
-CertificatePtr blank(EVP_PKEY* key, const std::string& name, int days) {
+CertificatePtr blank_certificate(EVP_PKEY* key, const std::string& name, int days) {
   CertificatePtr made(X509_new());
   must(made != nullptr && key != nullptr);
   auto serial = random_bytes<16>();
@@ -66,11 +66,11 @@ bool is_ipv4(const std::string& name) {
 
 Identity make_authority(const std::string& name, int days) {
   const KeyPtr key(EVP_EC_gen("P-256"));
-  const auto made = blank(key.get(), name, days);
+  const auto made = blank_certificate(key.get(), name, days);
   must(X509_set_issuer_name(made.get(), X509_get_subject_name(made.get())) == 1);
-  extend(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
-  extend(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign");
-  extend(made.get(), made.get(), NID_subject_key_identifier, "hash");
+  add_extension(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
+  add_extension(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign");
+  add_extension(made.get(), made.get(), NID_subject_key_identifier, "hash");
   must(X509_sign(made.get(), key.get(), EVP_sha256()) > 0);
   return pem_of(made.get(), key.get());
 }
@@ -82,15 +82,15 @@ Result<Identity, std::string> make_member(const Identity& authority, const std::
   if (!issuer_key || X509_check_private_key(issuer.get(), issuer_key.get()) != 1)
     return std::string("the CA key does not match its certificate");
   const KeyPtr key(EVP_EC_gen("P-256"));
-  const auto made = blank(key.get(), name, days);
+  const auto made = blank_certificate(key.get(), name, days);
   must(X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get())) == 1);
-  extend(made.get(), issuer.get(), NID_basic_constraints, "critical,CA:FALSE");
-  extend(made.get(), issuer.get(), NID_key_usage, "critical,digitalSignature");
-  extend(made.get(), issuer.get(), NID_ext_key_usage, "serverAuth,clientAuth");
+  add_extension(made.get(), issuer.get(), NID_basic_constraints, "critical,CA:FALSE");
+  add_extension(made.get(), issuer.get(), NID_key_usage, "critical,digitalSignature");
+  add_extension(made.get(), issuer.get(), NID_ext_key_usage, "serverAuth,clientAuth");
   // An HTTPS client (listen.tls) that dials an IP address ignores DNS names, so add the address too.
   const std::string names = "DNS:" + name + (is_ipv4(name) ? ",IP:" + name : "");
-  extend(made.get(), issuer.get(), NID_subject_alt_name, names.c_str());
-  extend(made.get(), issuer.get(), NID_authority_key_identifier, "keyid");
+  add_extension(made.get(), issuer.get(), NID_subject_alt_name, names.c_str());
+  add_extension(made.get(), issuer.get(), NID_authority_key_identifier, "keyid");
   must(X509_sign(made.get(), issuer_key.get(), EVP_sha256()) > 0);
   return pem_of(made.get(), key.get());
 }

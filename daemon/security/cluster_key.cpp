@@ -27,7 +27,7 @@ std::string id_of(const std::array<unsigned char, 32>& bytes) {
   return hex(digest).substr(0, id_digits);
 }
 
-std::string sum_line(std::string_view lines) {
+std::string checksum_line(std::string_view lines) {
   return "sha256 " + hex(sha256(lines)) + "\n";
 }
 
@@ -94,12 +94,12 @@ std::string to_text(const StoredKeyring& stored) {
   std::string text = std::string(version_line) + "\n";
   for (const auto& id : stored.file_ids) text += "file " + id + "\n";
   for (const auto& key : stored.keys) text += "key " + hex(key.bytes) + "\n";
-  return text + sum_line(text);
+  return text + checksum_line(text);
 }
 
 Result<StoredKeyring, std::string> parse_stored_keyring(std::string_view text) {
   const auto last = text.rfind("sha256 ");
-  if (last == std::string_view::npos || text.substr(last) != sum_line(text.substr(0, last)))
+  if (last == std::string_view::npos || text.substr(last) != checksum_line(text.substr(0, last)))
     return std::string("its checksum is wrong, so it was truncated or edited");
   std::string_view rest = text.substr(0, last);
   if (take_until(rest, '\n') != version_line)

@@ -19,6 +19,7 @@ struct Release {
   }
 };
 
+// A BIO is OpenSSL's I/O stream.
 using BioPtr = std::unique_ptr<BIO, Release<BIO_free>>;
 using CertificatePtr = std::unique_ptr<X509, Release<X509_free>>;
 using KeyPtr = std::unique_ptr<EVP_PKEY, Release<EVP_PKEY_free>>;

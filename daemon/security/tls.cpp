@@ -1,3 +1,5 @@
+// TLS on OpenSSL's memory BIOs, for HTTPS and for connections between members. Members authenticate each
+// other with certificates or with a cluster key, a secret that all of them share.
 #include "daemon/security/tls.hpp"
 
 #include <openssl/err.h>
@@ -99,7 +101,7 @@ std::vector<std::string> dns_names(X509* certificate) {
   return found;
 }
 
-bool holds(const std::vector<std::string>& names, const std::string& name) {
+bool contains_name(const std::vector<std::string>& names, const std::string& name) {
   return std::ranges::find(names, name) != names.end();
 }
 
@@ -160,7 +162,7 @@ struct TlsSession::Impl {
       const CertificatePtr shown(SSL_get1_peer_certificate(ssl.get()));
       if (!shown || SSL_get_verify_result(ssl.get()) != X509_V_OK) return fail(TlsErrc::unverified);
       names = dns_names(shown.get());
-      if (!expected.empty() && !holds(names, expected)) return fail(TlsErrc::wrong_name);
+      if (!expected.empty() && !contains_name(names, expected)) return fail(TlsErrc::wrong_name);
     }
     const unsigned char* chosen = nullptr;
     unsigned int size = 0;
@@ -215,15 +217,15 @@ struct TlsSession::Impl {
   SslPtr ssl;
   BIO* in = nullptr;  // `ssl` owns `in` and `out`
   BIO* out = nullptr;
-  std::string expected;
+  std::string expected;  // the name that the other side's certificate must have; empty: any
   State state = State::handshake;
   Protocol protocol = Protocol::http2;
   boost::system::error_code error;
-  std::optional<TlsErrc> fault;  // set by a handshake callback; more precise than OpenSSL's error
-  std::string detail;
-  std::string peers_key;  // id of the cluster key that the other side offered
-  std::vector<std::string> names;
-  std::uint64_t written = 0;  // records sent with the current traffic key
+  std::optional<TlsErrc> fault;    // set by a handshake callback; more precise than OpenSSL's error
+  std::string detail;              // the cause of `error`, for the log
+  std::string peers_key;           // id of the cluster key that the other side offered
+  std::vector<std::string> names;  // the DNS names in the other side's certificate
+  std::uint64_t written = 0;       // records sent with the current traffic key
 };
 
 namespace {
@@ -339,7 +341,7 @@ std::string load_certificate(SSL_CTX* context, const CertificateFiles& files, co
     return files.key_file + " is protected by a passphrase, which a daemon cannot enter; `openssl pkey -in " +
            files.key_file + " -out NEW` removes it";
   if (!private_key) return files.key_file + " contains no PEM private key (" + first_openssl_error() + ")";
-  if (!name.empty() && !holds(dns_names(own.get()), name))
+  if (!name.empty() && !contains_name(dns_names(own.get()), name))
     return files.cert_file + " is not for this member: no DNS name in it is its node.name, " + name +
            "; `ringside cert node " + name + "` creates one";
   if (SSL_CTX_use_certificate(context, own.get()) != 1)
@@ -352,7 +354,7 @@ std::string load_certificate(SSL_CTX* context, const CertificateFiles& files, co
 
 // Loads the CAs, one of which must have signed the other side's certificate. Returns an error message, or an
 // empty string on success.
-std::string trust(SSL_CTX* context, const std::string& ca, const std::string& ca_file) {
+std::string load_trusted_cas(SSL_CTX* context, const std::string& ca, const std::string& ca_file) {
   const auto authorities = all_certificates(reader(ca).get());
   if (authorities.empty()) return ca_file + " contains no PEM certificate";
   for (const auto& each : authorities) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get());
@@ -509,7 +511,7 @@ Result<TlsPtr, std::string> Tls::with_certificates(const CertificateFiles& files
   impl.proof = Proof::certificates;
   for (SSL_CTX* context : {impl.client.get(), impl.server.get()}) {
     if (auto fault = load_certificate(context, files, name); !fault.empty()) return fault;
-    if (auto fault = trust(context, files.ca, files.ca_file); !fault.empty()) return fault;
+    if (auto fault = load_trusted_cas(context, files.ca, files.ca_file); !fault.empty()) return fault;
   }
   return std::make_shared<const Tls>(std::move(impl));
 }
@@ -545,7 +547,7 @@ Result<TlsPtr, std::string> Tls::for_https_client(const std::string& ca, const s
   SSL_CTX_set_verify(impl.client.get(), SSL_VERIFY_PEER, nullptr);
   if (ca_file.empty())
     trust_system(impl.client.get());
-  else if (auto fault = trust(impl.client.get(), ca, ca_file); !fault.empty())
+  else if (auto fault = load_trusted_cas(impl.client.get(), ca, ca_file); !fault.empty())
     return fault;
   return std::make_shared<const Tls>(std::move(impl));
 }

@@ -3,9 +3,10 @@
 // on memory BIOs). A Tls is immutable and can be shared between threads, but a session may be used by only
 // one thread at a time.
 //
-// With cluster keys, both ends prove that they know the same key (external PSK with ephemeral Diffie-Hellman,
-// RFC 8446 2.2), and no certificate is accepted. With certificates, each end presents a certificate signed by
-// the cluster's CA. No plaintext is returned before the other side has authenticated.
+// With cluster keys (secrets that all members share), both ends prove that they know the same key (external
+// PSK with ephemeral Diffie-Hellman, RFC 8446 2.2), and no certificate is accepted. With certificates, each
+// end presents a certificate signed by the cluster's CA. No plaintext is returned before the other side has
+// authenticated.
 //
 // The same classes are used to serve HTTPS (listen.tls) and to connect to HTTPS servers. In that case only
 // the server has a certificate, and TLS 1.2 is accepted too.
@@ -129,7 +130,7 @@ class Tls {
 struct PeerSecurity {
   TlsPtr tls;
   bool takes_plain = true;  // the peer port accepts connections without TLS
-  bool dials_plain = true;
+  bool dials_plain = true;  // outgoing connections do not use TLS
   [[nodiscard]] const Tls* dials_with() const noexcept { return dials_plain ? nullptr : tls.get(); }
 };
 

@@ -15,7 +15,7 @@ struct Credential {
   std::string_view token;
 };
 
-Credential take_apart(std::string_view line) {
+Credential parse_credential(std::string_view line) {
   const auto blank = line.find_first_of(" \t");
   if (blank == std::string_view::npos) return {Role::app, line};
   Role role = Role::none;
@@ -44,7 +44,7 @@ Result<Tokens, std::string> Tokens::parse(std::string_view text) {
   Tokens parsed;
   for (const auto& [number, line] : secret_lines(text)) {
     const std::string where = "line " + std::to_string(number);
-    const auto credential = take_apart(line);
+    const auto credential = parse_credential(line);
     if (credential.role == Role::none)
       return where + " does not begin with a role; write read, app or ops before the token";
     if (auto fault = validate_token(credential.token, where, where + " has a token of "); !fault.empty())
@@ -82,7 +82,7 @@ Result<AppTokenPtr, std::string> parse_app_token(std::string_view text) {
 std::optional<std::string> strongest_token(std::string_view text) {
   Credential best;
   for (const auto& [number, line] : secret_lines(text))
-    if (const auto credential = take_apart(line); credential.role > best.role) best = credential;
+    if (const auto credential = parse_credential(line); credential.role > best.role) best = credential;
   if (best.role == Role::none) return std::nullopt;
   return std::string(best.token);
 }

@@ -29,6 +29,7 @@ class Network {
   void set_duplicates_per_mille(std::uint32_t duplicates) { duplicates_per_mille_ = duplicates; }
   void set_late_per_mille(std::uint32_t late) { late_per_mille_ = late; }
   void set_delay(Duration delay) { delay_ = delay; }  // added to every message
+  // cut() drops all messages in one direction, until mend(). mend_all() also removes the firewalls.
   void cut(HostId from, HostId to) { cuts_.emplace(from, to); }
   void mend(HostId from, HostId to) { cuts_.erase({from, to}); }
   void mend_all() {
@@ -61,6 +62,7 @@ class Network {
     if (lost || cuts_.contains({from, to})) return std::nullopt;
     return delay;
   }
+  // These two decide at random whether a message's connection is reset, and whether it is duplicated.
   bool breaks() { return draw(resets_per_mille_); }
   bool doubles() { return draw(duplicates_per_mille_); }
 

@@ -1,4 +1,5 @@
-// See scenario.hpp. After a ring change, the nodes' rings are compared each simulated second until all agree.
+// Runs the scenario of `ringside simulate`: starts a simulated cluster, injects faults and measures the
+// result. After a ring change, the nodes' rings are compared each simulated second until all agree.
 #include "daemon/sim/scenario.hpp"
 
 #include <algorithm>

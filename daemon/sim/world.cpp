@@ -1,4 +1,5 @@
-// See world.hpp.
+// Simulates a whole cluster in one process, on a virtual clock. The trace hash is a running hash of all
+// events, which shows whether two runs were identical. A frozen host is one whose process is paused.
 #include "daemon/sim/world.hpp"
 
 #include <algorithm>
@@ -330,17 +331,19 @@ void World::send(HostId from, swim::Send message) {
 void World::carry(HostId from, HostId to, EventQueue::Action arrival) {
   const auto delay = network_.pass(from, to);
   if (!delay) return;
-  queue_.plan(std::max(now_, host(from).stalled_until) + *delay,
-              [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
+  queue_.plan(
+      std::max(now_, host(from).stalled_until) + *delay,
+      [this, to, arrival = std::move(arrival)]() mutable { deliver_when_ready(to, std::move(arrival)); });
 }
 
-void World::let_in(HostId to, EventQueue::Action arrival) {
+void World::deliver_when_ready(HostId to, EventQueue::Action arrival) {
   const Host& h = host(to);
   const bool stalled = h.stalled_until > now_;
   if (!stalled && h.frozen_until <= now_) return when_awake(to, std::move(arrival));
   // The message arrives 1 us after a freeze ends, so that overdue timers fire before the node can read it.
-  queue_.plan(stalled ? h.stalled_until : h.frozen_until + std::chrono::microseconds(1),
-              [this, to, arrival = std::move(arrival)]() mutable { let_in(to, std::move(arrival)); });
+  queue_.plan(
+      stalled ? h.stalled_until : h.frozen_until + std::chrono::microseconds(1),
+      [this, to, arrival = std::move(arrival)]() mutable { deliver_when_ready(to, std::move(arrival)); });
 }
 
 void World::arrive(Caller caller, HostId at, const swim::Send& message) {

@@ -66,6 +66,7 @@ class World {
   [[nodiscard]] std::uint64_t events() const { return events_; }
   [[nodiscard]] std::vector<HostId> running() const;
   [[nodiscard]] std::optional<HostId> running_at(const std::string& address) const;
+  // How many times the host has been started.
   [[nodiscard]] std::uint32_t life(HostId id) const { return host(id).life; }
   [[nodiscard]] bool is_running(HostId id) const { return host(id).node != nullptr; }
   [[nodiscard]] const swim::Node& node(HostId id) const { return *host(id).node; }
@@ -119,11 +120,12 @@ class World {
   // Runs `action` when the host can act: at once, or when it is no longer frozen.
   void when_awake(HostId id, EventQueue::Action action);
 
+  // Carries out everything that the host's node has put into outbox_.
   void flush(HostId id);
   void send(HostId from, swim::Send send);
   // Transmits a message. If it is lost, `arrival` is not run.
   void carry(HostId from, HostId to, EventQueue::Action arrival);
-  void let_in(HostId to, EventQueue::Action arrival);
+  void deliver_when_ready(HostId to, EventQueue::Action arrival);
   void arrive(Caller caller, HostId at, const swim::Send& message);
   void reply(HostId from, swim::Reply reply);
   void complete(Caller caller, Result<ringpop::Response> answer);

@@ -1,3 +1,7 @@
+// Serves /v1/sockets, and the internal calls that members make about sockets. A socket's entry member is the
+// cluster member that has the client's connection. A deferred message is one that was stored for later
+// delivery because its entry member had to exit. A turn is a request's exclusive access to its key, and its
+// changes are committed together.
 #include "daemon/sockets/call.hpp"
 
 #include "daemon/sockets/worker.hpp"

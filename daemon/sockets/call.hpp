@@ -1,5 +1,9 @@
 // Serves /v1/sockets at the key's owner, and the internal calls that members make for held sockets
 // (decisions/0116).
+//
+// A held socket is a WebSocket or event stream that ringside keeps open for the app. A socket's entry member
+// is the cluster member that has the client's connection. A push is a request that carries a batch of output
+// from a key's owner to an entry member. A key's socket registry is the stored list of its sockets.
 #pragma once
 
 #include "daemon/sockets/wire.hpp"
@@ -24,8 +28,8 @@ class SocketCall final : public worker::KeyCall, keys::AccessGuard::Listener {
 
   void take_push(const api::Query&);
   void take_report(const api::Query&);
-  void hold_opens(SocketId closing);
-  void defer(SocketId, const api::Query&);
+  void hold_opens(SocketId closing);        // makes new sockets wait until this one has closed
+  void defer(SocketId, const api::Query&);  // stores a socket message for later delivery
   void list(const api::Query&, std::string_view path);
   void send(const api::Query&, std::string_view id);
   void change(SocketChange, bool needs_socket);
@@ -38,7 +42,8 @@ class SocketCall final : public worker::KeyCall, keys::AccessGuard::Listener {
   SocketRegistryPtr registry_;   // the socket registry that the last edit saw
   bool is_outbox_full_ = false;  // the last edit found the outbox full
   worker::RowEdit row_;
-  keys::AccessGuard announcement_{*context_.access_guards, *this};  // see closing_marker()
+  // While this is held, new sockets of the key wait for the close that the call has announced.
+  keys::AccessGuard announcement_{*context_.access_guards, *this};
 };
 
 }  // namespace ringside::sockets

@@ -12,7 +12,8 @@ namespace {
 
 using worker::Endpoint;
 
-// Calls stay out of the key's history, because a busy room would push all turns out of it.
+// Calls stay out of the key's history of recent requests, because a key with busy sockets would push the
+// app's requests out of it.
 constexpr Endpoint of_apps(Endpoint::Paths paths) {
   return {.path = sockets_path,
           .paths = paths,
@@ -43,7 +44,8 @@ constexpr Endpoint endpoints[] = {
      .is_continuation = true},
 };
 
-// Only the response to an open or a message goes to the socket's entry member, which keeps the time.
+// Only the response to an open or a message goes to the member that has the client's connection, which
+// enforces the socket's TTL.
 bool reaches_entry(const worker::IncomingRequest& request, int) {
   return request.event && !request.is_delivery();
 }

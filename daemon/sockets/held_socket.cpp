@@ -1,3 +1,6 @@
+// Drives one WebSocket or event stream that this member keeps open for the app. The "owner" is the member
+// that serves the socket's key, and the "open" is the request that tells the app about the socket. A key's
+// socket registry is the stored list of its sockets.
 #include "daemon/sockets/held_socket.hpp"
 
 #include "daemon/base/utf8.hpp"

@@ -4,6 +4,9 @@
 // The event functions only record what has happened. advance() does the work later in the same iteration of
 // the event loop, so that neither the connection nor an exchange is re-entered. The socket outlives its
 // connection until its last message has been handled.
+//
+// The "open" is the request that tells the app about a new socket, and the "owner" is the member that serves
+// the socket's key.
 #pragma once
 
 #include "daemon/sockets/client_output.hpp"
@@ -33,8 +36,8 @@ class HeldSocket {
   // --- Called by the connection, which makes no further calls after refused() or client_left().
   void accept(const AcceptedSocket&);
   void refused();  // the handshake failed, and the client gets a different response
-  [[nodiscard]] std::size_t input_room() const;
-  void input(std::string_view);  // may exceed input_room() only just before client_left()
+  [[nodiscard]] std::size_t input_room() const;  // how many more bytes input() accepts
+  void input(std::string_view);                  // may exceed input_room() only just before client_left()
   void input_ended();
   void client_reset();  // input that arrived before the reset is still delivered afterwards
   void drained();
@@ -73,12 +76,13 @@ class HeldSocket {
   };
 
   void follow(const Result<streams::StreamRead, api::Problem>&, bool awaits_body);
-  [[nodiscard]] bool takes_feed() const;
+  [[nodiscard]] bool takes_feed() const;  // whether stream data is still sent to the client
   void closed_by_owner(Connection::End);
   void schedule();
   void end(Connection::End);
-  // For a member that is leaving. The Close frame has to wait for the queued messages, and until the client has it, the
-  // client will go on sending. So the socket stays fully open until all of its input has been handled.
+  // For a member that is leaving. The Close frame has to wait for the queued messages, and until the client
+  // has it, the client will go on sending. So the socket stays fully open until all of its input has been
+  // handled.
   void end_when_idle();
   void send(ClientOutput::Item);
   void send_own(std::string bytes, bool is_paced = false);  // bytes that no other socket shares
@@ -87,7 +91,7 @@ class HeldSocket {
   void measure_progress(Instant now);
   [[nodiscard]] bool advance(Instant now);  // false: the socket is to be destroyed
   void handle_response(Instant now, MessageRequest::Answer);
-  [[nodiscard]] bool takes_data() const;
+  [[nodiscard]] bool takes_data() const;  // whether to read more input; false applies backpressure
   [[nodiscard]] bool has_unread_input() const;
   void read_frames();
   void take(websocket::Received);
@@ -102,10 +106,10 @@ class HeldSocket {
   [[nodiscard]] std::size_t queued_bytes() const;  // messages and output, without the OutputBytes
   void count_memory();
 
-  HeldSockets& all_;
+  HeldSockets& all_;  // this worker's sockets
   worker::Context& context_;
   worker::Downstream* client_;  // null: the connection is gone
-  Connection core_;
+  Connection core_;             // the state machine
   Instant accepted_at_ = never;
   bool is_scheduled_ = false, has_input_ended_ = false, was_reset_ = false, is_blocked_ = false;
   bool has_owners_output_ = false;  // some output from the owner has arrived

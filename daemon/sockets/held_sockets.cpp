@@ -1,3 +1,6 @@
+// Manages the sockets that one worker keeps open for the app. A socket's entry member is the cluster member
+// that has the client's connection. A key's socket registry is the stored list of its sockets. A turn is a
+// request's exclusive access to its key. A `resume` event tells the app that output may have been lost.
 #include "daemon/sockets/held_sockets.hpp"
 
 #include "daemon/net/clock.hpp"
@@ -115,8 +118,8 @@ void HeldSockets::limit_memory() {
   }
 }
 
-// limit_memory() cannot free messages in flight, so they get only a part of the memory. The larger a message is, the
-// more room it must leave to others.
+// limit_memory() cannot free messages in flight, so they get only a part of the memory. The larger a message
+// is, the more room it must leave to others.
 bool HeldSockets::has_room_in_flight(std::size_t message_bytes) const {
   constexpr auto quarter = static_cast<std::size_t>(limits::sockets_bytes / 4);
   const std::size_t reserve = quarter / limits::socket_message_bytes * message_bytes;
@@ -189,8 +192,8 @@ void HeldSockets::deliver(const Output& output) {
   }
 }
 
-// Right after a rollback, new output looks late and is dropped. If the app were told at once, its snapshot would be
-// dropped too, which would cause another resume, and so on.
+// Right after a rollback, new output looks late and is dropped. If the app were told at once, its snapshot
+// would be dropped too, which would cause another resume, and so on.
 void HeldSockets::note_loss(const std::string& key) {
   keys_with_loss_.insert(key);
   if (!loss_timer_.pending()) loss_timer_.after(limits::output_clock_skew);
@@ -220,14 +223,14 @@ void HeldSockets::report_close(const std::string& key, SocketId id, const Connec
 void HeldSockets::audit() {
   scan_.run({router_.self, first_}, {router_.self, next_},
             [this, began = Clock::now()](const std::optional<SocketScanner::Found>& listed) {
-              if (listed) compare(*listed, began);
+              if (listed) reconcile(*listed, began);
               audit_timer_.after(listed ? limits::socket_audit : limits::socket_sweep);
             });
 }
 
 // A socket that is missing from the store is not closed at once, because its close code may still arrive from
 // the owner.
-void HeldSockets::compare(const SocketScanner::Found& listed, Instant read_at) {
+void HeldSockets::reconcile(const SocketScanner::Found& listed, Instant read_at) {
   for (const auto& [id, key] : listed)
     if (!sockets_.contains(id.number))
       report_close(key, id, {HeldSocket::Cause::vanished, websocket::abnormal_closure});
@@ -249,8 +252,8 @@ void HeldSockets::on_view(bool have_members_changed) {
   }
   if (gives_up_sockets(*context_.view)) return begin_to_leave();
   // With a short drain.timeout, the notice period would leave no time for the sockets.
-  if (context_.view->drain.leaving && !half_time_.pending())
-    half_time_.after((context_.view->drain.deadline - net::wall_now()) / 2);
+  if (context_.view->drain.leaving && !leave_start_timer_.pending())
+    leave_start_timer_.after((context_.view->drain.deadline - net::wall_now()) / 2);
 }
 
 void HeldSockets::begin_to_leave() {

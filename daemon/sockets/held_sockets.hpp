@@ -1,5 +1,8 @@
 // One worker's share of the work for held sockets (decisions/0116). It manages the sockets whose connections
 // are on this worker, and pushes part of this member's output to other entry members.
+//
+// A held socket is a WebSocket or event stream that ringside keeps open for the app. A socket's entry member
+// is the cluster member that has the client's connection.
 #pragma once
 
 #include <set>
@@ -22,25 +25,25 @@ class HeldSockets final : net::Flushable {
   [[nodiscard]] Result<HeldSocket*, api::Problem> add(const http::RequestHead&, const worker::Route&,
                                                       worker::Downstream&);
   void on_view(bool have_members_changed);
-  void cut(worker::Cut);
+  void cut(worker::Cut);  // aborts the selected kind of requests in flight
   [[nodiscard]] bool idle() const { return pusher_.idle(); }
 
  private:
   friend class HeldSocket;
 
   // --- used by HeldSocket
-  [[nodiscard]] static Connection::End unlisted();
-  [[nodiscard]] static Connection::End leaving();
+  [[nodiscard]] static Connection::End unlisted();  // the close for a socket that its key no longer lists
+  [[nodiscard]] static Connection::End leaving();   // the close for when this member shuts down
   void schedule(HeldSocket&);
   [[nodiscard]] bool has_room_in_flight(std::size_t message_bytes) const;
   [[nodiscard]] std::unique_ptr<MessageRequest> take_request();
-  void give_back(std::unique_ptr<MessageRequest>);
+  void give_back(std::unique_ptr<MessageRequest>);  // keeps the object for reuse by take_request()
   // Whether this member is about to exit, and therefore asks the owners to store the remaining messages for
   // later delivery.
   [[nodiscard]] bool defers_messages() const { return leaving_ && leaving_->defer_at == never; }
   void report_close(const std::string& key, SocketId, const Connection::End&);
 
-  [[nodiscard]] std::optional<api::Problem> validation_error() const;
+  [[nodiscard]] std::optional<api::Problem> validation_error() const;  // why no socket can be added now
   void take_outputs();
   void deliver(const Output&);
   void note_loss(const std::string& key);
@@ -48,8 +51,8 @@ class HeldSockets final : net::Flushable {
   void flush() override;
   void remove(HeldSocket&);
   void limit_memory();
-  void audit();
-  void compare(const SocketScanner::Found&, Instant read_at);
+  void audit();  // checks the stored lists of sockets against the actual connections
+  void reconcile(const SocketScanner::Found&, Instant read_at);
   void begin_to_leave();
   void leave();
 
@@ -89,7 +92,7 @@ class HeldSockets final : net::Flushable {
   net::Timer batch_timer_{context_.timers, [this] { context_.batch.flush_link(*this); }};
   net::Timer audit_timer_{context_.timers, [this] { audit(); }};
   net::Timer loss_timer_{context_.timers, [this] { report_losses(); }};
-  net::Timer half_time_{context_.timers, [this] { begin_to_leave(); }};
+  net::Timer leave_start_timer_{context_.timers, [this] { begin_to_leave(); }};
   net::Timer leave_timer_{context_.timers, [this] { leave(); }};
 };
 

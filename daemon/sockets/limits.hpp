@@ -1,4 +1,11 @@
 // The limits and timeouts of held sockets.
+//
+// A held socket is a WebSocket or event stream that ringside keeps open for the app. A socket's entry member
+// is the cluster member that has the client's connection. A push is a request that carries a batch of output
+// from a key's owner to an entry member. A room is a key with many sockets, such as a chat room. A turn is a
+// request's exclusive access to its key, and its changes are committed together. A key's socket registry is
+// the stored list of its sockets. A sender record in that list names an owner process that may still have
+// output in transit.
 #pragma once
 
 #include "daemon/base/limits.hpp"

@@ -29,8 +29,9 @@ class MessageRequest final : worker::Downstream {
     exchange_->start_from_node(request);
     more_body();
   }
-  void cut(worker::Cut what) { exchange_->cut(what); }
-  // Ends the attempt as if it had reached no app. If the app already has the message, its turn continues.
+  void cut(worker::Cut what) { exchange_->cut(what); }  // aborts the request if it is of this kind
+  // Ends the attempt as if it had reached no app. If the app already has the message, its handler keeps
+  // running.
   void abandon() {
     if (!on_end_) return;
     exchange_.leave();

@@ -2,6 +2,10 @@
 // (decisions/0116). Output for a local socket goes to that socket's worker. Output for another member's
 // sockets goes to one fixed worker per destination process. Thread-safe, and may be called while holding a
 // shard's lock.
+//
+// A socket's entry member is the cluster member that has the client's connection. A key's socket registry is
+// the stored list of its sockets. A sender record in that list names an owner process that may still have
+// output in transit.
 #pragma once
 
 #include <atomic>

@@ -1,3 +1,5 @@
+// Sends socket output to other members. A socket's entry member is the cluster member that has the client's
+// connection. A push is a request that carries a batch of output from a key's owner to an entry member.
 #include "daemon/sockets/pusher.hpp"
 
 #include "daemon/key_service/key_service.hpp"
@@ -31,7 +33,7 @@ bool Pusher::idle() const {
   return std::ranges::none_of(entries_, [](const auto& each) { return each.second.queue.holds_keys(); });
 }
 
-bool Pusher::hears(const Entry& entry) const {
+bool Pusher::is_alive_in_gossip(const Entry& entry) const {
   const api::MemberView* const member = api::find_member(*context_.view, entry.name);
   return member != nullptr && api::is_running_peer(*member);
 }
@@ -55,7 +57,8 @@ void Pusher::push(Entry& entry) {
 }
 
 void Pusher::pushed(Entry& entry, bool is_confirmed) {
-  is_confirmed ? entry.queue.confirmed(Clock::now()) : entry.queue.failed(Clock::now(), hears(entry));
+  is_confirmed ? entry.queue.confirmed(Clock::now())
+               : entry.queue.failed(Clock::now(), is_alive_in_gossip(entry));
   release_keys(entry);
   if (!entry.queue.has_losses()) router_of(context_).forget_losses(entry.process);
   entry.pause = is_confirmed
@@ -76,7 +79,7 @@ void Pusher::release_keys(Entry& entry) {
 // Retries a push, or forgets an idle or lost entry member. If a member has been silent this long, its sockets
 // have already been closed.
 void Pusher::on_timer(Entry& entry) {
-  const bool is_lost = !entry.queue.holds_keys() && !hears(entry) &&
+  const bool is_lost = !entry.queue.holds_keys() && !is_alive_in_gossip(entry) &&
                        Clock::now() - entry.queue.moved_at() >= limits::push_idle_time;
   if (entry.pause != Duration() && !is_lost) return push(entry);
   router_of(context_).forget_losses(entry.process);

@@ -1,5 +1,8 @@
 // Pushes the socket output of this member's keys to the entry members that hold the sockets. It drives one
 // OutputQueue per entry member.
+//
+// A socket's entry member is the cluster member that has the client's connection. A push is a request that
+// carries a batch of output from a key's owner to an entry member.
 #pragma once
 
 #include <map>
@@ -34,9 +37,9 @@ class Pusher {
 
   void push(Entry&);
   void pushed(Entry&, bool is_confirmed);
-  void release_keys(Entry&);
+  void release_keys(Entry&);  // lets keys move again once their output has left the queue
   void on_timer(Entry&);
-  [[nodiscard]] bool hears(const Entry&) const;
+  [[nodiscard]] bool is_alive_in_gossip(const Entry&) const;
 
   worker::Context& context_;
   std::function<void()> on_progress_;

@@ -1,5 +1,9 @@
 // The tools with which a member keeps socket registries accurate: scanning them in the store, and sending
 // reports to the owners of their keys.
+//
+// A key's socket registry is the stored list of its sockets. A sender record in that list names an owner
+// process that may still have output in transit. A report tells the owner to update the list, for example
+// because a socket has closed.
 #pragma once
 
 #include <deque>
@@ -26,6 +30,7 @@ class SocketReports {
 
  private:
   using Pending = std::map<std::pair<std::string, std::string>, std::string>;
+  // The reports for one owner.
   struct Lane {
     std::deque<Pending::iterator> waiting;
     std::size_t calls = 0;  // calls in flight; the lane is removed when the last one ends
@@ -47,9 +52,9 @@ class SocketReports {
                     }};
 };
 
-// Tells owners that a socket's Close frame has arrived while its last messages are still on their way. The owner leaves
-// such a call unanswered, and holds later opens back for as long as the call lasts and the socket is open. So if this
-// member dies, or the call times out, nothing is left to clean up.
+// Tells owners that a socket's Close frame has arrived while its last messages are still on their way. The
+// owner leaves such a call unanswered, and holds later opens back for as long as the call lasts and the
+// socket is open. So if this member dies, or the call times out, nothing is left to clean up.
 class CloseAnnouncements {
  public:
   explicit CloseAnnouncements(worker::Context& context) : context_(context) {}

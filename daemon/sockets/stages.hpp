@@ -1,5 +1,10 @@
 // The two stages that handle the events of held sockets: HandshakeStage at the entry member, and SocketStage
 // in the key's turn (decisions/0116).
+//
+// A held socket is a WebSocket or event stream that ringside keeps open for the app. A socket's entry member
+// is the cluster member that has the client's connection. A turn is a request's exclusive access to its key,
+// and its changes are committed together. The "open" is the request that tells the app about a new socket. A
+// key's socket registry is the stored list of its sockets.
 #pragma once
 
 #include "daemon/base/utf8.hpp"
@@ -227,6 +232,7 @@ class SocketStage final : public worker::Stage {
     return expires;
   }
 
+  // Adds the app's complete response to the turn's transaction, and passes its headers on.
   worker::Next conclude(http::ResponseHead& head, std::string_view body) {
     std::optional<std::string> state;
     if (!take_state(head, state)) return refuse_state();
@@ -260,8 +266,9 @@ class SocketStage final : public worker::Stage {
     return pass_on(head);
   }
 
-  // A deferred message is delivered like a job, which takes care of retries. Its client has gone, so there is no reply,
-  // but the app can still change the socket's state, or refuse the message and with it the later ones.
+  // A deferred message (one that was stored because its entry member had to exit) is delivered like a job,
+  // which takes care of retries. Its client has gone, so there is no reply, but the app can still change the
+  // socket's state, or refuse the message and with it the later ones.
   worker::Next conclude_deferred(http::ResponseHead& head) {
     if (head.status == 429 || head.status >= 500) return worker::Next::go;
     HandleMessage handled{event_.id, HandleMessage::deferred};

@@ -1,3 +1,6 @@
+// Periodically removes obsolete entries from socket registries (each key's stored list of its sockets). A
+// sender record in such a list names an owner process that may still have output in transit. A socket's entry
+// member is the cluster member that has the client's connection.
 #include "daemon/sockets/sweeps.hpp"
 
 #include "daemon/sockets/worker.hpp"
@@ -29,7 +32,7 @@ void OrphanSweep::on_members() {
 }
 
 // Lists the processes that appear in socket registries. Each query skips all rows of one process.
-store::Answer<OrphanSweep::ProcessList> OrphanSweep::count(store::Store& store) {
+store::Answer<OrphanSweep::ProcessList> OrphanSweep::list_processes(store::Store& store) {
   ProcessList listed;
   for (ProcessId next = 0; listed.processes.empty() || next != 0; next = listed.processes.back() + 1) {
     const auto page = list_sockets(store, {.first = {next}, .only_ids = true}, 1);
@@ -48,12 +51,12 @@ void OrphanSweep::begin() {
   if (!is_in_charge()) return;
   is_running_ = true;
   has_changed_ = false;
-  query_.run({}, count, [this](const ProcessList& listed) { judge(listed); });
+  query_.run({}, list_processes, [this](const ProcessList& listed) { find_dead_processes(listed); });
 }
 
 // An open may be committed long after its entry member has died, and that may have been the only member with
 // routes. So the sweep never stops, but it slows down while there are no sockets.
-void OrphanSweep::judge(const ProcessList& listed) {
+void OrphanSweep::find_dead_processes(const ProcessList& listed) {
   const api::View& view = *context_.view;
   if (!is_in_charge()) return end();
   if (listed.processes.empty()) return end(has_changed_ ? limits::socket_sweep : limits::socket_idle_sweep);

@@ -1,5 +1,8 @@
 // The two sweeps that clean up socket registries (decisions/0116). The first worker runs them, and a
 // membership change triggers both.
+//
+// A key's socket registry is the stored list of its sockets. A sender record in that list names an owner
+// process that may still have output in transit.
 #pragma once
 
 #include "daemon/sockets/model/process_watch.hpp"
@@ -12,7 +15,7 @@ namespace ringside::sockets {
 class OrphanSweep {
  public:
   explicit OrphanSweep(worker::Context& context) : context_(context) {}
-  void on_members();
+  void on_members();  // call when the membership changes
 
  private:
   struct ProcessList {
@@ -20,10 +23,10 @@ class OrphanSweep {
     std::vector<ownership::Presence> leases;
   };
 
-  [[nodiscard]] static store::Answer<ProcessList> count(store::Store&);
-  [[nodiscard]] bool is_in_charge() const;
+  [[nodiscard]] static store::Answer<ProcessList> list_processes(store::Store&);
+  [[nodiscard]] bool is_in_charge() const;  // whether this is the member that runs the sweep
   void begin();
-  void judge(const ProcessList&);
+  void find_dead_processes(const ProcessList&);
   void report(std::vector<ProcessId> dead);
   void end(Duration pause = limits::socket_sweep);
 

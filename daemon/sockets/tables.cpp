@@ -1,3 +1,4 @@
+// Stores each key's list of sockets (its registry) in the table ringside_sockets.
 #include "daemon/sockets/tables.hpp"
 
 #include <algorithm>

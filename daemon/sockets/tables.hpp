@@ -1,4 +1,7 @@
 // Stores socket registries in the table ringside_sockets. All functions run on a store thread, and may block.
+//
+// A key's socket registry is the stored list of its sockets. A sender record in that list names an owner
+// process that may still have output in transit.
 #pragma once
 
 #include "daemon/sockets/model/registry.hpp"

@@ -1,6 +1,8 @@
 // Wire formats for the sockets that ringside holds open for the app: the /v1/sockets calls, the equivalent
 // effects, and the frames and events that clients receive (proto/spec/forwarding.md). Pure: no clock, I/O or
 // threads.
+//
+// A socket's entry member is the cluster member that has the client's connection.
 #pragma once
 
 #include "daemon/api/query.hpp"
@@ -10,8 +12,8 @@
 namespace ringside::sockets {
 
 inline constexpr std::string_view sockets_path = "/v1/sockets";
-// Internal endpoints (proto/spec/forwarding.md). A key's owner calls push_path on a socket's entry member, and any
-// member may call report_path on the owner.
+// Internal endpoints (proto/spec/forwarding.md). A key's owner calls push_path on a socket's entry member,
+// and any member may call report_path on the owner.
 inline constexpr std::string_view push_path = "/v1/rosters/push", report_path = "/v1/rosters/report";
 
 // The unvalidated arguments of a /v1/sockets call or a socket effect. socket_change() validates them.

@@ -1,3 +1,5 @@
+// Adds the handling of WebSockets and event streams to a worker thread. A socket's entry member is the
+// cluster member that has the client's connection.
 #include "daemon/sockets/worker.hpp"
 
 #include "daemon/messages/node.hpp"
@@ -79,7 +81,8 @@ void Worker::begin_socket(worker::ClientRequest& request, const http::RequestHea
   const std::string event = to_string(SocketEvent{SocketEvent::Kind::open, id});
   route.feature_field = {event_field, event};
   route.turn = routes::TurnMode::exclusive;
-  // Time out before a proxy in front of us does, because an EventSource gives up for good after the proxy's 504.
+  // Time out before a proxy in front of us does, because an EventSource gives up for good after the proxy's
+  // 504.
   const Millis idle = std::max<Millis>(context_.config.ingress.ping_interval, limits::socket_open_time);
   if (!rule.timeout && idle < context_.config.forward.timeout) route.timeout = idle;
   request.forward(open_event_of(head), route, client, std::make_unique<SocketLink>(**added));

@@ -1,4 +1,7 @@
 // The state of held sockets in a member, and in each of its worker threads.
+//
+// A held socket is a WebSocket or event stream that ringside keeps open for the app. A key's socket registry
+// is the stored list of its sockets.
 #pragma once
 
 #include "daemon/obs/log_throttle.hpp"
@@ -35,7 +38,7 @@ class Worker final : public worker::FeatureWorker {
   void choose_stages(worker::FeatureStages&) override;
   void start() override;
   void on_view(const worker::ViewChange&) override;
-  void cut(worker::Cut) override;
+  void cut(worker::Cut) override;  // aborts the selected kind of requests in flight
   [[nodiscard]] bool is_idle() const override { return !held_ || held_->idle(); }
 
   void begin_socket(worker::ClientRequest&, const http::RequestHead&, worker::Route, const worker::Client&,

@@ -1,3 +1,5 @@
+// Distributes the store's tables among the workers of Citus, and reads where Citus has placed them. A slice
+// is a fixed range of key hashes, and a Citus shard holds the rows of several slices.
 #include "daemon/store/citus.hpp"
 
 #include <algorithm>

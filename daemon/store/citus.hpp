@@ -1,4 +1,7 @@
 // Distributes the tables among the workers of Citus, and reads where Citus has placed them. Private to store/.
+//
+// A slice is a fixed range of key hashes, and a Citus shard holds the rows of several slices. A store's
+// generation changes whenever it is copied or restored, so that writes based on older rows are refused.
 #pragma once
 
 #include <memory>

@@ -1,5 +1,9 @@
 // Backup and restore (decisions/0099). Rows are copied table by table in their stored form, without decoding
 // them into keys, so no information can be lost in a conversion.
+//
+// A store's generation changes whenever it is copied or restored, so that writes based on older rows are
+// refused. A delivery is a request that one key has stored for another, and retries until it succeeds. Its
+// receipt is an empty stored response with the delivery's id, which stops the receiver from running it twice.
 #include <algorithm>
 
 #include "daemon/base/joined.hpp"
@@ -75,8 +79,8 @@ class RowBatch final : public CopiedRow {
   std::size_t bytes_ = 0;
 };
 
-// Decides which rows of the core's tables are copied. Backups are kept for a long time, so they must not contain
-// anything that was deleted or erased, and is only waiting to be swept.
+// Decides which rows of the core's tables are copied. Backups are kept for a long time, so they must not
+// contain anything that was deleted or erased, and is only waiting for the background cleanup.
 bool is_live(const Schema& schema, const TableSchema& table, CopiedRow& row, std::int64_t now) {
   const std::int64_t expires = row.number("expires");
   // Keep receipts even if they have expired, because a receipt is valid for as long as its sender has the

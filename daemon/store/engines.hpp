@@ -1,4 +1,9 @@
 // The storage engines and their shared helpers. Private to store/.
+//
+// A slice is one of the fixed ranges of key hashes by which rows are indexed and assigned to database
+// servers. A shard is a group of slices that are stored together. A part is the data that one feature keeps
+// for a key, in the feature's own tables. Stored responses (ringside_answers) are kept so that a retried
+// request doesn't run twice. A sweep is the background deletion of expired rows.
 #pragma once
 
 #include <array>
@@ -18,6 +23,7 @@
 
 namespace ringside::store {
 
+// Error texts for a write that the database has skipped or rejected.
 inline constexpr std::string_view not_erased = "the database has skipped the erasure of a response";
 inline constexpr std::string_view rejection_remedy =
     "check the key and its value against the constraints, triggers and indexes of ringside_state and "
@@ -74,11 +80,11 @@ class SqlStore : public Store {
  private:
   virtual Answer<void> select_answers(std::span<const keys::WantedResponse>,
                                       const OnRow&) = 0;  // yields id, answer and expires
-  // Calls PartTables::undelivered() for all features.
+  // Returns the ids of those requests between keys that any feature has yet to deliver.
   Answer<std::set<keys::RepeatId>> undelivered(std::span<const keys::RepeatId>);
   // Reads the current rows of keys whose writes weren't stored. For each key, returns Written::now (in the
-  // store's current generation) and Written::was_missing, which only matters if the result of an earlier
-  // write was lost.
+  // store's current generation, which changes with each restore) and Written::was_missing, which only matters
+  // if the result of an earlier write was lost.
   virtual Answer<std::vector<keys::Written>> read_unwritten(std::span<const std::string_view> keys);
   Answer<std::vector<keys::Written>> write_bisecting(std::span<const keys::Write>, WallTime now);
 

@@ -26,7 +26,7 @@ struct KeyRange {
 ListedKey listed_of(const ResultRow& row) {
   const bool has_value = !row.is_null(1);
   return {.key = key_of(row.text(0)),
-          .version = {row.number(has_value && row.number(2) == 0 ? 3 : 2)},  // as in row_of()
+          .version = {row.number(has_value && row.number(2) == 0 ? 3 : 2)},  // else the row's version
           .bytes = has_value ? row.number(1) : 0,
           .type = std::string(has_value ? row.text(4) : ""),
           .expires = has_value ? row.time(5) : WallTime(),

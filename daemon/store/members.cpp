@@ -15,8 +15,9 @@ std::int64_t ring_column(const ownership::Presence& row) {
 
 }  // namespace
 
-// The UPDATE never lowers `beat`, because an abandoned statement may still run after a newer one. The INSERT
-// is a separate statement, because it can't contain a subquery in a Citus distributed schema.
+// The UPDATE never lowers `beat` (the count of lease renewals), because an abandoned statement may still run
+// after a newer one. The INSERT is a separate statement, because it can't contain a subquery in a Citus
+// distributed schema.
 Answer<ownership::Renewal> SqlStore::renew_member(const ownership::Presence& own, bool inserts) {
   static const std::string insert =
       R"(INSERT INTO ringside_members (cluster, name, address, role, ring, settled, doubts, beat, id)

@@ -1,8 +1,12 @@
-// The interface through which a feature stores its parts (keys/part.hpp) in its own tables (decisions/0123).
+// The interface through which a feature stores its parts in its own tables (decisions/0123). A part is the
+// data that one feature keeps for one key.
 //
 // A feature declares its tables, and says how to load a part and how to write the difference between two
 // versions of it. The store does the rest for both engines: it creates the tables, writes their rows in the
 // transaction of the key's row, erases them with the key, and includes them in backups.
+//
+// A slice is one of the fixed ranges of key hashes by which rows are indexed and assigned to database
+// servers.
 #pragma once
 
 #include <deque>
@@ -67,10 +71,12 @@ class PartRows {
 
   // --- for PartTables::write(). Each function supplies the `key` and `slice` of the write.
 
+  // Keeps `text` alive as long as this object, so that it can be used as a parameter.
   [[nodiscard]] std::string_view keep(std::string text) { return texts_.emplace_back(std::move(text)); }
   // Inserts or updates a row. `cells` follows the order of the table's declaration.
   void insert(const TableSchema&, std::initializer_list<Parameter> cells);
-  // Deletes a row by its delivery id (keys/receipt.hpp), which the table must have in an indexed column `id`.
+  // Deletes a row by its delivery id, which identifies a stored request from one key to another. The table
+  // must have that id in an indexed column `id`.
   void remove_by_id(const TableSchema&, keys::RepeatId);
   // Runs any other statement, whose first two parameters are the key and the slice. `sql` must outlive this
   // object. On PostgreSQL this costs the batch a second round trip, which the two functions above avoid.
@@ -115,7 +121,8 @@ class PartTables : public PartDeclaration {
 
   // --- optional
 
-  // Returns those of the delivery ids that this feature still has to deliver, so their receipts must be kept.
+  // Returns the ids of those requests that this feature still has to deliver. Their receipts (the records by
+  // which the receiver recognizes a duplicate) must be kept.
   [[nodiscard]] virtual Answer<std::set<keys::RepeatId>> undelivered(Sql&,
                                                                      std::span<const keys::RepeatId>) const {
     return std::set<keys::RepeatId>();

@@ -6,6 +6,10 @@
 //
 // With Citus, every statement names its slices so that it involves no other worker. Statements also avoid
 // CTEs and joins with arrays, whose results Citus would send to other nodes (decisions/0089).
+//
+// A slice is a fixed range of key hashes, and a Citus shard holds the rows of several slices. A store's
+// generation changes whenever it is copied or restored, so that writes based on older rows are refused. A
+// sweep is the background deletion of expired rows.
 #include <algorithm>
 #include <iterator>
 #include <map>
@@ -332,7 +336,7 @@ class Postgres final : public SqlStore {
     const auto results = session_.run([&](PgConnection&) { send_read(wanted); });
     if (!results) return failure();
     const PgRows& rows = results->front();
-    std::set<std::string_view> inserted;  // see the upsert in postgres_write.cpp
+    std::set<std::string_view> inserted;  // keys whose rows were missing and had to be inserted
     for (int i = 0; i < rows.size(); ++i)
       if (rows.number(i, state_column::was) != 0) inserted.insert(rows.text(i, 0));
     std::vector<Written> found;

@@ -1,3 +1,6 @@
+// A libpq connection with pipelining and timeouts, and the translation of its errors. All connections to a
+// server share an endpoint, whose generation is a counter that is raised to make them all reconnect, as after
+// a failover.
 #include "daemon/store/postgres_connection.hpp"
 
 #include <poll.h>

@@ -96,7 +96,8 @@ class PgRows {
 class PgConnection {
  public:
   // Who uses the connection. A member never leaves a transaction idle, so a member's transaction that stalls
-  // for 10 s gets terminated. A copy is exempt, because it may be waiting for a slow file or pipe.
+  // for 10 s gets terminated. A copy (a backup or restore) is exempt, because it may be waiting for a slow
+  // file or pipe.
   enum class Client : std::uint8_t { member, copy };
 
   explicit PgConnection(std::shared_ptr<PgEndpoint> endpoint, Client client = Client::member)
@@ -106,7 +107,7 @@ class PgConnection {
   // Returns false on error; see failure().
   [[nodiscard]] bool connect();
   // Whether the connection is open, as far as we can tell without a round trip. Closes the connection if it
-  // belongs to an earlier generation of the endpoint.
+  // belongs to an earlier generation of the endpoint, which means that it may point to a former primary.
   [[nodiscard]] bool is_open();
   [[nodiscard]] bool is_pooled() const { return is_pooled_; }
   // Waits up to 2 s for the server to finish a statement whose result we gave up on. A blocked server process
@@ -161,11 +162,13 @@ class PgConnection {
   [[nodiscard]] bool is_postgres() const;
 
  private:
+  // Why we stopped waiting for a statement that may still be running on the server.
   enum class Abandoned : std::uint8_t { nothing, on_error, on_silence };
   struct Finish {
     void operator()(PGconn* connection) const { libpq()->PQfinish(connection); }
   };
 
+  // Records a command that was passed to libpq. `sent` is libpq's return value.
   void queue(int sent, std::string prepares = {});
   [[nodiscard]] std::optional<std::vector<PgRows>> results(const OnRows& on_single_row);
   [[nodiscard]] bool receive(std::vector<PgRows>& into, const OnRows& on_single_row = {});
@@ -181,12 +184,12 @@ class PgConnection {
   std::string tag_ = (client_ == Client::member ? "ringside_member_" : "ringside_copy_") + new_id();
   Instant next_search_{};  // earliest time to search for stalled transactions again
   std::unique_ptr<PGconn, Finish> connection_;
-  std::uint64_t generation_ = 0;
+  std::uint64_t generation_ = 0;  // the endpoint's generation when this connection was opened
   Millis timeout_{3000};
   bool is_pooled_ = false, has_failed_ = false, abandoned_only_reads_ = false;
   Abandoned abandoned_ = Abandoned::nothing;
   std::map<std::string, std::string> prepared_;  // maps SQL text to its prepared statement's name
-  std::uint64_t names_ = 0;
+  std::uint64_t names_ = 0;                      // counter for unique names of prepared statements
   // One item per queued command: the SQL that it prepares, or "" if it executes a statement.
   std::vector<std::string> queued_;
   Failure failure_;

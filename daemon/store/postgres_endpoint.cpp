@@ -1,3 +1,4 @@
+// Parses PostgreSQL URLs, and chooses the host and the backoff for the next login.
 #include "daemon/store/postgres_endpoint.hpp"
 
 #include <algorithm>
@@ -64,31 +65,31 @@ Answer<PgSettings> parse_url(const std::string& url, bool writes) {
 
 void Password::set(std::string text) {
   const std::lock_guard lock(mutex_);
-  if (text != present_) tried_at_.reset();
-  present_ = std::move(text);
+  if (text != current_) tried_at_.reset();
+  current_ = std::move(text);
 }
 
 std::vector<std::string> Password::candidates() const {
   const std::lock_guard lock(mutex_);
-  if (working_.empty() || working_ == present_) return {present_};
-  return {present_, working_};
+  if (last_working_.empty() || last_working_ == current_) return {current_};
+  return {current_, last_working_};
 }
 
 void Password::note_success(const std::string& text) {
   const std::lock_guard lock(mutex_);
-  working_ = text;
+  last_working_ = text;
 }
 
 bool Password::take_login_test(Instant now) {
   const std::lock_guard lock(mutex_);
-  if (present_ == working_ || (tried_at_ && now < *tried_at_ + longest_pause)) return false;
+  if (current_ == last_working_ || (tried_at_ && now < *tried_at_ + longest_pause)) return false;
   tried_at_ = now;
   return true;
 }
 
 bool Password::is_refused() const {
   const std::lock_guard lock(mutex_);
-  return tried_at_ && present_ != working_;
+  return tried_at_ && current_ != last_working_;
 }
 
 Answer<PgSettings> PgEndpoint::next_login() const {

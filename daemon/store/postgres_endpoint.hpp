@@ -38,7 +38,7 @@ class PgEndpoint {
   void was_silent(const std::string& host, const std::string& port);
 
   // A connection opened in an earlier generation may point to a former primary, and must be closed. This
-  // counter is unrelated to the store's generation.
+  // counter is unrelated to keys::Generation, which changes when the store is restored.
   [[nodiscard]] std::uint64_t generation() const { return generation_; }
   std::uint64_t next_generation() { return ++generation_; }
   // When any connection last completed a round trip.
@@ -56,7 +56,7 @@ class PgEndpoint {
   mutable std::mutex mutex_;
   std::size_t first_host_ = 0;  // index in the list of hosts, modulo its size
   Failure refusal_;
-  Millis pause_{};
+  Millis pause_{};  // the current backoff after a refused login
   Instant paused_until_{};
 };
 

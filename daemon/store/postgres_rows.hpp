@@ -1,4 +1,7 @@
 // Helpers that turn keys and ids into PostgreSQL parameters, and that read result rows. Private to store/.
+//
+// A slice is one of the fixed ranges of key hashes by which rows are indexed and assigned to database
+// servers.
 #pragma once
 
 #include "daemon/store/postgres_connection.hpp"
@@ -27,7 +30,8 @@ inline PgParameters parameters_of(std::span<const Parameter> values) {
   return parameters;
 }
 
-// Returns two array parameters: the senders' slices of these deliveries, and their ids.
+// Takes the ids of stored requests between keys. Returns two array parameters: the slices of the sending
+// keys, and the ids as text.
 inline PgParameters by_ids(std::span<const keys::RepeatId> ids) {
   Numbers slices;
   std::vector<std::string> texts;

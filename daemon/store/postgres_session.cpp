@@ -1,3 +1,7 @@
+// Connects to a PostgreSQL server, creates and checks the store's tables, and begins transactions. If a Citus
+// worker can't be reached directly, its statements take a detour through the coordinator. A server's
+// incarnation is a text that changes whenever the server may have lost writes. A copy is a backup or restore.
+// A slice is a fixed range of key hashes, and a Citus shard holds the rows of several slices.
 #include "daemon/store/postgres_session.hpp"
 
 #include <algorithm>

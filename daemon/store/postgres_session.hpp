@@ -3,6 +3,10 @@
 //
 // Behind a connection pool, no state is kept in the server's session, not even prepared statements. So the
 // pool may run each transaction on a different connection.
+//
+// Server 0 is the only server or, with Citus, the coordinator. A slice is a fixed range of key hashes, and a
+// Citus shard holds the rows of several slices. A store's generation changes whenever it is copied or
+// restored, so that writes based on older rows are refused.
 #pragma once
 
 #include <memory>
@@ -18,6 +22,7 @@ namespace ringside::store {
 // The state that all sessions of a process share.
 class PgDatabase {
  public:
+  // What the sessions have found out about the store so far.
   struct Known {
     Identity identity{};          // the id is empty until a session has reached the store
     CitusShardsPtr shards{};      // null: the tables are not distributed by slices
@@ -53,7 +58,7 @@ class PgDatabase {
 
 // The store's contents according to the system catalog of server 0.
 struct PgContents : Contents {
-  std::vector<std::string> missing{};          // see missing_objects()
+  std::vector<std::string> missing{};          // SQL that creates the missing tables and indexes
   std::vector<std::string> invalid_indexes{};  // CREATE INDEX CONCURRENTLY is running, or has failed
   std::vector<std::string> filtered_tables{};  // a row-level security policy may hide rows from this user
   bool has_citus = false;
@@ -64,7 +69,8 @@ struct PgContents : Contents {
 [[nodiscard]] Answer<PgContents> read_contents(PgConnection&, const Expected&);
 
 // The arguments of the advisory lock that shows that the store is in use. Members take it in shared mode, and
-// a copy that needs the store to itself takes it exclusively. The first argument is "ring" in ASCII.
+// a backup or restore that needs the store to itself takes it exclusively. The first argument is "ring" in
+// ASCII.
 inline constexpr const char* use_lock = "1919512167, hashtext(current_schema())";
 
 class PgSession {
@@ -75,14 +81,14 @@ class PgSession {
   // Call before each transaction. For a Citus worker, this chooses between a direct connection and a detour
   // through the coordinator. The accessors below describe the chosen connection.
   [[nodiscard]] Answer<void> connect(bool retries_direct = false);
-  [[nodiscard]] Answer<Status> status();  // see Store::status()
+  [[nodiscard]] Answer<Status> status();  // the server's health check
   // Refreshes the generation in identity(). Otherwise only status() notices a new generation.
   [[nodiscard]] Answer<void> learn_generation();
 
   [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
   [[nodiscard]] const Schema& schema() const { return *database_->options.schema; }
   [[nodiscard]] const Identity& identity() const { return known_.identity; }
-  [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // see PgDatabase::Known
+  [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // null: not distributed
   [[nodiscard]] bool is_distributed() const { return known_.is_distributed; }
   // Whether Citus forwards our statements to other nodes. A statement that spans shards then needs a
   // two-phase commit.

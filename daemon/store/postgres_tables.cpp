@@ -12,8 +12,9 @@ namespace ringside::store {
 namespace {
 
 constexpr auto longest_statement = std::chrono::hours(24);  // TCP keepalives detect a dead server
-// How long to watch for signs that the store is in use. Within this time a running member requests use_lock,
-// and the server notices that a stopped member is gone.
+// How long to watch for signs that the store is in use. Within this time a running member requests use_lock
+// (the advisory lock that members share while they use the store), and the server notices that a stopped
+// member is gone.
 constexpr auto use_watch = 2 * limits::store_check + Millis(500);
 // We have to poll, because PostgreSQL doesn't tell a lock's holder that another session is waiting for it.
 constexpr Millis use_poll{50};

@@ -1,6 +1,9 @@
 // A key's responses and parts must be stored only if its ringside_state row is. On plain
 // PostgreSQL a single statement does both. Citus needs a second round trip, and so do the rare changes that
 // aren't an INSERT.
+//
+// A part is the data that one feature keeps for a key, in the feature's own tables. A store's generation
+// changes whenever it is copied or restored, so that writes based on older rows are refused.
 #include "daemon/store/postgres_write.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Declares the core's tables, and works out which tables, indexes and triggers a store lacks. A sweep is the
+// background deletion of expired rows.
 #include "daemon/store/schema.hpp"
 
 #include "daemon/base/text.hpp"
@@ -14,7 +16,7 @@ TableDeclaration state_table(std::span<const PartTables* const> parts) {
       .columns =
           {
               {"version", number, always},   // change count and random bits (keys::Version)
-              {"was", number},               // the version that a write expected; see postgres_write.cpp
+              {"was", number},               // the version that the write expected to find
               {"value", bytes, always, ""},  // null: deleted
               {"type", text, always},        // media type of the value; empty: not specified
               {"expires", number, indexed},  // 0: never
@@ -38,9 +40,9 @@ TableDeclaration state_table(std::span<const PartTables* const> parts) {
   return table;
 }
 
-// One keys::StoredResponse for each request with an Idempotency-Key, and for each receipt. A write never updates
-// a row: an expired response with the same id is left for the sweep to delete, because searching for it would make
-// the insert a third more expensive.
+// One keys::StoredResponse for each request with an Idempotency-Key, and for each receipt (the record that a
+// request from another key has taken effect). A write never updates a row: an expired response with the same
+// id is left for the sweep to delete, because searching for it would make the insert a third more expensive.
 TableDeclaration answers_table() {
   using enum Column::Type;
   return {.name = "ringside_answers",
@@ -65,7 +67,7 @@ SchemaObject index(std::string_view name, std::string_view on_table, std::string
   return {std::string(name), std::move(sql)};
 }
 
-// sqlite_layout.hpp describes these tables.
+// Only SQLite has these tables: one for large values, and one that indexes the stored responses by key.
 std::vector<SchemaObject> objects_of_file() {
   const auto trigger = [](const std::string& name, const std::string& event) {
     return SchemaObject{name, "CREATE TRIGGER " + name + " AFTER " + event + R"( ON ringside_answers BEGIN

@@ -14,12 +14,15 @@
 
 namespace ringside::store {
 
-// Any change to the tables needs new numbers for both formats. A store in any other format is refused
-// (decisions/0100).
+// The version of the table layout, which each store records in ringside_store. There is one number for
+// ordinary tables and one for tables that Citus distributes, and any change to the tables needs new values
+// for both. A store with any other number is refused (decisions/0100).
 inline constexpr int plain_format = 13;
-inline constexpr int distributed_format = 14;  // for Citus: each primary key includes the slice
+// Each primary key also includes the slice (the key's hash range), by which Citus distributes the rows.
+inline constexpr int distributed_format = 14;
 
-// The generation of a store while copy() fills it for the first time. It remains if the copy fails.
+// A store's generation is normally the time of its last copy or restore. It has this value instead while
+// copy() fills the store for the first time, and keeps it if the copy fails.
 inline constexpr keys::Generation unfinished = -1;
 
 // The row of ringside_store. Only its first three columns are the same in all formats.
@@ -28,7 +31,7 @@ struct Identity {
   std::int64_t format = plain_format;
   std::string app;
   keys::Generation generation = 0;
-  // Each PartDeclaration::store_column with its text. Only copies read these.
+  // The text columns that features have added to this row, by column name. Only copy() needs them.
   std::map<std::string_view, std::string> lists{};
 };
 
@@ -41,7 +44,7 @@ struct Contents {
 // What the caller requires of a store.
 struct Expected {
   const Schema& schema;
-  std::string app{};         // Options::app
+  std::string app{};         // id of the app that must own the store; empty: any
   std::string id{};          // the store's id when this process last opened it; empty: not opened yet
   bool is_replaced = false;  // a copy will overwrite the store, so it may be unfinished or lack tables
 };
@@ -57,8 +60,8 @@ struct Expected {
 [[nodiscard]] Failure unfinished_copy(const std::string& where);
 [[nodiscard]] Failure without_tables(const std::string& where);
 
-// Whether `app` should claim the store because it was created without an app, for example by `ringside state
-// check --write`.
+// Whether `app` should become the store's owner, because the store has none. That happens if it was created
+// without an app, for example by `ringside state check --write`.
 [[nodiscard]] inline bool is_unclaimed(const Contents& has, const std::string& app) {
   return has.identity && has.identity->app.empty() && !app.empty();
 }

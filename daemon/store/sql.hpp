@@ -1,5 +1,8 @@
 // Runs SQL on either engine. Features use this to read and maintain their own tables (part_tables.hpp), so their
 // statements must be valid in both SQLite and PostgreSQL. Every function may block.
+//
+// A slice is one of the fixed ranges of key hashes by which rows are indexed. A shard is a group of slices
+// that are stored together, and only Citus has more than one.
 #pragma once
 
 #include <functional>
@@ -87,10 +90,11 @@ class Sql {
   // `sql` must end with WHERE or AND, and have no parameters. Appends the condition for these keys, and runs it.
   virtual Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                                       const OnRow&) = 0;
-  // Likewise for the rows that have one of these delivery ids (keys/receipt.hpp) in their column `id`.
+  // Like select_of_keys(), but selects the rows whose column `id` holds one of these ids. Each id identifies
+  // a request that one key has stored for delivery to another.
   virtual Answer<void> select_of_ids(const std::string& sql, std::span<const keys::RepeatId>,
                                      const OnRow&) = 0;
-  // Runs a query in each shard of these slices. $2 is the time, if there is one.
+  // Runs the query once for each shard that holds any of these slices. The time, if given, is bound to $2.
   virtual Answer<void> select_in(const ring::Slices&, const ShardSql&, std::optional<WallTime>,
                                  const OnRow&) = 0;
 

@@ -6,6 +6,11 @@
 // it (measured with four processes). Checkpoints take the same lock, because in Debian's SQLite 3.40.1 a
 // checkpoint that runs concurrently with a commit can corrupt the log (sqlite.org/wal.html, "The WAL-Reset
 // Bug").
+//
+// A slice is one of the fixed ranges of key hashes by which rows are indexed. A store's generation changes
+// whenever it is copied or restored, so that writes based on older rows are refused. A sweep is the
+// background deletion of expired rows. An entry is a row of ringside_answer_keys, the table that indexes the
+// stored responses by key.
 #include <sys/stat.h>
 #include <unistd.h>
 

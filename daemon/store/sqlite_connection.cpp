@@ -1,3 +1,5 @@
+// Opens an SQLite file for reading or writing, and translates its errors. "The log" is SQLite's write-ahead
+// log, and a copy is a backup or restore.
 #include "daemon/store/sqlite_connection.hpp"
 
 #include <fcntl.h>

@@ -17,14 +17,15 @@ inline constexpr Millis lock_timeout{3000};
 
 class SqliteConnection {
  protected:
-  // The second element is the result of missing_objects().
+  // The second element holds the statements that create the missing tables, indexes and triggers.
   using ContentsAndMissing = std::pair<Contents, std::vector<std::string>>;
 
   explicit SqliteConnection(std::string path) : path_(std::move(path)) {}
 
   [[nodiscard]] static Answer<void> check_library();
   [[nodiscard]] Answer<void> make_folder() const;
-  // Opens the lock file that serializes the writers of the database (see sqlite.cpp).
+  // Opens the lock file that serializes the writers of the database. SQLite's own locking polls, so it could
+  // starve a writer.
   [[nodiscard]] Answer<void> open_lock(std::optional<LockFile>& into) const;
   // Opens `file`, creating it if needed. `file` is either path_ or a temporary name that will be renamed to
   // path_.
@@ -44,8 +45,8 @@ class SqliteConnection {
   // store.
   [[nodiscard]] Answer<ContentsAndMissing> read_contents(const Expected&) const;
 
-  [[nodiscard]] Failure failure() const;  // the error of the last SQLite call
-  [[nodiscard]] Failure locked_out() const;
+  [[nodiscard]] Failure failure() const;     // the error of the last SQLite call
+  [[nodiscard]] Failure locked_out() const;  // the error for a write that timed out waiting for a lock
 
   const std::string path_;
 

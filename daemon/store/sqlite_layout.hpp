@@ -29,9 +29,10 @@ inline const std::string delete_unused_values =
 
 // --- ringside_answer_keys
 //
-// This table is a hand-made index of the stored responses by key. With a real index, a sweep would write one
-// page for each response that it deletes. Triggers add the entries. An entry outlives its response and is
-// removed later in index order, so that each page write removes many entries.
+// This table is a hand-made index of the stored responses by key. With a real index, the background deletion
+// of expired responses would write one page for each response that it deletes. Triggers add the entries. An
+// entry outlives its response and is removed later in index order, so that each page write removes many
+// entries.
 
 // Matches an entry with its response. An entry stores only the last characters of the id (`tag`), so that
 // many entries fit in a page.

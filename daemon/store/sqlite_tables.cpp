@@ -1,4 +1,5 @@
-// Implements the Tables interface (tables.hpp) for an SQLite file.
+// Implements the Tables interface for an SQLite file: one transaction on all tables, for a backup or restore
+// (a copy).
 #include <fcntl.h>
 #include <unistd.h>
 

@@ -1,3 +1,4 @@
+// The SQL statements that store a write in an SQLite file.
 #include "daemon/store/sqlite_writer.hpp"
 
 #include <algorithm>
@@ -13,7 +14,7 @@ std::string equals_parameter(const TableSchema& table, std::size_t column) {
   return std::string(table.columns[column].name) + " = ?" + std::to_string(column + 1);
 }
 
-// The condition that fences off outdated writers.
+// The condition that refuses a write based on an outdated row.
 const std::string has_expected_version = "version = ?" + std::to_string(state_column::was + 1);
 
 // Like TableSchema::quick_update, but only for a row with the expected version. A value that moves to or from

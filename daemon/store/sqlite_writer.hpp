@@ -15,7 +15,7 @@ class SqliteWriter : protected SqliteConnection {
   // Writes the key's ringside_state row and its value, provided that the stored row has the expected version.
   // `key` must be encoded.
   [[nodiscard]] bool write_row(const keys::Write&, const std::string& key, WallTime now, keys::Written&);
-  [[nodiscard]] bool write_parts(const PartRows&);
+  [[nodiscard]] bool write_parts(const PartRows&);  // writes all tables except ringside_state
   [[nodiscard]] bool execute_all(std::span<const SqlCall>);
 
  private:
@@ -24,8 +24,8 @@ class SqliteWriter : protected SqliteConnection {
   [[nodiscard]] bool changes_indexed_summary(const keys::Write&) const;
 
   const Schema& tables_;
-  // The statements for ringside_state, which all take the same parameters. The first update leaves the indexed
-  // summaries alone, and the second sets them.
+  // The statements for ringside_state, which all take the same parameters. The first update leaves the
+  // indexed summaries (the columns that features add to ringside_state) alone, and the second sets them.
   const std::array<std::string, 2> updates_;
   const std::string upsert_;
   std::vector<Parameter> cells_;  // kept between calls for its capacity

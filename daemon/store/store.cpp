@@ -1,3 +1,6 @@
+// The operations that the SQLite and PostgreSQL engines have in common. A delivery is a request that one key
+// has stored for another, and retries until it succeeds. Its receipt is an empty stored response with the
+// delivery's id, which stops the receiver from running it twice.
 #include "daemon/store/store.hpp"
 
 #include <algorithm>

@@ -3,6 +3,10 @@
 // PostgreSQL or a compatible server for several machines. With Citus the database consists of several
 // servers, and server 0 is the coordinator. Any function may block, so they are called on dedicated threads
 // (key_service/server_threads.hpp).
+//
+// A slice is one of the fixed ranges of key hashes by which rows are indexed and assigned to database
+// servers. A part is the data that one feature keeps for a key, in the feature's own tables. A store's
+// generation changes whenever it is copied or restored, so that writes based on older rows are refused.
 #pragma once
 
 #include <array>
@@ -105,11 +109,11 @@ class Store : public Sql {
   virtual Answer<keys::AlarmPage> scan_alarms(const keys::AlarmScan&, int most) = 0;
   // Runs periodic maintenance, and returns the delay until the next call. It syncs earlier writes to disk,
   // and deletes:
-  // - expired responses, except the receipts of deliveries that are still stored
+  // - expired responses, except those that guard against a duplicate which another key may still send
   // - rows and values that have been empty or expired for a day
   // - whatever PartTables::sweep() deletes
   //
-  // Locked rows are left for the next sweep. If the database refuses to delete a row, the result is a Failure
+  // Locked rows are left for a later call. If the database refuses to delete a row, the result is a Failure
   // with an obstacle. With several servers, only the shards of these slices are cleaned.
   virtual Answer<Millis> maintain(WallTime now, const ring::Slices&) = 0;
   // The next three functions manage the members' leases, on server 0. renew_member() creates a missing row
@@ -138,8 +142,8 @@ class Password {
 
  private:
   mutable std::mutex mutex_;
-  std::string present_, working_;
-  std::optional<Instant> tried_at_;  // when present_ was last tested
+  std::string current_, last_working_;
+  std::optional<Instant> tried_at_;  // when current_ was last tested
 };
 
 struct Options {

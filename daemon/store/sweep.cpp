@@ -1,3 +1,7 @@
+// Deletes expired rows in the background, one page at a time. A part is the data that one feature keeps for a
+// key, in the feature's own tables. A delivery is a request that one key has stored for another, and retries
+// until it succeeds. Its receipt is an empty stored response with the delivery's id, which stops the receiver
+// from running it twice.
 #include "daemon/store/sweep.hpp"
 
 #include <utility>
@@ -116,8 +120,8 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
   return cleared ? done : cleared;
 }
 
-// A receipt must be kept for as long as its sender has the delivery. That takes a separate query: Citus cannot join
-// the two tables, because a receipt is in the receiver's slice.
+// A receipt must be kept for as long as its sender has the delivery. That takes a separate query: Citus
+// cannot join the two tables, because a receipt is stored with the receiving key, possibly on another worker.
 Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
   RowNames expired, kept, removed;
   std::vector<keys::RepeatId> receipts;

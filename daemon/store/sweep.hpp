@@ -19,12 +19,14 @@ class Sweep {
   // Whether sweep_every has passed since begin(), even if that sweep is still unfinished.
   [[nodiscard]] bool is_due(WallTime now) const { return now >= began_ + sweep_every || now < began_; }
   void begin(WallTime now, const std::vector<SqlStore::Shard>&);
-  // Sweeps for only about 50 ms, because the same thread also renews the lease and scans for alarms.
+  // Sweeps for only about 50 ms, because the same thread also renews this member's lease and scans for
+  // alarms.
   [[nodiscard]] Answer<void> step(WallTime now);
   [[nodiscard]] bool has_more() const { return !cursors_.empty(); }
 
  private:
   enum class Table : std::uint8_t { state, answers, of_feature };
+  // The sweep's position in one table of one shard (a group of key hash ranges that are stored together).
   struct Cursor {
     Table table;
     SqlStore::Shard shard;

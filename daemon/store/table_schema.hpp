@@ -39,7 +39,7 @@ struct Index {
 struct TableDeclaration {
   std::string_view name;  // begins with ringside_
   // The columns after `key` and `slice`, which every table begins with. They hold the key_text() and the
-  // ring::Slice of the key that a row belongs to.
+  // slice of the key that a row belongs to. A slice is one of the fixed ranges of key hashes.
   std::vector<Column> columns;
   // A feature's primary keys must begin with `key` and `slice`, because Citus distributes rows by their slice.
   std::vector<std::string_view> primary_key;

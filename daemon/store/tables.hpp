@@ -22,16 +22,17 @@ class Tables {
   // `into` is a table name followed by a list of `width` columns. `cells` is in row-major order.
   virtual Answer<void> insert(const std::string& into, std::span<const Parameter> cells,
                               std::size_t width) = 0;
-  // Publishes a new generation to the servers that have no ringside_store table (the Citus workers).
+  // Publishes a new generation (the number that changes with each copy or restore) to the servers that have
+  // no ringside_store table (the Citus workers).
   virtual Answer<void> announce(keys::Generation) = 0;
   virtual Answer<void> commit_and_continue() = 0;  // only for Use::replace
   virtual Answer<void> commit() = 0;               // for Use::read: fails unless all reads saw one snapshot
 
   // --- the store as it was when the transaction began
-  std::string where;            // names the store in error messages
-  std::string value = "value";  // SQL expression that reads ringside_state.value
-  Contents has;
-  std::vector<std::string> missing;  // see missing_objects()
+  std::string where;                 // names the store in error messages
+  std::string value = "value";       // SQL expression that reads ringside_state.value
+  Contents has;                      // the store's identity, and the tables and indexes that exist
+  std::vector<std::string> missing;  // SQL that creates the missing tables, indexes and triggers
   WallTime now{};                    // by the store's clock
 };
 

@@ -1,3 +1,5 @@
+// Turns a batch of writes into table rows, for both engines. A part is the data that one feature keeps for a
+// key, in the feature's own tables.
 #include "daemon/store/writes.hpp"
 
 #include <algorithm>

@@ -1,3 +1,6 @@
+// Serves changes to a stream, and reads of its pages (ranges of its bytes), at the key's owner. A stream is
+// stored as chunks (runs of whole appends), followed by a short tail. A key's row is everything that is
+// stored for it.
 #include "daemon/streams/calls.hpp"
 
 #include "daemon/base/text.hpp"
@@ -57,7 +60,7 @@ void StreamCall::run() {
   const auto on_end = [this](const worker::RowEdit::End& end) {
     if (!end && end.error().code == api::Code::state_changed && (change_.producer || record_.id))
       return run();
-    if (end && row_.earlier()) recall(*row_.earlier());
+    if (end && row_.earlier()) restore_earlier_result(*row_.earlier());
     auto result = end ? response() : end.error();
     if (end && !row_.earlier() && verdict_ == StreamVerdict::applies && change_.data) {
       context_.metrics.stream_appends.add();
@@ -73,7 +76,7 @@ void StreamCall::run() {
 
 // Reconstructs the stream as an earlier attempt of this call left it, for response(). The real stream may
 // have changed since then.
-void StreamCall::recall(keys::CallResult result) {
+void StreamCall::restore_earlier_result(keys::CallResult result) {
   verdict_ = StreamVerdict::applies;
   earlier_ = nullptr;
   parts_ = {};
@@ -187,8 +190,9 @@ void PageCall::on_row(worker::RowEdit::Kind kind) {
   wait();
 }
 
-// There is no event when a pin expires, so this periodically checks that the key is still served here. It
-// also stops waiting during a drain, which would otherwise wait for this call.
+// There is no event when a pin (which keeps a key on one member until it is idle) expires, so this
+// periodically checks that the key is still served here. It also stops waiting during a drain, which would
+// otherwise wait for this call.
 void PageCall::wait() {
   const Instant now = Clock::now();
   const bool leaves = context_.view->drain.state != api::DrainState::none || context_.draining;

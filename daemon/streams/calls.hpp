@@ -1,4 +1,7 @@
 // Serves /v1/stream/{key}/{name} at the key's owner (decisions/0095). Neither call takes a turn.
+//
+// A turn is a request's exclusive access to its key. A page is a range of a stream's bytes, which are stored
+// in runs called chunks.
 #pragma once
 
 #include "daemon/streams/wire.hpp"
@@ -19,7 +22,7 @@ class StreamCall final : public worker::KeyCall {
   void cancel() override;
 
   void run();
-  void recall(keys::CallResult);
+  void restore_earlier_result(keys::CallResult);  // for a retry of a call that has already been applied
   [[nodiscard]] std::optional<keys::Change> edit(const keys::StateSnapshot&);
   [[nodiscard]] Result<api::Response, api::Problem> response() const;
 
@@ -30,7 +33,7 @@ class StreamCall final : public worker::KeyCall {
   // What the last edit found. If the change is applied, the commit updates `parts_`.
   StreamVerdict verdict_{};
   keys::Parts parts_;
-  keys::StoredResponsePtr earlier_;
+  keys::StoredResponsePtr earlier_;  // the record of an earlier request with this Idempotency-Key
   worker::RowEdit row_;
 };
 
@@ -61,10 +64,11 @@ class PageCall final : public worker::KeyCall, keys::AccessGuard::Listener {
   void on_settled(const keys::Settled&) override;
   void on_ring_change(bool) override;
 
-  std::string name_, offset_, empty_type_;  // see StreamRead
-  std::optional<std::int64_t> last_;        // see StreamRead
-  std::optional<std::int64_t> missed_;      // the last position for which the store had no chunks
-  StreamPtr stream_;                        // the stream as seen by the read in progress
+  std::string name_, offset_;           // the stream, and where to start reading it
+  std::string empty_type_;              // if set, a missing stream is read as an empty one of this type
+  std::optional<std::int64_t> last_;    // start this many messages or bytes before the end
+  std::optional<std::int64_t> missed_;  // the last position for which the store had no chunks
+  StreamPtr stream_;                    // the stream as seen by the read in progress
   bool is_unchecked_ = false;
   bool has_changed_ = false;  // the stream has changed since the current read began
   worker::RowEdit row_;

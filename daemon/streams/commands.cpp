@@ -1,3 +1,5 @@
+// `ringside stream`, and the inspection and restoring of streams from a backup, where they are stored as
+// chunks (runs of whole appends).
 #include "daemon/streams/commands.hpp"
 
 #include <algorithm>
@@ -42,8 +44,8 @@ StreamsPtr lasting(const keys::Row& row, WallTime now) {
   return Streams::make(std::move(left));
 }
 
-// Calls `take` with the stream's bytes, starting at position `from`. A piece never ends in the middle of an append.
-// Short chunks are merged, because the caller may send one request per piece.
+// Calls `take` with the stream's bytes, starting at position `from`. A piece never ends in the middle of an
+// append. Short chunks are merged, because the caller may send one request per piece.
 void for_each_piece(Backup& backup, const std::string& key, const Stream& stream, std::int64_t from,
                     const std::function<void(std::string_view)>& take) {
   std::string piece;

@@ -1,3 +1,5 @@
+// Implements the effects `append` and `close`. An effect is an action that the app requests in its response.
+// A turn is a request's exclusive access to its key, and its changes are committed together.
 #include "daemon/streams/effects.hpp"
 
 #include "daemon/streams/wire.hpp"
@@ -28,18 +30,27 @@ std::optional<api::Problem> append(worker::TurnEffects& turn, api::Effect& effec
   wanted->name = *name;
   wanted->length_max = context.config.state.stream_max;
 
+  const bool has_data = wanted->data != nullptr;
+  const std::size_t bytes = wanted->bytes();
+
+  bool applies = false;
   std::optional<api::Problem> refusal;
   const auto failure = turn.edit([&](const keys::StateSnapshot& snapshot) -> std::optional<keys::Change> {
     const WallTime now = context.key_service->now().wall;
     const StreamsPtr streams = streams_in(snapshot.parts);
     StreamChange change = with_stream_id(std::move(*wanted), streams, now, context.rng);
     const StreamVerdict verdict = judge(streams, change, now);
-    if (verdict == StreamVerdict::applies) return keys::Change{.operations = keys::just(std::move(change))};
+    applies = verdict == StreamVerdict::applies;
+    if (applies) return keys::Change{.operations = keys::just(std::move(change))};
     if (auto response = stream_response(change, verdict, find_stream(streams, *name), api::Spelling::effect);
         !response)
       refusal = response.error();
     return std::nullopt;
   });
+  if (!failure && applies && has_data) {
+    context.metrics.stream_appends.add();
+    context.metrics.stream_appended_bytes.add(bytes);
+  }
   return failure ? failure : refusal;
 }
 

@@ -1,4 +1,5 @@
-// The effects `append` and `close`, which do the same as a POST to /v1/stream during a turn.
+// The effects `append` and `close`, which do the same as a POST to /v1/stream from within a handler: they are
+// committed together with its request.
 #pragma once
 
 #include "daemon/worker/exchange/feature.hpp"

@@ -25,7 +25,8 @@ constexpr worker::EndpointField change_fields[] = {
     {live_field, live_misuse, true},
 };
 
-// Changes stay out of the key's history, because a single streamed LLM response would push all turns out of it.
+// Changes stay out of the key's history of recent requests, because a single streamed LLM response would push
+// the app's requests out of it.
 constexpr Endpoint endpoints[] = {
     {.path = path,
      .methods = "GET HEAD",

@@ -1,4 +1,9 @@
 // The limits and timeouts of streams.
+//
+// A stream is stored as chunks (runs of whole appends), followed by a short tail. A page is a range of a
+// stream's bytes, fetched from the key's owner in one request. A turn is a request's exclusive access to its
+// key, and its changes are committed together. A live append is stored at once, instead of with the turn that
+// makes it.
 #pragma once
 
 #include "daemon/base/limits.hpp"

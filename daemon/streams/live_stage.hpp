@@ -4,6 +4,9 @@
 // Only the entry member knows that turn, so it checks the turn before each attempt. An append that has been
 // forwarded can still arrive late. It therefore carries its turn's identity, and the stream rejects it if a
 // later turn of the same key has appended in the meantime (StreamChange::turn).
+//
+// A turn is a request's exclusive access to its key. The entry member is the member that received the append
+// from the app.
 #pragma once
 
 #include "daemon/streams/model/live.hpp"

@@ -1,3 +1,5 @@
+// Sends a stream to a client, a page at a time. A page is a range of a stream's bytes, fetched from the key's
+// owner in one request.
 #include "daemon/streams/reader.hpp"
 
 #include "daemon/net/clock.hpp"
@@ -28,7 +30,7 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
     return abort();
   was_missing_ = page->stream.id == 0;
   page_ = std::move(page);
-  moved_at_ = Clock::now();
+  progressed_at_ = Clock::now();
   if (tail_ == Tail::asked && !tail_at_) tail_at_ = page_->stream.length;
   const bool is_first = !until_;
   if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
@@ -78,7 +80,7 @@ void StreamReader::drained() {
     send(piece);
   }
   const auto page = std::move(page_);
-  moved_at_ = Clock::now();
+  progressed_at_ = Clock::now();
   std::string().swap(part_);
   if (read_.mode == Mode::events && read_.frames == Frames::none) send(control_event(*page, read_.cursor));
   if (read_.frames == Frames::with_control) send(control_frame(*page));
@@ -120,7 +122,7 @@ void StreamReader::send(std::string_view piece) {
 // indefinitely. A response that has already begun is aborted, because some clients would mistake a normal end
 // for the end of the stream.
 void StreamReader::on_error(api::Response error, bool is_final) {
-  const bool waits = read_.mode == Mode::events || Clock::now() - moved_at_ < read_.timeout;
+  const bool waits = read_.mode == Mode::events || Clock::now() - progressed_at_ < read_.timeout;
   if (!is_final && (waits || page_) && !context_.draining) return;
   if (until_ || (!is_final && read_.mode == Mode::events)) return abort();
   for (auto& field : read_.fields)
@@ -136,8 +138,8 @@ void StreamReader::on_timer() {
   const Instant now = Clock::now();
   const Millis max_wait = context_.config.forward.idle_timeout;
   const std::size_t backlog = client_.reply_backlog(), taken = sent_ - std::min(sent_, backlog);
-  if (std::exchange(taken_, taken) < taken) moved_at_ = now;
-  if (backlog > 0 && now - moved_at_ >= max_wait) return abort(true);
+  if (std::exchange(taken_, taken) < taken) progressed_at_ = now;
+  if (backlog > 0 && now - progressed_at_ >= max_wait) return abort(true);
   if (read_.mode == Mode::events && read_.frames == Frames::none && !page_ && backlog == 0) send(":\n");
   timer_.after(std::min<Duration>(limits::event_comment_time, max_wait));
   if (backlog > 0) worker_of(context_).readers.limit_memory();
@@ -275,7 +277,7 @@ void StreamReaders::limit_memory() {
     StreamReader& reader = *next++;
     const auto& page = reader.page_;
     const auto backlog = static_cast<std::int64_t>(reader.client_.reply_backlog());
-    if ((reader.unsent_.empty() && backlog == 0) || reader.moved_at_ > recent) continue;
+    if ((reader.unsent_.empty() && backlog == 0) || reader.progressed_at_ > recent) continue;
     bytes += backlog;
     if (page)
       bytes +=

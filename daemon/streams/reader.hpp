@@ -1,8 +1,8 @@
 // Serves a client's read of a stream, at the member that has the client's connection (decisions/0095).
 //
-// A reader fetches pages from the key's owner, each with a separate request that is routed like any other. A
-// failed fetch is retried, so the client notices neither a move of the key nor the death of its owner.
-// Readers that wait at the same offset share one request and its page.
+// A reader fetches pages (ranges of the stream's bytes) from the key's owner, each with a separate request
+// that is routed like any other. A failed fetch is retried, so the client notices neither a move of the key
+// nor the death of its owner. Readers that wait at the same offset share one request and its page.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -24,8 +24,9 @@ class StreamReader final : public worker::Takeover {
   ~StreamReader() override { cancel(); }
 
   // --- from the connection
-  void drained() override;
+  void drained() override;  // the connection can take more output
   void client_left() override { cancel(); }
+  // Called when this node aborts requests in flight.
   void cut(worker::Cut what) override {
     if (what == worker::Cut::all) abort();
   }
@@ -70,7 +71,7 @@ class StreamReader final : public worker::Takeover {
   std::string_view unsent_;  // the unsent rest of part_, or of the page's event
   // Where a response without events ends; nullopt until the response headers are sent.
   std::optional<std::int64_t> until_;
-  std::size_t sent_ = 0, taken_ = 0;  // body bytes; the client had read `taken_` at `moved_at_`
+  std::size_t sent_ = 0, taken_ = 0;  // body bytes; the client had read `taken_` at `progressed_at_`
   // The progress of end_at_tail(). The tail is the stream length that the owner reports when asked.
   enum class Tail : std::uint8_t { not_needed, wanted, asked };
   bool was_too_slow_ = false;
@@ -78,7 +79,7 @@ class StreamReader final : public worker::Takeover {
   std::optional<std::int64_t> tail_at_;
   bool is_paused_ = false;
   bool was_missing_ = false;  // the stream did not exist at the last page
-  Instant moved_at_ = Clock::now();
+  Instant progressed_at_ = Clock::now();
   net::Timer timer_;
   Hook in_worker_, in_fetch_;
 };
@@ -93,7 +94,7 @@ class PageFetch final : worker::Downstream {
  private:
   friend class StreamReaders;
 
-  void ask();
+  void ask();  // sends the request
   void on_timer();
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view data) override { response_.body += data; }
@@ -104,7 +105,7 @@ class PageFetch final : worker::Downstream {
   const std::string key_, target_;
   const bool is_head_;
   bool pauses_ = false;
-  All::iterator place_;
+  All::iterator place_;  // this fetch's entry in StreamReaders::fetches_
   StreamReader::List<&StreamReader::in_fetch_> readers_;
   struct Outcome {
     std::shared_ptr<SharedPage> page;

@@ -75,7 +75,8 @@ Result<StreamRead, api::Problem> read_named_by_app(worker::HttpExchange& exchang
   return read;
 }
 
-// The client gets the app's headers, such as cookies and CORS headers, except those that describe the app's body.
+// The client gets the app's headers, such as cookies and CORS headers, except those that describe the app's
+// body.
 void follow_named_stream(worker::HttpExchange& exchange, const http::ResponseHead& of_app,
                          std::string_view field) {
   exchange.context().dispatcher->answered(exchange);

@@ -1,3 +1,5 @@
+// Stores streams in SQL tables. A stream is stored as chunks (runs of whole appends), followed by a short
+// tail. A sweep is the periodic deletion of expired data.
 #include "daemon/streams/tables.hpp"
 
 #include <algorithm>
@@ -13,8 +15,8 @@ namespace {
 using Type = store::Column::Type;
 using Update = store::Column::Update;
 
-// One Stream per row. Deleting a long stream at once would delay other keys, so both tables do their own erasure.
-// The functions below read these columns by position.
+// One Stream per row. Deleting a long stream at once would delay other keys, so both tables do their own
+// erasure. The functions below read these columns by position.
 const store::TableSchema stream_table({
     .name = "ringside_streams",
     .columns = {{"name", Type::sorted_text},
@@ -250,8 +252,8 @@ class StreamTables final : public store::PartTables {
 
   [[nodiscard]] CopyFilter copy_filter(WallTime now) const override { return LiveStreams(now); }
 
-  // Each open stream records its current length as a fork point. A closed stream needs none, because it never grows
-  // and so its offsets stay valid.
+  // Each open stream records its current length as a fork point. A closed stream needs none, because it never
+  // grows and so its offsets stay valid.
   [[nodiscard]] std::string on_new_generation(keys::Generation generation) const override {
     return "UPDATE ringside_streams SET forks = forks || ' ' || CAST(length AS text) || ' " +
            std::to_string(generation) + "' WHERE closed = 0";

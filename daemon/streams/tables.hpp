@@ -1,5 +1,7 @@
-// Stores streams in the tables ringside_streams and ringside_chunks. All functions run on a store thread, and may
-// block.
+// Stores streams in the tables ringside_streams and ringside_chunks. All functions run on a store thread, and
+// may block.
+//
+// A stream is stored as chunks (runs of whole appends), followed by a short tail.
 #pragma once
 
 #include "daemon/store/part_tables.hpp"

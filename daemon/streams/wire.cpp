@@ -1,3 +1,7 @@
+// Parses and renders the Durable Streams protocol, to which the section numbers refer. A stream is stored as
+// chunks (runs of whole appends), followed by a short tail. A page is a range of a stream's bytes, fetched
+// from the key's owner in one request. A turn is a request's exclusive access to its key, and its changes are
+// committed together.
 #include "daemon/streams/wire.hpp"
 
 #include <algorithm>

@@ -3,6 +3,10 @@
 // or threads.
 //
 // A JSON stream is stored with one message per line.
+//
+// A stream is stored as chunks (runs of whole appends), followed by a short tail. A turn is a request's
+// exclusive access to its key, and its changes are committed together. A live append is stored at once,
+// instead of with the turn that makes it. Its entry member is the member that received it from the app.
 #pragma once
 
 #include "daemon/api/api.hpp"
@@ -58,8 +62,9 @@ inline constexpr std::string_view live_field = "Ringside-Live";
 
 // Both functions leave the result's `name`, `id` and `length_max` for the caller to fill in.
 //
-// Parses a request that creates, appends to or deletes a stream. `body` must be complete. Set `is_part_of_turn` for
-// an append that is part of a turn: it creates the stream if necessary, so it may carry the same settings as a PUT.
+// Parses a request that creates, appends to or deletes a stream. `body` must be complete. Set
+// `is_part_of_turn` for an append that is part of a turn: it creates the stream if necessary, so it may carry
+// the same settings as a PUT.
 [[nodiscard]] Result<StreamChange, api::Problem> parse_stream_change(const http::RequestHead&,
                                                                      std::string body,
                                                                      bool is_part_of_turn = false);

@@ -18,7 +18,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
     request.may_join_turn = false;
     stages.add<LiveStage>(worker::FeatureStages::Position::before_call);
   } else if (stages.has_turn() && head.method == "GET" && !request.metadata.turn && head.upgrade.empty()) {
-    // The client expects the app to name a stream to read, which needs no turn.
+    // The client expects the app to name a stream to read, which needs no turn (exclusive access to the key).
     request.is_optimistic = stages.context().store != nullptr && has_stream_query(head.target);
   }
 }

@@ -15,8 +15,8 @@ class Node final : public worker::FeatureNode {
   [[nodiscard]] keys::PartType& part_type() override { return part_type_; }
   [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup) override;
 
-  // For each store server, the reads of chunks that are queued or running. Limiting them leaves room in its queue
-  // for listings.
+  // For each store server, the reads of stream data that are queued or running. Limiting them leaves room in
+  // its queue for listings.
   std::array<std::atomic<std::size_t>, keys::most_servers> chunk_reads{};
 
  private:

@@ -1,6 +1,6 @@
-// Computes the membership checksum that each ping carries (spec F.1). Ringpop has two incompatible formats.
-// ringpop-go sorts whole lines and ends each line with ';', while ringpop-node sorts by address, joins the
-// lines with ';' and ignores labels. Both skip tombstones. Control thread only.
+// Computes the membership checksum that each ping carries (proto/spec/ringpop.md, F.1). Ringpop has two
+// incompatible formats. ringpop-go sorts whole lines and ends each line with ';', while ringpop-node sorts by
+// address, joins the lines with ';' and ignores labels. Both skip tombstones. Control thread only.
 #pragma once
 
 #include <cstdint>

@@ -1,3 +1,5 @@
+// Flap damping: a member's score rises each time it returns to the ring, and decays exponentially. A member
+// whose score is too high stays out of the ring for a while.
 #include "daemon/swim/damping.hpp"
 
 #include <algorithm>

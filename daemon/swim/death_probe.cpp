@@ -1,3 +1,5 @@
+// Decides whether a member (the target) is certainly dead, because its host refuses connections. A helper is
+// a member that pings a target on this node's behalf, in response to a ping-req.
 #include "daemon/swim/death_probe.hpp"
 
 #include <algorithm>
@@ -50,7 +52,7 @@ DeathProbe::Next DeathProbe::on_helper(HelperReport says) {
   switch (says) {
     case HelperReport::reachable: return Next::alive;
     case HelperReport::refused: ++refused_helpers_; [[fallthrough]];
-    case HelperReport::unreachable: somebody_said_no_ = true; break;
+    case HelperReport::unreachable: any_helper_missed_target_ = true; break;
     case HelperReport::gone: --helpers_; break;
     case HelperReport::nothing: ++silent_helpers_; break;
   }
@@ -59,7 +61,7 @@ DeathProbe::Next DeathProbe::on_helper(HelperReport says) {
   // If the target and all helpers refuse connections, this node may be the one that is cut off, so the target
   // only becomes suspect.
   const bool nobody_left = helpers_ == 0 && refused();
-  return somebody_said_no_ || nobody_left ? Next::unreachable : Next::inconclusive;
+  return any_helper_missed_target_ || nobody_left ? Next::unreachable : Next::inconclusive;
 }
 
 }  // namespace ringside::swim

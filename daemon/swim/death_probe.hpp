@@ -64,7 +64,7 @@ class DeathProbe {
   std::size_t left_ = 0;  // helpers that have not responded yet
   int helpers_ = 0;       // helpers that were asked, except those that refused this node's connection
   int refused_helpers_ = 0, silent_helpers_ = 0;
-  bool somebody_said_no_ = false;
+  bool any_helper_missed_target_ = false;
 };
 
 }  // namespace ringside::swim

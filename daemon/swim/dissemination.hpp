@@ -1,7 +1,7 @@
 // Infection-style dissemination (SWIM section 4.1). Each change is piggybacked on pings and their responses
-// until it has been sent about `limit` times (spec D.1 to D.3), by which time it has almost certainly reached
-// every member. Unlike in SWIM, deaths are sent immediately and full syncs are rate-limited. Control thread
-// only.
+// until it has been sent about `limit` times (proto/spec/ringpop.md, D.1 to D.3), by which time it has almost
+// certainly reached every member. Unlike in SWIM, deaths are sent immediately and full syncs are
+// rate-limited. Control thread only.
 #pragma once
 
 #include <algorithm>
@@ -93,16 +93,16 @@ class FullSyncs {
 
   bool may_send(Instant now, std::size_t rows) {
     const Duration pause = static_cast<int>(rows) * pause_;
-    const Instant paid_at = std::max(paid_at_, now) + pause;
-    if (paid_at > now + at_once_ * pause) return false;
-    paid_at_ = paid_at;
+    const Instant refilled_at = std::max(refilled_at_, now) + pause;
+    if (refilled_at > now + at_once_ * pause) return false;
+    refilled_at_ = refilled_at;
     return true;
   }
 
  private:
   int at_once_;
   Millis pause_;
-  Instant paid_at_{};  // when a full burst is allowed again; each list sent moves this time forward
+  Instant refilled_at_{};  // when a full burst is allowed again; each list sent moves this time forward
 };
 
 }  // namespace ringside::swim

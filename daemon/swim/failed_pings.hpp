@@ -1,7 +1,9 @@
-// Detects that this member cannot connect to the other members (inbound_reachability.hpp checks the opposite direction).
-// A member behind a firewall that blocks outgoing connections cannot forward requests, but SWIM alone would
-// not notice: the member's pings fail, yet its ping-reqs succeed over the connections that the others opened,
-// so nobody becomes suspect. Control thread only.
+// Detects that this member cannot connect to the other members (inbound_reachability.hpp checks the opposite
+// direction). A member behind a firewall that blocks outgoing connections cannot forward requests, but SWIM
+// alone would not notice: the member's pings fail, yet its ping-reqs succeed over the connections that the
+// others opened, so nobody becomes suspect. Control thread only.
+//
+// A helper is a member that pings a target on this node's behalf, when asked to by a ping-req message.
 #pragma once
 
 #include <algorithm>

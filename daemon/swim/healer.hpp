@@ -1,7 +1,8 @@
-// Merges the sides of a network partition once it has ended (spec H). After a long partition, each side
-// considers the other side's members faulty, and in a plain merge `faulty` would override `alive`. So each
-// side first suspects its own members at the incarnation at which the other side considers them faulty. Those
-// members refute the suspicion with a higher incarnation, after which the lists can be merged safely.
+// Merges the sides of a network partition once it has ended (proto/spec/ringpop.md, H). After a long
+// partition, each side considers the other side's members faulty, and in a plain merge `faulty` would
+// override `alive`. So each side first suspects its own members at the incarnation at which the other side
+// considers them faulty. Those members refute the suspicion with a higher incarnation, after which the lists
+// can be merged safely.
 //
 // This file decides the timing, and node_heal.cpp compares the lists and sends the calls. Control thread
 // only.

@@ -7,6 +7,8 @@
 // A refused connection proves that this node is unreachable. A timeout may have other causes, so it only
 // counts after several checks in a row, and only if this node's own pings were answered in the meantime.
 // InboundReachability makes the decisions, and node_self.cpp sends the ping-reqs. Control thread only.
+//
+// A helper is a member that pings a target on this node's behalf, when asked to by a ping-req message.
 #pragma once
 
 #include <algorithm>

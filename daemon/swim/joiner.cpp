@@ -1,3 +1,5 @@
+// Decides which seeds (the configured addresses of other members) to ask for their member lists, and when the
+// join is complete. A round is one pass over the seeds.
 #include "daemon/swim/joiner.hpp"
 
 #include <algorithm>
@@ -99,17 +101,17 @@ Joiner::Step Joiner::on_answer(Instant now, Rng& rng, std::string_view address, 
   seed->state = error.empty() ? SeedState::joined : SeedState::failed;
   results_.turned_away = turned_away || (results_.turned_away && !error.empty());
   if (!error.empty()) results_.last_error = std::move(error);
-  return group_moved_on(now, rng);
+  return check_progress(now, rng);
 }
 
 Joiner::Step Joiner::on_own_address(Instant now, Rng& rng, std::string_view address) {
   if (phase_ != Phase::asking) return {};
   results_.named_ourselves = true;
   std::erase_if(seeds_, [&](const Seed& seed) { return seed.address == address; });
-  return group_moved_on(now, rng);
+  return check_progress(now, rng);
 }
 
-Joiner::Step Joiner::group_moved_on(Instant now, Rng& rng) {
+Joiner::Step Joiner::check_progress(Instant now, Rng& rng) {
   Step step;
   step.joined = count(SeedState::joined);
   step.complete = step.joined >= wanted();  // also true if no seed is left: this node is alone

@@ -1,6 +1,6 @@
-// Joining a cluster through seeds (spec E.4), and fetching member lists afterwards to catch up. This file
-// decides which seeds to ask and when the join is complete, and node_join.cpp sends the requests and merges
-// the responses. Control thread only.
+// Joining a cluster through seeds (proto/spec/ringpop.md, E.4), and fetching member lists afterwards to catch
+// up. This file decides which seeds to ask and when the join is complete, and node_join.cpp sends the
+// requests and merges the responses. Control thread only.
 #pragma once
 
 #include <cstdint>
@@ -68,7 +68,7 @@ class Joiner {
     SeedState state = SeedState::untried;
     bool offered = false;
   };
-  Step group_moved_on(Instant now, Rng& rng);
+  Step check_progress(Instant now, Rng& rng);
   void back_off(Instant now, Rng& rng);
   [[nodiscard]] int count(SeedState state) const;
   [[nodiscard]] int wanted() const;

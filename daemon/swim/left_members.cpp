@@ -1,3 +1,6 @@
+// Schedules pings to members with status `leave`, to learn whether they are still running. A member says
+// goodbye by gossiping that it no longer serves anything. A tombstone is the last status before a member is
+// removed from the list.
 #include "daemon/swim/left_members.hpp"
 
 #include <algorithm>

@@ -3,6 +3,9 @@
 // the regular protocol periods. All others are pinged on a separate schedule, because a deleted pod's address
 // doesn't respond at all, and each regular probe of it would stall gossip for a whole timeout. A member that
 // remains silent becomes a tombstone, whereas Ringpop would keep it forever.
+//
+// A tombstone is the last status before removal from the list. A member says goodbye by gossiping that it no
+// longer serves anything.
 #pragma once
 
 #include <boost/container/flat_map.hpp>
@@ -62,6 +65,7 @@ class LeftMembers {
     Kind kind = Kind::left;
     Instant next_ping = never;  // the next separate ping; `never` if none is scheduled or one is in flight
     std::optional<Instant> silent_since{};
+    // When the current series of missed pings began; `never` if there is none.
     Instant misses_since = never;
   };
   void restart(Instant now, Left&) const;

@@ -1,3 +1,6 @@
+// Merges gossip into the member list, which has one row per address. A member is unverified while it is known
+// only from gossip, and owns no keys until it is verified. An incarnation is the version number of a member's
+// row, which the member raises to refute gossip about it.
 #include "daemon/swim/membership.hpp"
 
 #include "daemon/base/address.hpp"

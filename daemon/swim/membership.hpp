@@ -104,7 +104,7 @@ class Membership {
                 Newcomers newcomers = Newcomers::vouched);
   // Marks the member as verified, which allows it to own keys. Returns whether the ring changed.
   bool verify(std::string_view address);
-  // Keeps a dead member in the ring until give_up_places() is called with its name (see class Unverified).
+  // Keeps a dead member in the ring until give_up_places() is called with its name, so its keys don't move.
   void hold_place(std::string_view address);
   bool give_up_places(std::string_view name);  // returns whether the ring changed
   // Records the round-trip time of a ping. Ignores an unknown address.
@@ -127,7 +127,8 @@ class Membership {
   // Returns the addresses of all pingable members except `address`.
   [[nodiscard]] std::vector<const std::string*> pingable_but(std::string_view address) const;
   [[nodiscard]] std::size_t pingable_count() const { return pingable_count_; }
-  // The number of other members that gossip, even if out of the ring (app down, for example); see still_gossips().
+  // The number of other members that gossip, even if out of the ring (app down, for example); see
+  // still_gossips().
   [[nodiscard]] std::size_t living_count() const { return living_count_; }
   [[nodiscard]] std::size_t faulty_count() const { return faulty_count_; }
   [[nodiscard]] std::size_t reachable_count() const {  // including this node

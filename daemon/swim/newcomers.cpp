@@ -1,3 +1,5 @@
+// Limits how far gossip is trusted: caps the new members accepted from one sender, schedules the pings that
+// verify them, and downgrades death reports from unreliable members to suspicions.
 #include "daemon/swim/newcomers.hpp"
 
 #include <cassert>

@@ -1,5 +1,9 @@
 // A Node's inputs, operator commands, and changes to the member list. Every change goes through apply() or
 // set_self(), so its consequences (gossip, timers, notices) are implemented in one place.
+//
+// An incarnation is the version number of a member's row, which the member raises to refute gossip about it.
+// A goodbye is a member's announcement that it no longer serves anything. "Spec" refers to
+// proto/spec/ringpop.md.
 #include "daemon/swim/node.hpp"
 
 #include <algorithm>
@@ -72,7 +76,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
     out.measures.push_back({Stat::members_reachable, static_cast<std::int64_t>(members_.reachable_count())});
   if (unverified_.size() > 0) {
     keep_places(applied.updates);
-    take_vouched(now, changes, how, sender, out);
+    accept_vouched(now, changes, how, sender, out);
   }
   heal_clock_.set_lonely(now.steady, members_.faulty_count() > members_.living_count());
   if (members_.pingable_count() == 0) {
@@ -80,7 +84,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
     forget_failed_pings(now, out);
   }
   note_refused(applied.refused, out);
-  if (how == Learned::by_gossip) take_confirmations(changes);
+  if (how == Learned::by_gossip) count_confirmations(changes);
   if (applied.ring_changed) out.notices.emplace_back(RingInputChanged{});
   if (applied.refute_above) {
     if (applied.called_faulty) count_own_return(now, out);
@@ -160,8 +164,8 @@ void Node::keep_places(std::span<const Update> updates) {
 }
 
 // Accepts new members without a ping if a seed, or two other peers, have verified them.
-void Node::take_vouched(Now now, std::span<const ringpop::Change> changes, Learned how,
-                        std::string_view sender, Outbox& out) {
+void Node::accept_vouched(Now now, std::span<const ringpop::Change> changes, Learned how,
+                          std::string_view sender, Outbox& out) {
   if (how != Learned::by_join && how != Learned::by_catch_up) return;
   for (const ringpop::Change& change : changes) {
     if (change.unverified) continue;
@@ -182,7 +186,7 @@ void Node::spread(const ringpop::Change& change, Learned how) {
 // Counts additional members' accusations against an existing suspect (Lifeguard's confirmations). Each new
 // confirmation is gossiped, so that other members count it too. Peers without Lifeguard ignore it as a
 // duplicate.
-void Node::take_confirmations(std::span<const ringpop::Change> changes) {
+void Node::count_confirmations(std::span<const ringpop::Change> changes) {
   for (const ringpop::Change& change : changes) {
     if (change.status == ringpop::Status::suspect &&
         transitions_.confirm(change.address, change.incarnation, change.source))
@@ -219,7 +223,7 @@ void Node::remove(Now now, const std::string& address, Outbox& out) {
   unverified_.remove(now.steady, address);
   dissemination_.forget(address);
   death_probes_.erase(address);
-  met_.erase(address);
+  same_name_incarnations_.erase(address);
 }
 
 void Node::detect_pause(Now now, Outbox& out) {
@@ -286,7 +290,7 @@ void Node::on_deadline(Now now, Outbox& out) {
     conclude(now, Prober::Outcome::unreachable, out);
   }
   while (const auto due = transitions_.pop_due(now.steady)) run_transition(now, *due, out);
-  if (own_.next_app_change <= now.steady) take_app(now, out);
+  if (own_.next_app_change <= now.steady) apply_wanted_app(now, out);
   if (own_.damped_until <= now.steady) end_damping(now, out);
   if (joiner_.next_deadline() <= now.steady) ask_seeds(now, out);
   run_death_probes(now, out);
@@ -327,7 +331,7 @@ void Node::rejoin(Now now, Outbox& out) {
 
 void Node::set_app(Now now, App app, Outbox& out, bool is_urgent) {
   own_.wanted_app = app;
-  if (is_urgent || now.steady >= own_.next_app_change) take_app(now, out);
+  if (is_urgent || now.steady >= own_.next_app_change) apply_wanted_app(now, out);
 }
 
 void Node::set_app_life(Now now, std::string life, Outbox& out) {

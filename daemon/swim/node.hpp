@@ -12,6 +12,10 @@
 //
 // The functions are defined in node.cpp (inputs, commands, changes of the member list), node_probe.cpp,
 // node_death.cpp, node_serve.cpp, node_join.cpp, node_self.cpp (this node's row) and node_heal.cpp.
+//
+// A helper is a member that pings a target on this node's behalf, in response to a ping-req. An incarnation
+// is the version number of a member's row, which the member raises to refute gossip about it. A tombstone is
+// the last status before a member is removed from the list.
 #pragma once
 
 #include <map>
@@ -185,12 +189,14 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Merges the changes of a message from `sender` into the member list. Returns whether any change was new.
   bool apply(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
              Outbox& out);
+  // Handles the consequences of one accepted change, such as further gossip, timers and notices.
   void follow_up(Now now, const Update& update, Learned how, Newcomers newcomers, Outbox& out);
+  // Keeps a dead member in the ring while a new member with the same name is being pinged.
   void keep_places(std::span<const Update> updates);
-  void take_vouched(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
-                    Outbox& out);
+  void accept_vouched(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
+                      Outbox& out);
   void spread(const ringpop::Change& change, Learned how);
-  void take_confirmations(std::span<const ringpop::Change> changes);
+  void count_confirmations(std::span<const ringpop::Change> changes);
   // Declares another member's status at this incarnation, as if by gossip from this node.
   void declare(Now now, const std::string& address, ringpop::Status status, std::int64_t incarnation,
                Outbox& out);
@@ -203,6 +209,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] const Member& me() const { return members_.me(); }
   // The member's row as a change with this node as the source.
   [[nodiscard]] ringpop::Change change_of(const std::string& address, const Member& member) const;
+  // Pings the peers, and completes the command once every ping has succeeded or failed.
   void notify(Now now, CommandId command_id, std::span<const std::string* const> peers, Duration wait,
               Outbox& out);
   void on_notified(Now now, const Call& call, const Answer& answer, Outbox& out);
@@ -234,6 +241,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void on_inconclusive(Now now, const std::string& address, Outbox& out);
   void on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  // Handles a missed ping to a member with status `leave`.
   void on_left_miss(Now, const std::string& address, DeathProbe::PingResult, Outbox&);
   void on_left_help(Now, const Call&, const Answer&, Outbox&);
   void ping_left_members(Now now, Outbox& out);
@@ -242,6 +250,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void on_newcomer_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
   void reached(Now now, const std::string& address, Outbox& out);  // marks a new member as verified
   void not_reached(Now now, const std::string& newcomer, Outbox& out);
+  // If `successor` is a member's new address, removes the old address that keep_places() kept in the ring.
   void give_up_place(std::string_view successor, Outbox& out);
   void send_urgent(Now now, Outbox& out);
   void on_urgent_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
@@ -264,6 +273,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void serve(Now now, ReplyId id, const ringpop::Join& join, Outbox& out);
   void serve(Now now, ReplyId id, const ringpop::Ping& ping, Outbox& out);
   void serve(Now now, ReplyId id, const ringpop::PingReq& ping_req, Outbox& out);
+  // Handles the result of a ping that this node sent as a helper.
   void on_pong_for_other(Now now, const Call& call, const Answer& answer, Outbox& out);
   Dissemination::Batch answer_to(Now now, const std::string& requester, std::int64_t incarnation,
                                  std::uint32_t their_checksum, Outbox& out);
@@ -272,12 +282,15 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
 
   // node_join.cpp
   void ask_seeds(Now now, Outbox& out);
+  // Lets a peer that has called this node serve as a seed during the join.
   void offer_to_joiner(Now now, const std::string& peer);
   void on_seed_list(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void take_first_list(Now now, const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
+  void merge_join_response(Now now, const std::string& peer, const ringpop::JoinResponse& response,
+                           Outbox& out);
   void become_ready(Now now, int joined, Outbox& out);
   void catch_up_now(Now now, Outbox& out);
   void on_catch_up_list(Now now, const Call& call, const Answer& answer, Outbox& out);
+  // Issues a notice if the peer uses the other checksum format (ringpop-go or ringpop-node).
   void note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
 
   // node_self.cpp
@@ -287,7 +300,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void update_self(Now now, Outbox& out);  // derives this node's status and labels from own_
   [[nodiscard]] ringpop::Labels labels_in(ringpop::Status status) const;
   void announce_self(Now now);
-  void take_app(Now now, Outbox& out);
+  void apply_wanted_app(Now now, Outbox& out);
   void count_own_return(Now now, Outbox& out);
   void consider_damping(Now now, Outbox& out);
   void end_damping(Now now, Outbox& out);
@@ -335,8 +348,9 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   UnverifiedMembers unverified_{limits::newcomer_pings};
   UntrustedReporters reporters_{config_.heal.doubt};
   FlapMemory flaps_{config_.damping.half_life, config_.members_max};  // other members' flap scores
-  std::map<std::string, std::int64_t> met_;  // last incarnation seen at each address with this node's name
-  std::set<std::string> other_dialect_;      // peers for which an OtherDialect notice was issued
+  std::map<std::string, std::int64_t>
+      same_name_incarnations_;           // last incarnation seen at each address with this node's name
+  std::set<std::string> other_dialect_;  // peers for which an OtherDialect notice was issued
 
   // Joining
   Joiner joiner_{config_};

@@ -1,4 +1,8 @@
 // Sends the pings and ping-reqs of death probes (death_probe.hpp), and applies their verdicts.
+//
+// A death probe starts when a connection to a member fails. If the member's host also refuses connections
+// from helpers (other members that are asked to ping it), it is declared dead without waiting for the suspect
+// timeout.
 #include "daemon/swim/node.hpp"
 
 namespace ringside::swim {

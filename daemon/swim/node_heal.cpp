@@ -99,7 +99,7 @@ void Node::on_heal_list(Now now, const Call& call, const Answer& answer, Outbox&
   for (const ringpop::Change& row : response->membership)
     if (still_gossips(row.status, row.labels)) std::erase(attempt.targets, row.address);
   if (!ready_) {  // no seed has responded, so join through the target that the operator named
-    take_first_list(now, call.to, *response, out);
+    merge_join_response(now, call.to, *response, out);
     joiner_.stop();
     become_ready(now, 1, out);
   }

@@ -1,4 +1,4 @@
-// Joins through the seeds (spec E.4), and fetches member lists afterwards to catch up.
+// Joins through the seeds (proto/spec/ringpop.md, E.4), and fetches member lists afterwards to catch up.
 #include "daemon/swim/node.hpp"
 
 namespace ringside::swim {
@@ -41,7 +41,7 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
     note_dialect(seed, *response, out);
-    take_first_list(now, seed, *response, out);
+    merge_join_response(now, seed, *response, out);
   } else {
     error = seed + ": not an answer to a join";
   }
@@ -55,8 +55,8 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
   if (step.complete) become_ready(now, step.joined, out);
 }
 
-void Node::take_first_list(Now now, const std::string& peer, const ringpop::JoinResponse& response,
-                           Outbox& out) {
+void Node::merge_join_response(Now now, const std::string& peer, const ringpop::JoinResponse& response,
+                               Outbox& out) {
   if (!ready_) {
     past_.damp_scores.push_back(
         static_cast<int>(std::clamp<std::int64_t>(response.damp_score, 0, DampScore::most)));

@@ -1,6 +1,10 @@
 // Regular probes: one ping per protocol period, ping-reqs through helpers if the ping fails, and then a
 // verdict (SWIM section 3.1, spec E.3). This file also sends the pings outside the protocol periods, which
 // verify new members, check on members that have left, and announce ring changes immediately.
+//
+// A helper is a member that pings a target on this node's behalf, in response to a ping-req. A turn is the
+// period in which a request has access to its key, normally exclusive. A pinned key stays on one member while
+// it is in use, even if the ring changes.
 #include <algorithm>
 #include <cassert>
 #include <utility>
@@ -296,7 +300,8 @@ void Node::reached(Now now, const std::string& address, Outbox& out) {
   unverified_.remove(now.steady, address);
   if (members_.verify(address)) out.notices.emplace_back(RingInputChanged{});
   if (!ready_ || config_.name.empty()) return;
-  // resolve_name_conflict() ignores a member that has left the ring, so a name conflict with one is reported here.
+  // resolve_name_conflict() ignores a member that has left the ring, so a name conflict with one is reported
+  // here.
   const Member* member = members_.find(address);
   const bool has_yielded = member != nullptr && member->status == ringpop::Status::leave &&
                            address != self() && name_of(address, member->labels) == config_.name;

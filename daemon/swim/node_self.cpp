@@ -1,7 +1,10 @@
 // Maintains this node's own row in the member list. Only this node changes the row, and always with a higher
 // incarnation (SWIM section 4.2, spec C.4). The node is in the ring unless it has left, its app is down, it
-// is damped (damping.hpp), its incoming or outgoing connections fail (inbound_reachability.hpp, failed_pings.hpp), or
-// another member uses its name.
+// is damped (damping.hpp), its incoming or outgoing connections fail (inbound_reachability.hpp,
+// failed_pings.hpp), or another member uses its name.
+//
+// A node is damped, that is, kept out of the ring for a while, after it has left and returned too often
+// (flapping). A helper is a member that pings a target on this node's behalf, in response to a ping-req.
 #include <algorithm>
 #include <tuple>
 
@@ -86,12 +89,13 @@ void Node::update_self(Now now, Outbox& out) {
   for (const std::string& address : namesakes()) resolve_name_conflict(now, address, out);
 }
 
-// Gossips this node's row at once, because the rings differ until the others know whether this node owns keys.
+// Gossips this node's row at once, because the rings differ until the others know whether this node owns
+// keys.
 void Node::announce_self(Now now) {
   if (config_.death_fanout > 0) urgent_.add(now.steady);
 }
 
-void Node::take_app(Now now, Outbox& out) {
+void Node::apply_wanted_app(Now now, Outbox& out) {
   if (own_.app == own_.wanted_app) return;
   own_.app = own_.wanted_app;
   own_.next_app_change = now.steady + config_.app_pause;
@@ -217,7 +221,7 @@ void Node::resolve_name_conflict(Now now, const std::string& address, Outbox& ou
   const Member* other = members_.find(address);
   if (other == nullptr || !is_namesake(address, *other) || !reachable(me().status)) return;
   const std::int64_t incarnation = other->incarnation;
-  const auto [last, is_new] = met_.try_emplace(address, incarnation);
+  const auto [last, is_new] = same_name_incarnations_.try_emplace(address, incarnation);
   if (!is_new && last->second >= incarnation) return;  // this incarnation has been handled already
   last->second = incarnation;
 

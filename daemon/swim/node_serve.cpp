@@ -1,5 +1,6 @@
-// Handles requests from peers (spec B.1). A ping must be handled in this order: check readiness, check the
-// cluster name, apply the changes, respond, and finally, after a full sync, fetch the peer's list.
+// Handles requests from peers (proto/spec/ringpop.md, B.1). A ping must be handled in this order: check
+// readiness, check the cluster name, apply the changes, respond, and finally, after a full sync, fetch the
+// peer's list.
 #include "daemon/swim/node.hpp"
 
 namespace ringside::swim {

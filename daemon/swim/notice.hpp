@@ -1,6 +1,9 @@
 // What swim::Node reports: notices about events, and measurements for statistics. The node does no logging
 // itself. Instead, obs/ turns each notice into a log line and metrics, and the control plane rebuilds the
 // ring after some of them.
+//
+// A helper is a member that pings a target on this node's behalf, in response to a ping-req. The shell is the
+// code that drives the node and does its I/O.
 #pragma once
 
 #include <cstdint>
@@ -80,6 +83,8 @@ struct ProcessPaused {  // this process was not scheduled for `millis`
   std::int64_t millis = 0;
 };
 struct ChangesRefused {  // counts the refused changes of one message, by reason
+  // In order: the member list is full, the incarnation is out of range, the address cannot be dialled, and
+  // the sender has exceeded its quota of new members.
   std::size_t above_cap = 0, ahead_of_time = 0, bad_address = 0, too_many_new = 0;
   std::string source;  // the member that declared the last refused change
 };

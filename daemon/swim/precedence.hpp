@@ -1,6 +1,8 @@
-// Decides which of two changes about a member wins (SWIM section 4.2, spec C.2). The rule is a pure function,
-// so all members end up with the same state regardless of the order in which changes arrive. Control thread
-// only.
+// Decides which of two changes about a member wins (SWIM section 4.2, proto/spec/ringpop.md, C.2). The rule
+// is a pure function, so all members end up with the same state regardless of the order in which changes
+// arrive. Control thread only.
+//
+// An incarnation is the version number of a member's row, which the member raises to refute gossip about it.
 #pragma once
 
 #include <cstdint>

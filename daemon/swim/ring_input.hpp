@@ -1,6 +1,6 @@
 // Selects the members that the ring is built from, which are those that are verified and either alive or
-// suspect (spec F.6). If several have the same name, the one with the highest incarnation wins, so a member
-// that comes back with the same name at a new address keeps its keys. Control thread only.
+// suspect (proto/spec/ringpop.md, F.6). If several have the same name, the one with the highest incarnation
+// wins, so a member that comes back with the same name at a new address keeps its keys. Control thread only.
 #pragma once
 
 #include <map>

@@ -12,7 +12,8 @@ namespace ringside::swim {
 
 enum class ChecksumDialect : std::uint8_t { go, node };
 
-// Lifeguard (local_health.hpp). Each part can be switched off separately.
+// Lifeguard, a set of SWIM extensions that keep a slow member from accusing healthy ones. Each can be
+// switched off separately.
 struct Lifeguard {
   int health_max = 3;      // highest local health score; period and ping_timeout are multiplied by 1 + score
   int confirmations = 2;   // this many confirmations shorten a suspicion to suspect_timeout
@@ -22,7 +23,7 @@ struct Lifeguard {
 };
 inline constexpr Lifeguard plain_swim{0, 0, 1, false, false};  // Lifeguard switched off entirely
 
-struct Damping {  // flap damping; see damping.hpp
+struct Damping {  // keeps a member out of the ring for a while if it leaves and returns too often
   bool enabled = true;
   int suppress = 5000;        // score at which a member is damped; each return to the ring adds 500
   int reuse = 2500;           // score at which a damped member returns to the ring
@@ -52,11 +53,12 @@ struct Settings {
   int retransmit_mult = 10;    // a change is sent retransmit_mult * ceil(log10(members)) times
   Millis full_sync_pause{10};  // pause between sending two full lists, per row of the list
   Lifeguard lifeguard;
+  // Declares a member dead at once if its host refuses connections from several members.
   bool proof_of_death = true;
   Damping damping;
   int newcomers = 60;            // most new members accepted per minute from one sender; 0: no limit
   bool verify_newcomers = true;  // a member learned by gossip gets keys after it has answered a ping
-  bool label_nonce = true;       // adds a label that keeps the label checksum positive; see own_labels()
+  bool label_nonce = true;       // adds a label that keeps the label checksum positive, for ringpop-node
 };
 
 // Makes gossip send the same messages as Ringpop: the same timeouts and retransmissions, and nothing but

@@ -1,3 +1,5 @@
+// Finds the ring's values of ring.points and the store by a majority vote among its members. A pinned key
+// stays on one member while it is in use, even if the ring changes.
 #include "daemon/swim/shared_settings.hpp"
 
 #include <algorithm>

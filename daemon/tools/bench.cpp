@@ -27,6 +27,7 @@ constexpr auto progress_period = std::chrono::seconds(1);
 constexpr int progress_lines = 10;  // progress lines per run when not writing to a terminal
 constexpr int dials_at_once = 32;   // limits concurrent connects, which need extra file descriptors
 
+// The load to generate.
 struct Load {
   Endpoint at;
   HttpRequest request;  // template for all requests; its target is the path that the app sees
@@ -35,6 +36,7 @@ struct Load {
   Millis time{};
 };
 
+// The results of the requests so far.
 struct Tally {
   std::uint64_t requests = 0;
   std::uint64_t failed = 0;                        // no response, a 5xx, or a response from ringside itself
@@ -53,7 +55,7 @@ struct Tally {
 };
 
 // What the threads share.
-struct Shared {
+struct SharedState {
   const Load& load;
   const Instant end = Clock::now() + load.time;      // deadline for sending requests
   const Instant last = end + limits::bench_timeout;  // deadline for receiving responses
@@ -65,7 +67,7 @@ struct Shared {
 
 // Sends requests over a new connection until it closes or the time is up. Returns a label for the failure, or
 // null if there was none.
-const char* use_connection(Shared& shared) {
+const char* use_connection(SharedState& shared) {
   shared.dials.acquire();
   auto connection = attempt([&] { return Connection(shared.load.at, limits::peer_connect_time); });
   shared.dials.release();
@@ -90,7 +92,7 @@ const char* use_connection(Shared& shared) {
   return nullptr;
 }
 
-void send_requests(Shared& shared) {
+void send_requests(SharedState& shared) {
   while (Clock::now() < shared.end) {
     const char* const failure = use_connection(shared);
     if (failure == nullptr) continue;
@@ -109,7 +111,7 @@ std::uint64_t per_second(std::uint64_t requests, Duration time) {
 }
 
 Tally run_load(const Context& cli, const Load& load) {
-  Shared shared{load};
+  SharedState shared{load};
   std::vector<std::jthread> threads;
   for (int i = 0; i < load.connections; ++i) threads.emplace_back([&shared] { send_requests(shared); });
   Progress progress(cli);

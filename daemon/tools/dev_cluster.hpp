@@ -78,6 +78,7 @@ class DevCluster {
     if (node >= 1 && node <= count()) selected_ = node;
   }
   [[nodiscard]] int selected() const { return selected_; }
+  // Whether the load generator should be sending requests.
   [[nodiscard]] bool loading() const { return loading_ && !quitting_; }
   [[nodiscard]] bool quitting() const { return quitting_; }
   // These nodes are disconnected from the others; empty: all are connected.
@@ -88,6 +89,7 @@ class DevCluster {
  private:
   [[nodiscard]] int count() const { return static_cast<int>(nodes_.size()); }
   Node& at(int node) { return nodes_[static_cast<std::size_t>(node - 1)]; }
+  // Starts the node's daemon and app.
   void begin(int node, DevOutbox&);
   void signal(int node, int number, DevOutbox&);
   void resume(int node, DevOutbox&);

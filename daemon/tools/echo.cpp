@@ -25,26 +25,26 @@ namespace {
 
 constexpr std::uint16_t default_port = 5000;
 
-struct Served {
+struct Client {
   run::Descriptor fd;
   EchoConnection connection;
 };
 
 // Reads and writes what is possible now; false when the connection has ended.
-bool serve(Served& served, short events) {
+bool serve(Client& client, short events) {
   if ((events & (POLLIN | POLLHUP | POLLERR)) != 0) {
     std::array<char, 16 * 1024> bytes;
-    const ssize_t size = ::recv(served.fd.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
+    const ssize_t size = ::recv(client.fd.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
     if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) return false;
-    if (size > 0) served.connection.receive({bytes.data(), static_cast<std::size_t>(size)});
+    if (size > 0) client.connection.receive({bytes.data(), static_cast<std::size_t>(size)});
   }
-  const std::string& output = served.connection.output();
+  const std::string& output = client.connection.output();
   if (!output.empty()) {
-    const ssize_t size = ::send(served.fd.get(), output.data(), output.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    const ssize_t size = ::send(client.fd.get(), output.data(), output.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
     if (size < 0 && errno != EAGAIN && errno != EINTR) return false;
-    if (size > 0) served.connection.sent(static_cast<std::size_t>(size));
+    if (size > 0) client.connection.sent(static_cast<std::size_t>(size));
   }
-  return !(served.connection.closing() && served.connection.output().empty());
+  return !(client.connection.closing() && client.connection.output().empty());
 }
 
 }  // namespace
@@ -127,15 +127,15 @@ void echo(const Context& cli) {
     at = *address;
   }
   const run::Descriptor listener(value_of(net::ListeningSocket::open(at, "--listen"), failed).duplicate());
-  std::list<Served> all;  // a list keeps each parser at a fixed address
+  std::list<Client> all;  // a list keeps each parser at a fixed address
   for (;;) {
     std::vector<pollfd> sources{{all.size() < limits::echo_connections ? listener.get() : -1, POLLIN, 0}};
     for (const auto& [fd, connection] : all)
       sources.push_back({fd.get(), static_cast<short>(connection.output().empty() ? POLLIN : POLLOUT), 0});
     if (::poll(sources.data(), sources.size(), -1) < 0) continue;
-    auto served = all.begin();
+    auto client = all.begin();
     for (const pollfd& source : std::span(sources).subspan(1))
-      served = source.revents == 0 || serve(*served, source.revents) ? std::next(served) : all.erase(served);
+      client = source.revents == 0 || serve(*client, source.revents) ? std::next(client) : all.erase(client);
     if (sources[0].revents == 0) continue;
     run::Descriptor fd(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (fd) all.push_back({std::move(fd), EchoConnection(name)});

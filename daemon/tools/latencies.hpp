@@ -34,7 +34,7 @@ class Latencies {
   [[nodiscard]] Duration longest() const { return longest_; }
 
  private:
-  static constexpr std::uint64_t steps = 128;       // slots between two consecutive powers of two
+  static constexpr std::uint64_t steps = 128;       // slots (buckets) between two consecutive powers of two
   static constexpr std::size_t slots = 32 * steps;  // covers three days; longer times go in the last slot
 
   // Returns the index in counts_. Values from 2 * steps upwards share a slot if only their low bits differ.

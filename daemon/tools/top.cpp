@@ -47,6 +47,7 @@ Json p99_ms(const Json& before, const Json& now) {
   return nullptr;
 }
 
+// Returns a member's table row, with its rates since the previous poll, which was `seconds` ago.
 Json member_since(const Poll& before, const Json& member, double seconds) {
   Json row{{"name", member.at("name")},
            {"status", member.at("status")},

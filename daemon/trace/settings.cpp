@@ -50,7 +50,7 @@ std::optional<Pairs> pairs_in(std::string_view text) {
   return pairs;
 }
 
-bool is_wanted(const Variables& variables) {
+bool is_tracing_enabled(const Variables& variables) {
   const Variable exporters = variables.get("OTEL_TRACES_EXPORTER");
   const auto is_otlp = [](const std::string& name) {
     return http::equals_ignore_case(http::trim(name), "otlp");
@@ -171,7 +171,7 @@ Checked read_sampler(const Variables& variables, Settings& settings) {
 Result<std::optional<Settings>, std::string> read_settings(std::span<const Pairs::value_type> environment,
                                                            std::string_view node, std::string_view version) {
   const Variables variables{environment};
-  if (!is_wanted(variables)) return std::optional<Settings>();
+  if (!is_tracing_enabled(variables)) return std::optional<Settings>();
   Settings settings;
   settings.resource = {{"service.name", "ringside"},
                        {"service.instance.id", std::string(node)},

@@ -1,3 +1,6 @@
+// Wires up the components of one worker thread, and passes connections, views and drains on to them. A view
+// is a snapshot of the cluster's members and hash ring. A drain is a graceful shutdown, and a link is an
+// HTTP/2 connection between two members.
 #include "daemon/worker/worker.hpp"
 
 #include <sys/socket.h>
@@ -113,14 +116,15 @@ struct Worker::State {
 
   void accept(net::Socket socket, Client client) {
     const Listener listener = client.listener;
-    if (!room.make_room(listener)) return turn_away(context, std::move(socket), client, room.limit(listener));
+    if (!limiter.make_room(listener))
+      return turn_away(context, std::move(socket), client, limiter.limit(listener));
     auto session = std::make_unique<ClientSession>(
         context, std::move(socket), std::move(client),
         [this](ClientSession& closed) { delete_later(clients, closed); },
         [this, listener](net::Stream&& stream, Client from) {
-          room.add(serve_http2(http2_clients, std::move(stream), std::move(from)), listener);
+          limiter.add(serve_http2(http2_clients, std::move(stream), std::move(from)), listener);
         });
-    room.add(*session, listener);
+    limiter.add(*session, listener);
     clients.add(std::move(session));
   }
 
@@ -137,7 +141,7 @@ struct Worker::State {
   void delete_later(net::Owned<Session>& sessions, Session& closed) {
     auto taken = sessions.take(closed);
     if (!taken) return;
-    room.remove(closed);
+    limiter.remove(closed);
     context.batch.delete_later(std::move(taken), &closed);
     finish_draining();
   }
@@ -162,7 +166,7 @@ struct Worker::State {
     const bool ring_moved = view->ring != context.view->ring || view->phase != context.view->phase;
     // A draining node that loses its app or store stops serving its keys, although the ring is unchanged.
     const bool keys_moved = ring_moved || api::can_pin_keys(*context.view) != api::can_pin_keys(*view);
-    const bool holders_known = view->awaited != context.view->awaited;
+    const bool handovers_changed = view->awaited != context.view->awaited;
     const bool may_stand_in = view->drain.leaving && view->ring->servers().empty();
     const bool lost_owners = view->ring->servers().empty() && !context.view->ring->servers().empty();
     if (lost_owners) context.owner_until = Clock::now() + limits::owner_expected;
@@ -182,15 +186,16 @@ struct Worker::State {
     relay.on_view();
     for (Http2Server* server : peers.snapshot()) server->on_view();
     load.forget_absent(*context.view);
-    if (ring_moved || holders_known || may_stand_in) context.ring_waiters.wake();
-    if (keys_moved || holders_known) access_guards.ring_changed();
-    for (const auto& feature : features) feature->on_view({*before, ring_moved, keys_moved || holders_known});
+    if (ring_moved || handovers_changed || may_stand_in) context.ring_waiters.wake();
+    if (keys_moved || handovers_changed) access_guards.ring_changed();
+    for (const auto& feature : features)
+      feature->on_view({*before, ring_moved, keys_moved || handovers_changed});
     // A leaving node delays end_moved(), so that clients that reconnect are not routed back to this node.
     if (keys_moved && context.view->drain.state == api::DrainState::announcing)
       after_announcement.after(limits::announced_time);
     else if (keys_moved)
       end_moved();
-    restart_queue.on_view(keys_moved || holders_known);
+    restart_queue.on_view(keys_moved || handovers_changed);
     if (keys_moved && context.view->app.state == api::AppState::down) cut(Cut::hanging);
     if (adapter) adapter->on_view();
     watches.on_view();
@@ -212,6 +217,7 @@ struct Worker::State {
     finish_draining();
   }
 
+  // Whether the key is on this node because it is pinned here or hosted here as an actor.
   [[nodiscard]] bool holds(std::string_view key) const {
     const ownership::Place place = place_of(context, key);
     if (place.member.address != context.self_address) return false;
@@ -219,6 +225,7 @@ struct Worker::State {
            context.key_service->holder(key, ownership::PinUse::visit, Clock::now()).here;
   }
 
+  // Closes the tunnels and streams of keys that have moved to another member.
   void end_moved() { end_open_ended(&OpenEndedStage::end_if_moved); }
 
   // Calls `end` on each tunnel and stream. Iterates backwards because `end` may remove the entry.
@@ -236,6 +243,7 @@ struct Worker::State {
       if (server->plain() && !context.security.takes_plain) server->drain();
   }
 
+  // Aborts the in-flight requests that `what` selects.
   void cut(Cut what) {
     for (ClientSession* session : clients.snapshot()) session->cut(what);
     for (const auto* servers : {&http2_clients, &peers})
@@ -270,7 +278,8 @@ struct Worker::State {
   std::vector<std::unique_ptr<net::Acceptor>> acceptors;
   net::Owned<ClientSession> clients;
   net::Owned<Http2Server> http2_clients, peers;
-  ConnectionLimiter room{context};  // refers to `clients` and `http2_clients`, so it is destroyed before them
+  // Refers to `clients` and `http2_clients`, so it is destroyed before them.
+  ConnectionLimiter limiter{context};
   RingpopServer proxied;
   DetachedRequests detached;
   std::function<void()> on_drained;
@@ -381,8 +390,8 @@ void Worker::adopt(int fd, std::function<void(net::Socket)> taker) {
                       boost::system::error_code error;
                       socket.assign(boost::asio::generic::stream_protocol(AF_INET, 0), owned.get(), error);
                       if (error) return;
-                      // Makes the kernel end the connection if the member's host has vanished, even while responses are in
-                      // flight. Outgoing connections have the same setting.
+                      // Makes the kernel end the connection if the member's host has vanished, even while
+                      // responses are in flight. Outgoing connections have the same setting.
                       net::set_silent_peer_timeout(owned.release());
                       socket.non_blocking(true, error);
                       if (!error) taker(std::move(socket));

@@ -42,14 +42,15 @@ struct Shared {
   Shared(const config::Config&, obs::Metrics& metrics, std::span<const Feature* const>, std::uint64_t seed);
 
   std::shared_ptr<AppSlots> slots;  // null without app.max_concurrency
+  // Tracks how many connections the app can handle.
   std::shared_ptr<AppCapacity> room;
   keys::KeyService key_service;
   Declarations declarations;
   ByType<FeatureNode> features;
   std::optional<keys::StoreThreads> store;  // nullopt without state.store
   trace::SpanQueue* spans = nullptr;        // null: no traces are sent
-  // Creates one worker's Adapter, or is null if there is no adapter. Only the worker for which `is_first` is
-  // true delivers timers.
+  // Creates one worker's Adapter, which serves the API of another runtime. Null if there is no adapter. Only
+  // the worker for which `is_first` is true delivers timers.
   std::function<std::unique_ptr<Adapter>(Context&, bool is_first)> make_adapter;
 };
 
@@ -82,7 +83,9 @@ class Worker {
     security::AppTokenPtr app_token{};
   };
   void set_security(Security);
+  // Passes an update about a tunnel to this worker's TChannel relay.
   void relay(net::TunnelUpdate);
+  // Serves a request that a ringpop-node member has forwarded.
   void serve_proxied(net::ProxiedRequest);
   // Calls `next` on this worker's thread, after it has processed everything that was posted earlier.
   void after_all(std::function<void()> next);

@@ -77,12 +77,14 @@ std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
 [[nodiscard]] RingpopAnswer healed(std::span<const std::string> targets, std::string_view error);
 // The path in the body of /admin/reload; nullopt if there is none.
 [[nodiscard]] std::optional<std::string> reload_file(std::string_view body);
-// Responds to ringpop-node's request for this node's flap scores of other members.
+// Responds to ringpop-node's request for this node's flap scores of other members, which measure how often
+// each has left the ring and returned.
 [[nodiscard]] RingpopAnswer damp_scores(std::string_view body, const View& view);
 
-// /admin/config/get and /admin/config/set: the settings of this node under ringpop-node's names (spec B.2).
-// The functions below only parse and render; the control plane applies changes. A setting that cannot change
-// at run time is rejected. The error then names the ringside option to set instead, if there is one.
+// /admin/config/get and /admin/config/set: the settings of this node under ringpop-node's names
+// (proto/spec/ringpop.md, B.2). The functions below only parse and render; the control plane applies changes.
+// A setting that cannot change at run time is rejected. The error then names the ringside option to set
+// instead, if there is one.
 
 // The default of TEST_KEY, a dummy setting that ringpop-node provides so that tools can test changing a
 // value.

@@ -87,7 +87,7 @@ ErrorText read_event(std::string_view body, PlainJson& out) {
   return out.contains("event") && out["event"] == event_name ? "" : invalid("event", "it is unknown");
 }
 
-ErrorText read_end(const PlainJson& json, WallTime now, WallTime& until) {
+ErrorText read_expiry(const PlainJson& json, WallTime now, WallTime& until) {
   const bool in = json.contains("expiresIn");
   const char* key = in ? "expiresIn" : "expiresAt";
   if (in == json.contains("expiresAt"))
@@ -108,7 +108,7 @@ Result<TraceRequest, std::string> read_trace_request(std::string_view body, Wall
   TraceRequest order;
   PlainJson json;
   if (auto wrong = read_event(body, json); !wrong.empty()) return wrong;
-  if (auto wrong = read_end(json, now, order.until); !wrong.empty()) return wrong;
+  if (auto wrong = read_expiry(json, now, order.until); !wrong.empty()) return wrong;
   if (auto wrong = read_sink(json, order.sink); !wrong.empty()) return wrong;
   return order;
 }

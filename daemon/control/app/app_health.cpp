@@ -1,4 +1,5 @@
-// See app_health.hpp.
+// Decides from probe results whether the app is starting, up, restarting or down. The grace period
+// (app.grace) is how long a failing app counts as restarting, during which this member stays in the ring.
 #include "daemon/control/app/app_health.hpp"
 
 #include <algorithm>
@@ -22,8 +23,8 @@ void AppHealth::move(const config::AppSettings& settings, Now now) {
   app_.required = settings.health.required;
   next_probe_ = settings.address.empty() ? never : now.steady;
   probe_ = {};
-  again_ = serves_several_ = false;
-  probes_beside_ = 0;
+  must_probe_again_ = serves_several_ = false;
+  concurrency_probes_ = 0;
   if (settings.address.empty()) return enter(AppState::none, now, "");
   if (app_.state == AppState::none || app_.state == AppState::down) return enter(AppState::starting, now, "");
   if (app_.state != AppState::up) return;
@@ -36,7 +37,7 @@ bool AppHealth::on_probe(Now now, const AppActivity& signs, ProbeOutcome probed)
   notice(now, signs);
   const bool well_though_late = is_healthy_despite_late_probe();
   const auto probe = std::exchange(probe_, {});
-  const bool asked = asked_ && !again_;
+  const bool asked = is_probe_requested_ && !must_probe_again_;
   const bool up = app_.state == AppState::up;
   // A 503 from an app that was already up probably means overload. Moving its keys would just pass the load
   // on to the next app.
@@ -45,14 +46,14 @@ bool AppHealth::on_probe(Now now, const AppActivity& signs, ProbeOutcome probed)
                       (probed.result == ProbeOutcome::Result::unavailable && !is_loading);
   const Millis interval = settings_.health.interval;
   next_probe_ = now.steady + (up && passed ? interval : std::min<Millis>(interval, limits::app_probe_fast));
-  if (std::exchange(again_, false)) next_probe_ = now.steady;
+  if (std::exchange(must_probe_again_, false)) next_probe_ = now.steady;
 
   refuses_ = probed.result == ProbeOutcome::Result::refused || is_loading;
   if (!passed) {
     if (refuses_) {  // a different process may listen next, so forget the app's known concurrency
       serves_several_ = false;
-      probes_beside_ = 0;
-    } else if (up && !asked_) {
+      concurrency_probes_ = 0;
+    } else if (up && !is_probe_requested_) {
       next_probe_ = now.steady + interval;
     }
     const bool not_reached = probed.at == Address{};
@@ -62,14 +63,14 @@ bool AppHealth::on_probe(Now now, const AppActivity& signs, ProbeOutcome probed)
 
   if (probe.kind != ProbeKind::connection) {
     heard_at_ = now.steady;
-    timeouts_by_then_ = signs.timeouts;
+    timeouts_when_heard_ = signs.timeouts;
     serves_several_ = serves_several_ || probed.serves_several;
-    if (probe.kind == ProbeKind::answer_with_idle_connection) ++probes_beside_;
+    if (probe.kind == ProbeKind::answer_with_idle_connection) ++concurrency_probes_;
   }
   if (probe.late && has_health_path()) return false;  // on_late() already counted a failure
   ++tally_.passed;
   failed_ = 0;
-  if (asked) asked_ = false;
+  if (asked) is_probe_requested_ = false;
   if (up) {
     if (asked) ++app_.answers;
     return asked;
@@ -107,7 +108,7 @@ bool AppHealth::end_grace(Now now) {
   if (app_.state != AppState::restarting || now.steady < grace_ends_) return false;
   // The other members may have left the ring during the grace period because their apps were busy too. If so,
   // this node stays in the ring.
-  if (signs_.is_only_owner && app_.is_silent && !refuses_ && may_be_working())
+  if (last_activity_.is_only_owner && app_.is_silent && !refuses_ && may_be_working())
     enter(AppState::up, now, "");
   else
     enter(AppState::down, now, app_.reason);
@@ -132,32 +133,33 @@ bool AppHealth::on_late(Now now) {
 // Whether the app may just be busy: it has started to read an open request, and no request has timed out
 // since its last response.
 bool AppHealth::may_be_working() const {
-  return signs_.open > 0 && !signs_.untaken && signs_.timeouts == timeouts_by_then_;
+  return last_activity_.open > 0 && !last_activity_.untaken &&
+         last_activity_.timeouts == timeouts_when_heard_;
 }
 
 bool AppHealth::is_healthy_despite_late_probe() const {
   if (app_.state != AppState::up) return false;
-  if (!has_health_path() && !asked_ && heard_at_ > probe_.began) return true;
+  if (!has_health_path() && !is_probe_requested_ && heard_at_ > probe_.began) return true;
   const int slots = settings_.max_concurrency;
-  const bool is_full = !serves_several_ || (slots > 0 && signs_.slots >= slots);
-  return (is_full || signs_.is_only_owner) && may_be_working();
+  const bool is_full = !serves_several_ || (slots > 0 && last_activity_.slots >= slots);
+  return (is_full || last_activity_.is_only_owner) && may_be_working();
 }
 
 void AppHealth::notice(Now now, const AppActivity& signs) {
-  if (signs.heard != signs_.heard) {
+  if (signs.heard != last_activity_.heard) {
     heard_at_ = now.steady;
-    timeouts_by_then_ = signs.timeouts;
+    timeouts_when_heard_ = signs.timeouts;
     // Data from the app counts as a passed probe. However, data on an existing stream says nothing about
     // app.health.path, or about whether new connections are accepted.
-    if (!has_health_path() && !refuses_ && !asked_) failed_ = 0;
+    if (!has_health_path() && !refuses_ && !is_probe_requested_) failed_ = 0;
   }
-  signs_ = signs;
+  last_activity_ = signs;
 }
 
 void AppHealth::request_probe(Now now) {
   if (app_.state == AppState::none) return;
-  asked_ = true;
-  if (probe_.in_flight) again_ = true;
+  is_probe_requested_ = true;
+  if (probe_.in_flight) must_probe_again_ = true;
   next_probe_ = std::min(next_probe_, now.steady);
 }
 
@@ -165,7 +167,7 @@ std::optional<ProbeKind> AppHealth::take_probe(Now now, const AppActivity& signs
   notice(now, signs);
   if (probe_.in_flight || now.steady < next_probe_) return std::nullopt;
   const bool answers = app_.state == AppState::up && now.steady - heard_at_ < settings_.health.interval;
-  if (answers && !has_health_path() && !asked_ && failed_ == 0) {
+  if (answers && !has_health_path() && !is_probe_requested_ && failed_ == 0) {
     next_probe_ = now.steady + settings_.health.interval;
     return std::nullopt;
   }
@@ -179,10 +181,11 @@ std::optional<ProbeKind> AppHealth::take_probe(Now now, const AppActivity& signs
 ProbeKind AppHealth::next_kind(Now now) const {
   if (!has_health_path() && settings_.health.check != config::AppCheck::response)
     return ProbeKind::connection;
-  const bool silent = signs_.open > 0 || now.steady - heard_at_ >= limits::app_quiet_time;
-  if (app_.state == AppState::up && !asked_ && !has_health_path() && !silent) return ProbeKind::connection;
-  const bool unknown = !serves_several_ && probes_beside_ < limits::app_concurrency_probes;
-  return unknown && signs_.open == 0 ? ProbeKind::answer_with_idle_connection : ProbeKind::answer;
+  const bool silent = last_activity_.open > 0 || now.steady - heard_at_ >= limits::app_quiet_time;
+  if (app_.state == AppState::up && !is_probe_requested_ && !has_health_path() && !silent)
+    return ProbeKind::connection;
+  const bool unknown = !serves_several_ && concurrency_probes_ < limits::app_concurrency_probes;
+  return unknown && last_activity_.open == 0 ? ProbeKind::answer_with_idle_connection : ProbeKind::answer;
 }
 
 Instant AppHealth::next_deadline() const {
@@ -202,7 +205,7 @@ void AppHealth::enter(AppState state, Now now, std::string why) {
   app_.reason = std::move(why);
   ++app_.answers;
   failed_ = passed_ = 0;
-  asked_ = false;
+  is_probe_requested_ = false;
 }
 
 }  // namespace ringside::control

@@ -18,6 +18,8 @@
 // - It is known to be at capacity, because it has app.max_concurrency requests in flight, or because it
 //   serves one connection at a time and is busy with a request.
 // - It may be busy with long turns, and no other member could take its keys.
+//
+// A turn is the period in which a request has access to its key, normally exclusive.
 #pragma once
 
 #include <optional>
@@ -33,7 +35,7 @@ namespace ringside::control {
 enum class ProbeKind : std::uint8_t {
   connection,                   // whether the port accepts connections
   answer,                       // whether the app responds
-  answer_with_idle_connection,  // whether the app responds while the probe keeps a second, idle connection open
+  answer_with_idle_connection,  // whether the app responds while a second, idle connection is open
 };
 
 // How a probe ended.
@@ -93,6 +95,7 @@ class AppHealth {
  private:
   [[nodiscard]] bool has_health_path() const { return !settings_.health.path.empty(); }
   void enter(api::AppState, Now, std::string why);
+  // Records the app's activity. Data from the app can count as a passed probe.
   void notice(Now, const AppActivity&);
   [[nodiscard]] ProbeKind next_kind(Now) const;
   [[nodiscard]] bool may_be_working() const;
@@ -114,17 +117,19 @@ class AppHealth {
     Instant late_at = never;  // when the pending probe next counts as a failure
     bool late = false;
   } probe_;
-  bool asked_ = false;  // a request awaits a probe result
-  bool again_ = false;  // request_probe() was called during a probe, so another probe must follow at once
+  bool is_probe_requested_ = false;  // a request awaits a probe result
+  bool must_probe_again_ =
+      false;  // request_probe() was called during a probe, so another probe must follow at once
   Instant next_probe_ = never;
   Instant grace_ends_ = never;
 
   Tally tally_;
-  AppActivity signs_;                   // the app's activity at the last check
-  Instant heard_at_{};                  // when the app last responded, to a request or a probe
-  std::uint64_t timeouts_by_then_ = 0;  // the value of AppActivity::timeouts at heard_at_
-  bool serves_several_ = false;         // the app is known to serve several connections at once
-  int probes_beside_ = 0;
+  AppActivity last_activity_;              // the app's activity at the last check
+  Instant heard_at_{};                     // when the app last responded, to a request or a probe
+  std::uint64_t timeouts_when_heard_ = 0;  // the value of AppActivity::timeouts at heard_at_
+  bool serves_several_ = false;            // the app is known to serve several connections at once
+  // How many probes have tested whether the app serves several connections at once.
+  int concurrency_probes_ = 0;
 };
 
 }  // namespace ringside::control

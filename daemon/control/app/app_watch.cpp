@@ -1,4 +1,5 @@
-// See app_watch.hpp.
+// Sends health probes to the app, passes their results to the AppHealth state machine, and logs changes in
+// the app's state.
 #include "daemon/control/app/app_watch.hpp"
 
 #include <algorithm>
@@ -192,8 +193,9 @@ void AppWatch::check() {
 
 void AppWatch::advance() {
   const AppState before = app().state;
-  if (health_.on_time(net::now(), signs())) note(before);
-  if (const auto kind = health_.take_probe(net::now(), signs()))  // the new probe cancels any old one
+  if (health_.on_time(net::now(), current_activity())) note(before);
+  if (const auto kind =
+          health_.take_probe(net::now(), current_activity()))  // the new probe cancels any old one
     probe_ = std::make_unique<AppProbe>(io_, timers_, host_.addresses(), settings(), *kind, token_,
                                         std::bind_front(&AppWatch::on_probe, this));
   const auto counted = std::exchange(counted_, health_.tally());
@@ -202,7 +204,7 @@ void AppWatch::advance() {
   timer_.at(health_.next_deadline());
 }
 
-AppActivity AppWatch::signs() const {
+AppActivity AppWatch::current_activity() const {
   AppActivity all{.is_only_owner = is_only_owner_};
   all.heard = metrics_.sum(&obs::WorkerMetrics::app_reads);
   all.timeouts = metrics_.sum(&obs::WorkerMetrics::app_timeouts);
@@ -216,7 +218,7 @@ AppActivity AppWatch::signs() const {
 
 // Returns an id of the app's process, derived from its listening socket; empty if the app is not on loopback.
 // A changed id means that the app has restarted. note() copies the id to process_ and life_.
-std::string AppWatch::find_life() const {
+std::string AppWatch::find_process_id() const {
   const auto& at = host_.addresses();
   if (at.empty() || at.front().is_unix() || !at.front().is_loopback()) return {};
   const std::uint64_t listener = net::oldest_listener(at.front().port);
@@ -242,7 +244,7 @@ void AppWatch::on_probe(ProbeOutcome probed) {
   else
     port_advice_.clear();
   if (!port_advice_.empty()) probed.why = port_advice_;
-  if (health_.on_probe(net::now(), signs(), std::move(probed)))
+  if (health_.on_probe(net::now(), current_activity(), std::move(probed)))
     note(before);
   else if (moved)
     changed_();
@@ -255,7 +257,7 @@ void AppWatch::note(AppState before) {
   const AppState state = app().state;
   metrics_.control.app_up.set(state == AppState::up ? 1 : 0);
   if (state == AppState::up && before != AppState::up) {
-    process_ = find_life();
+    process_ = find_process_id();
     if (before != AppState::restarting) life_ = process_;
   }
   // Clearing life_ invalidates the app's session ids, even during a drain, when `down` is not gossiped.

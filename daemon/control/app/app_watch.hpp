@@ -29,9 +29,10 @@ class AppWatch {
   ~AppWatch();
 
   void start() { advance(); }
-  void move(const config::AppSettings&);                 // switches to another app; an empty address: no app
-  void check();                                          // probes the app now, for a waiting request
-  void set_only_owner(bool is) { is_only_owner_ = is; }  // see AppActivity::is_only_owner
+  void move(const config::AppSettings&);  // switches to another app; an empty address: no app
+  void check();                           // probes the app now, for a waiting request
+  // Sets whether this node is alone in the ring, so that no other member could take over from a busy app.
+  void set_only_owner(bool is) { is_only_owner_ = is; }
   void use_token(security::AppTokenPtr token) { token_ = std::move(token); }  // sent in probes; may be null
   [[nodiscard]] const security::AppTokenPtr& token() const { return token_; }
   [[nodiscard]] const api::AppView& app() const { return health_.app(); }
@@ -48,13 +49,15 @@ class AppWatch {
   [[nodiscard]] const std::string& process() const { return process_; }
 
  private:
+  // Handles expired deadlines, starts a probe if one is due, and sets the timer.
   void advance();
-  [[nodiscard]] AppActivity signs() const;
+  [[nodiscard]] AppActivity current_activity() const;
   void on_probe(ProbeOutcome);
+  // Updates the metrics, the log and the ids of the app's run after its state may have changed.
   void note(api::AppState before);
   void log_cause();
   void look_for_other_ports();
-  [[nodiscard]] std::string find_life() const;
+  [[nodiscard]] std::string find_process_id() const;
 
   boost::asio::io_context& io_;
   security::AppTokenPtr token_;

@@ -1,4 +1,4 @@
-// See run_app.hpp.
+// Uses /proc to find the ports on which the app started by `ringside run` listens.
 #include "daemon/control/app/run_app.hpp"
 
 #include <unistd.h>

@@ -1,4 +1,4 @@
-// See address_keeper.hpp.
+// Chooses the address that this member advertises to its peers, and replaces it if it stops working.
 #include "daemon/control/membership/address_keeper.hpp"
 
 #include <ifaddrs.h>

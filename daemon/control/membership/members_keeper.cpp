@@ -1,4 +1,4 @@
-// See members_keeper.hpp.
+// Reads and writes the file in node.data_dir that lists the members to contact after a restart.
 #include "daemon/control/membership/members_keeper.hpp"
 
 #include <fcntl.h>
@@ -127,7 +127,7 @@ MembersKeeper::~MembersKeeper() {
   disk_->join();
   if (!write_timer_.pending()) return;
   const auto written = net::write_file_atomically(path_, write_members_file(current_));
-  if (!written) complain(written.error());
+  if (!written) log_write_error(written.error());
 }
 
 void MembersKeeper::read() {
@@ -188,12 +188,12 @@ void MembersKeeper::write() {
 
 void MembersKeeper::on_written(const std::string& error) {
   (error.empty() ? metrics_.members_file_written : metrics_.members_file_failed).add();
-  if (error != complaint_) complain(error);
+  if (error != logged_error_) log_write_error(error);
   if (!error.empty() && !write_timer_.pending()) write_timer_.after(limits::members_file_retry);
 }
 
-void MembersKeeper::complain(const std::string& error) {
-  complaint_ = error;
+void MembersKeeper::log_write_error(const std::string& error) {
+  logged_error_ = error;
   if (error.empty()) return;
   obs::log(Level::warn, "members_not_kept",
            {{"file", path_},

@@ -68,14 +68,14 @@ class MembersKeeper {
   void set_aside(const std::string& cause);
   void write();
   void on_written(const std::string& error);
-  void complain(const std::string& error);
+  void log_write_error(const std::string& error);
 
   boost::asio::io_context& io_;
   std::string path_;
   obs::ControlMetrics& metrics_;
   MembersFile remembered_;
-  MembersFile current_;    // the latest content, written or waiting to be written
-  std::string complaint_;  // the last write error, so that it is not logged twice
+  MembersFile current_;       // the latest content, written or waiting to be written
+  std::string logged_error_;  // the last write error, so that it is not logged twice
   net::Timers timers_{io_};
   net::Timer write_timer_{timers_, [this] { write(); }};  // armed while a change waits to be written
   std::optional<boost::asio::thread_pool> disk_;          // the writer thread; absent without node.data_dir

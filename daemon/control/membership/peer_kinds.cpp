@@ -44,19 +44,19 @@ std::vector<std::string> PeerKinds::strangers(const std::vector<std::string>& me
   std::vector<std::string> out;
   for (const auto& address : members) {
     if (out.size() >= max) break;
-    if (!kinds_.contains(address) && named_.insert(address).second) out.push_back(address);
+    if (!kinds_.contains(address) && already_returned_.insert(address).second) out.push_back(address);
   }
   return out;
 }
 
 bool PeerKinds::full() const {
-  return std::max(kinds_.size(), named_.size()) >= limits::peer_kinds;
+  return std::max(kinds_.size(), already_returned_.size()) >= limits::peer_kinds;
 }
 
 void PeerKinds::keep_only(const std::vector<std::string>& members) {
   const auto gone = [&](const std::string& address) { return !std::ranges::binary_search(members, address); };
   std::erase_if(kinds_, [&](const auto& item) { return gone(item.first); });
-  std::erase_if(named_, gone);
+  std::erase_if(already_returned_, gone);
 }
 
 }  // namespace ringside::control

@@ -35,7 +35,7 @@ class PeerKinds {
     friend bool operator==(const Peer&, const Peer&) = default;
   };
   std::map<std::string, Peer, std::less<>> kinds_;
-  std::set<std::string> named_;
+  std::set<std::string> already_returned_;
 };
 
 }  // namespace ringside::control

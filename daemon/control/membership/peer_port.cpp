@@ -1,3 +1,5 @@
+// Accepts connections on the port that members use to talk to each other, and detects each connection's
+// protocol from its first bytes. Until then, the connection is called undecided.
 #include "daemon/control/membership/peer_port.hpp"
 
 #include <utility>

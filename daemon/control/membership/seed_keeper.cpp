@@ -1,3 +1,5 @@
+// Periodically resolves the seeds, which are the configured addresses through which this node joins the
+// cluster.
 #include "daemon/control/membership/seed_keeper.hpp"
 
 #include <algorithm>
@@ -86,7 +88,8 @@ bool SeedKeeper::names(const std::string& address) const {
 }
 
 std::string SeedKeeper::last_failure() const {
-  return complaints_.empty() ? "" : complaints_.rbegin()->first + ": " + complaints_.rbegin()->second;
+  return logged_errors_.empty() ? ""
+                                : logged_errors_.rbegin()->first + ": " + logged_errors_.rbegin()->second;
 }
 
 void SeedKeeper::set_self(std::string self) {
@@ -136,14 +139,14 @@ void SeedKeeper::log_failures(const net::Resolved& resolved) {
   // the startup period.
   const bool warned = std::exchange(warns_, Clock::now() - started_ >= limits::start_max_wait);
   for (const auto& [seed, cause] : now) {
-    const auto before = complaints_.find(seed);
-    if (before != complaints_.end() && before->second == cause && warned == warns_) continue;
+    const auto before = logged_errors_.find(seed);
+    if (before != logged_errors_.end() && before->second == cause && warned == warns_) continue;
     obs::log(warns_ ? obs::Level::warn : obs::Level::info, "seed_unusable",
              {{"seed", seed},
               {"cause", cause},
               {"remedy", "check join.seeds; the lookup is retried automatically"}});
   }
-  complaints_ = std::move(now);
+  logged_errors_ = std::move(now);
 }
 
 }  // namespace ringside::control

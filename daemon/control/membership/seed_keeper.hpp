@@ -1,6 +1,6 @@
-// Keeps the seed list current. Resolves the seeds at startup, every join.refresh (sooner in the first minutes)
-// and when a seed file changes. Logs each seed's error once. Passes the addresses on for joining, together
-// with a varying sample of the remembered members (members_keeper.hpp). Control thread.
+// Keeps the seed list current. Resolves the seeds at startup, every join.refresh (sooner in the first
+// minutes) and when a seed file changes. Logs each seed's error once. Passes the addresses on for joining,
+// together with a varying sample of the remembered members (members_keeper.hpp). Control thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -33,8 +33,11 @@ class SeedKeeper {
   [[nodiscard]] const std::vector<std::string>& addresses() const { return addresses_; }
   // The addresses of other members that are new in the last lookup.
   [[nodiscard]] const std::vector<std::string>& added() const { return added_; }
+  // Whether `address` is among the resolved seeds.
   [[nodiscard]] bool names(const std::string& address) const;
-  [[nodiscard]] bool all_found() const { return complaints_.empty(); }  // no seed failed in the last lookup
+  [[nodiscard]] bool all_found() const {
+    return logged_errors_.empty();
+  }  // no seed failed in the last lookup
   [[nodiscard]] std::string last_failure() const;  // "seed: error" of a failed seed; empty: none
   void set_self(std::string self);                 // this node's address has changed
   // Resolves the seeds now, outside the schedule: rereads files and resolves names again.
@@ -73,7 +76,7 @@ class SeedKeeper {
   bool looked_up_ = false;
   bool warns_ = false;  // lookup errors are now logged as warnings
   std::vector<std::string> addresses_, added_;
-  std::map<std::string, std::string> complaints_;  // seed -> its last logged error
+  std::map<std::string, std::string> logged_errors_;  // seed -> its last logged error
 };
 
 }  // namespace ringside::control

@@ -24,21 +24,21 @@ class TraceStore {
   [[nodiscard]] bool add(WallTime now, const api::TraceRequest& order) {
     remove(order.sink);
     if (current(now).size() >= limits::traces) return false;
-    if (order.until > now) orders_.push_back(order);
+    if (order.until > now) subscriptions_.push_back(order);
     return true;
   }
   void remove(const api::TraceSink& sink) {
-    std::erase_if(orders_, [&](const api::TraceRequest& order) { return order.sink.same_as(sink); });
+    std::erase_if(subscriptions_, [&](const api::TraceRequest& order) { return order.sink.same_as(sink); });
   }
   // Removes the expired subscriptions and returns the others.
   [[nodiscard]] const std::vector<api::TraceRequest>& current(WallTime now) {
-    std::erase_if(orders_, [&](const api::TraceRequest& order) { return order.until <= now; });
-    return orders_;
+    std::erase_if(subscriptions_, [&](const api::TraceRequest& order) { return order.until <= now; });
+    return subscriptions_;
   }
-  [[nodiscard]] bool empty() const { return orders_.empty(); }
+  [[nodiscard]] bool empty() const { return subscriptions_.empty(); }
 
  private:
-  std::vector<api::TraceRequest> orders_;
+  std::vector<api::TraceRequest> subscriptions_;
 };
 
 class RingpopTools {

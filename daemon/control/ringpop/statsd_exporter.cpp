@@ -76,12 +76,12 @@ void StatsdExporter::on_found(const net::Resolved& resolved) {
       cause = opened.error();
     }
   }
-  if (!cause.empty() && cause != complaint_)
+  if (!cause.empty() && cause != logged_error_)
     obs::log(obs::Level::warn, "statsd_unreachable",
              {{"server", config_.observability.statsd.address},
               {"cause", cause},
               {"remedy", "check observability.statsd.address; the lookup is retried automatically"}});
-  complaint_ = std::move(cause);
+  logged_error_ = std::move(cause);
   look_up_timer_.after(server_.empty() ? look_up_retry : looked_up_again);
 }
 

@@ -49,7 +49,7 @@ class StatsdExporter {
   net::Timer second_timer_{timers_, [this] { on_second(); }};
   std::string server_;              // the StatsD server's address; empty: not resolved yet
   std::vector<std::string> early_;  // datagrams that wait until the server's address is resolved
-  std::string complaint_;           // the last logged error about reaching the server
+  std::string logged_error_;        // the last logged error about reaching the server
   int seconds_ = 0;
   std::optional<std::uint32_t> checksum_;
   ring::SnapshotPtr ring_;

@@ -8,7 +8,8 @@ void amend_plan(const run::PlanInput& input, const run::Ports& ports, run::Plan&
   const config::Config& config = input.loaded.config;
   if (config.listen.dapr.empty()) return;
   std::string listener = config.listen.dapr.front();
-  // The default port is offset by the instance's slot, so that instances on the same host don't collide.
+  // The default port is offset by the instance's slot (its number on this host), so that instances on the
+  // same host don't collide.
   if (listener == config::dapr_address) {
     const int wanted = parse_address(listener)->port + input.slot - 1;
     listener = "127.0.0.1:" + std::to_string(plan.choose_port(ports, wanted));

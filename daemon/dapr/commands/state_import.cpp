@@ -382,7 +382,8 @@ void write_actors(store::Store& target, const dapr::Import& import, std::span<co
   try {
     for (const auto& [key, imported] : import.documents()) {
       dapr::Document document = imported;
-      // A random stamp (document.hpp) keeps actors that cached an earlier import from overwriting this one.
+      // A random stamp (the version of an actor's state) keeps actors that cached an earlier import from
+      // overwriting this one.
       if (document.stamp != 0) document.stamp = rng.next() | 1;
       const dapr::Reminder* const next = document.next_reminder();
       const Millis lifetime = document.lifetime(now);

@@ -1,3 +1,5 @@
+// Serves Dapr's requests for an actor's state, reminders and timers. An actor's document is the stored value
+// that holds its state and reminders, and its host is the member whose app runs it.
 #include "daemon/dapr/service/actor_storage.hpp"
 
 #include <algorithm>
@@ -19,8 +21,8 @@ void ActorStorage::start(const IncomingRequest& request, bool end) {
   method_ = head.method;
   key_ = request.key;
   body_.clear();
-  answer_.clear();
-  fault_.reset();
+  response_body_.clear();
+  error_.reset();
   target_ = read_target(head.target);
   const auto type = http::find(head.fields, http::Name::content_type);
   encoding_ = type == message_type ? Encoding::message : Encoding::json;
@@ -63,11 +65,11 @@ void ActorStorage::run() {
       break;
     case What::reminder:
       if (reads) return access(RowEdit::Kind::read, &ActorStorage::read_reminder);
-      if (writes) return register_one();
+      if (writes) return register_timer_or_reminder();
       if (removes) return access(RowEdit::Kind::change, &ActorStorage::remove_reminder);
       break;
     case What::timer:
-      if (writes) return register_one();
+      if (writes) return register_timer_or_reminder();
       if (!removes) break;
       sidecar_.service.use(key_, [this](Actors& actors) { actors.remove_timer(key_, target_.name); });
       return reply_with(204, {});
@@ -89,16 +91,16 @@ void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
   row_.start(
       key_, kind,
       [this, edit](const keys::StateSnapshot& snapshot) {
-        fault_.reset();
+        error_.reset();
         auto change = (this->*edit)(snapshot);
         scope_.result->has_changed = change ? std::nullopt : std::optional(false);
         return change;
       },
-      [this](const RowEdit::End& end) { settled(end); }, {.call = call_id(), .trusts_cache = is_host});
+      [this](const RowEdit::End& end) { on_edit_done(end); }, {.call = call_id(), .trusts_cache = is_host});
 }
 
 std::optional<keys::Change> ActorStorage::fail(std::string why) {
-  fault_ = {.code = error_code(target_.what, method_), .message = std::move(why)};
+  error_ = {.code = error_code(target_.what, method_), .message = std::move(why)};
   return std::nullopt;
 }
 
@@ -114,28 +116,28 @@ std::optional<keys::Change> ActorStorage::change_within_limit(const Document& do
               std::to_string(most) + " bytes (state.value_max)");
 }
 
-void ActorStorage::settled(const RowEdit::End& end) {
+void ActorStorage::on_edit_done(const RowEdit::End& end) {
   if (std::exchange(saving_, false)) {
-    if (end && !fault_)
+    if (end && !error_)
       sidecar_.service.use(key_, [this](Actors& actors) { actors.saved(key_, stamp_); });
     else
       invalidate_actor();
   }
   if (!end) return refuse(end.error());
   if (!scope_.result->has_changed.has_value()) *scope_.result = {.version = end->number, .has_changed = true};
-  if (fault_ && !row_.earlier()) return reply_error(*fault_);
-  const int status = answer_.empty() ? 204 : 200;
-  reply_with(status, std::move(answer_));
+  if (error_ && !row_.earlier()) return reply_error(*error_);
+  const int status = response_body_.empty() ? 204 : 200;
+  reply_with(status, std::move(response_body_));
 }
 
 // --- the state
 
 std::optional<keys::Change> ActorStorage::read_value(const keys::StateSnapshot& snapshot) {
-  answer_.clear();
+  response_body_.clear();
   if (snapshot.value == nullptr) return std::nullopt;
   const auto found = find_value(snapshot.value->bytes(), target_.name, context_.key_service->now().wall);
   if (snapshot.value->type() != document_type || !found.readable) return fail(foreign_value(key_));
-  if (found.value) answer_ = *found.value;
+  if (found.value) response_body_ = *found.value;
   return std::nullopt;
 }
 
@@ -175,7 +177,7 @@ std::optional<keys::Change> ActorStorage::save_state(const keys::StateSnapshot& 
 
 // --- reminders and timers
 
-void ActorStorage::register_one() {
+void ActorStorage::register_timer_or_reminder() {
   const bool timer = target_.what == What::timer;
   auto registration = read_registration(body_, encoding_, timer ? Registered::timer : Registered::reminder);
   if (!registration) return reply_error(registration.error());
@@ -205,7 +207,7 @@ std::optional<keys::Change> ActorStorage::read_reminder(const keys::StateSnapsho
   const auto document = document_in(snapshot);
   if (!document) return fail(foreign_value(key_));
   const Reminder* const found = document->find_reminder(target_.name);
-  answer_ = found == nullptr ? "{}" : reminder_json(target_.actor, *found);
+  response_body_ = found == nullptr ? "{}" : reminder_json(target_.actor, *found);
   return std::nullopt;
 }
 
@@ -216,7 +218,7 @@ std::optional<keys::Change> ActorStorage::set_reminder(const keys::StateSnapshot
   if (sidecar_.service.use(key_, [this](Actors& actors) { return actors.has_erased_instance(key_); }))
     return fail("the actor's state was erased during a call; the actor will be reactivated after that call");
   if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {
-    fault_ = {.status = 409,
+    error_ = {.status = 409,
               .code = reminder_exists,
               .message = "the actor already has a reminder " + target_.name + ", and overwrite is false"};
     return std::nullopt;

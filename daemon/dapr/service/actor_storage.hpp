@@ -28,8 +28,8 @@ class ActorStorage final : public KeyCall {
   using Edit = std::optional<keys::Change> (ActorStorage::*)(const keys::StateSnapshot&);
 
   void run();
-  void access(RowEdit::Kind, Edit);
-  void settled(const RowEdit::End&);
+  void access(RowEdit::Kind, Edit);  // runs the Edit on the actor's stored row
+  void on_edit_done(const RowEdit::End&);
   [[nodiscard]] std::optional<keys::Change> fail(std::string why);
   [[nodiscard]] std::optional<keys::Change> change_within_limit(const Document&, const keys::StateSnapshot&);
   void invalidate_actor();
@@ -38,7 +38,7 @@ class ActorStorage final : public KeyCall {
   void save();
   [[nodiscard]] std::optional<keys::Change> save_state(const keys::StateSnapshot&);
 
-  void register_one();
+  void register_timer_or_reminder();
   void set_timer(Registration);
   [[nodiscard]] std::optional<keys::Change> read_reminder(const keys::StateSnapshot&);
   [[nodiscard]] std::optional<keys::Change> set_reminder(const keys::StateSnapshot&);
@@ -53,11 +53,11 @@ class ActorStorage final : public KeyCall {
   Encoding encoding_ = Encoding::json;
   std::vector<Operation> operations_;
   bool saving_ = false;      // a transaction is in flight
-  std::uint64_t stamp_ = 0;  // the Document::stamp that the transaction in flight writes
+  std::uint64_t stamp_ = 0;  // the version of the state that the transaction in flight writes
   Reminder reminder_;
   bool overwrites_ = true;
-  std::string answer_;          // the JSON body of the response; empty: status 204
-  std::optional<Error> fault_;  // the error to report if the request failed
+  std::string response_body_;   // the JSON body of the response; empty: status 204
+  std::optional<Error> error_;  // the error to report if the request failed
   RowEdit row_;
 };
 

@@ -12,9 +12,11 @@ using control::OneShotRequest;
 
 ActorTypes::ActorTypes(boost::asio::io_context& io, const control::AppWatch& app,
                        std::function<void(std::string types)> changed)
-    : io_(io), app_(app), changed_(std::move(changed)), timers_(io), again_(timers_, [this] { ask(); }) {}
+    : io_(io), app_(app), changed_(std::move(changed)), timers_(io), retry_timer_(timers_, [this] {
+        fetch_config();
+      }) {}
 
-// Updates AppConfig::process before ask(), so workers learn of an app restart before they resume requests.
+// Updates AppConfig::process first, so that workers learn of an app restart before they resume requests.
 // The previous actor types remain valid until the app responds to GET /dapr/config.
 void ActorTypes::on_app() {
   const bool up = app_.app().state == api::AppState::up;
@@ -23,14 +25,14 @@ void ActorTypes::on_app() {
   next.process = app_.process();
   config_ = std::make_shared<const AppActors>(std::move(next));
   warned_ = false;
-  ask();
+  fetch_config();
 }
 
-void ActorTypes::ask() {
+void ActorTypes::fetch_config() {
   if (!up_) return;
-  spent_.reset();
+  finished_request_.reset();
   const std::string& origin = app_.settings().origin;
-  question_ = std::make_unique<OneShotRequest>(
+  request_ = std::make_unique<OneShotRequest>(
       io_, timers_,
       OneShotRequest::Question{
           .at = app_.addresses(),
@@ -42,11 +44,11 @@ void ActorTypes::ask() {
           .read = control::http_answer(limits::actor_config_bytes, true),
           .connect_timeout = app_.settings().connect_timeout,
           .timeout = limits::app_answer_time},
-      [this](const OneShotRequest::Answer& answer) { take(answer); });
+      [this](const OneShotRequest::Answer& answer) { on_response(answer); });
 }
 
-void ActorTypes::take(const OneShotRequest::Answer& answer) {
-  spent_ = std::move(question_);
+void ActorTypes::on_response(const OneShotRequest::Answer& answer) {
+  finished_request_ = std::move(request_);
   auto parsed = answer.status == 200 ? parse_app_config(answer.start) : std::nullopt;
   const bool has_none = answer.status == 404;
   if (!parsed && !has_none) {
@@ -57,7 +59,7 @@ void ActorTypes::take(const OneShotRequest::Answer& answer) {
                  "GET /dapr/config returned " +
                      (answer.status == 200 ? "no JSON object" : "status " + std::to_string(answer.status))},
                 {"remedy", "return the app's actor types from that path, or 404 if it has none"}});
-    again_.after(limits::actor_config_pause);
+    retry_timer_.after(limits::actor_config_pause);
     return;
   }
   auto [config, ignored] = std::move(parsed).value_or(ParsedConfig());

@@ -29,19 +29,19 @@ class ActorTypes final : public control::AppObserver {
   [[nodiscard]] std::shared_ptr<const api::AdapterView> view() const override { return config_; }
 
  private:
-  void ask();
-  void take(const control::OneShotRequest::Answer&);
+  void fetch_config();
+  void on_response(const control::OneShotRequest::Answer&);
 
   boost::asio::io_context& io_;
   const control::AppWatch& app_;
   std::function<void(std::string)> changed_;
   net::Timers timers_;
-  net::Timer again_;
+  net::Timer retry_timer_;
   bool up_ = false;
   bool warned_ = false;  // an unusable response has been logged since the app came up
   std::shared_ptr<const AppActors> config_;
-  std::unique_ptr<control::OneShotRequest> question_,
-      spent_;  // spent_ keeps a request alive during its own callback
+  std::unique_ptr<control::OneShotRequest> request_;
+  std::unique_ptr<control::OneShotRequest> finished_request_;  // kept alive during its own callback
 };
 
 }  // namespace ringside::dapr

@@ -1,3 +1,5 @@
+// Records in the store which app process this member serves, to detect that ringside has restarted while the
+// app kept running with its old actor instances.
 #include "daemon/dapr/service/app_history.hpp"
 
 #include <memory>
@@ -24,7 +26,7 @@ void AppHistory::on_view() {
 }
 
 void AppHistory::write() {
-  again_.cancel();
+  write_timer_.cancel();
   row_.cancel();
   row_.start(
       std::string(key_prefix) + "/" + context_.view->name, RowEdit::Kind::change,
@@ -42,9 +44,9 @@ void AppHistory::write() {
 // Actor calls are held back until set_history() is called, so it is called even if the store refused the
 // write because the row is locked or invalid.
 void AppHistory::written(const RowEdit::End& end) {
-  if (!end && end.error().code != api::Code::state_not_stored) return again_.after(limits::store_pause);
+  if (!end && end.error().code != api::Code::state_not_stored) return write_timer_.after(limits::store_pause);
   service_.use_all([this](Actors& actors) { actors.set_history(history_); });
-  again_.after(end ? refresh_time : dropped_pause);
+  write_timer_.after(end ? refresh_time : dropped_pause);
 }
 
 }  // namespace ringside::dapr

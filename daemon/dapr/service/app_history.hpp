@@ -13,7 +13,10 @@ namespace ringside::dapr {
 class AppHistory {
  public:
   AppHistory(Service& service, Context& context)
-      : service_(service), context_(context), row_(context), again_(context.timers, [this] { write(); }) {}
+      : service_(service),
+        context_(context),
+        row_(context),
+        write_timer_(context.timers, [this] { write(); }) {}
 
   void on_view();
 
@@ -23,10 +26,10 @@ class AppHistory {
 
   Service& service_;
   Context& context_;
-  std::optional<std::string> process_;  // AppConfig::process; nullopt: the app has not been up yet
+  std::optional<std::string> process_;  // identifies the app's process; nullopt: the app has not been up yet
   Actors::History history_ = Actors::History::unknown;  // determined by the first read of the history row
   RowEdit row_;
-  net::Timer again_;
+  net::Timer write_timer_;
 };
 
 }  // namespace ringside::dapr

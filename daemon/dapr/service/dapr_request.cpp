@@ -1,3 +1,5 @@
+// Handles one HTTP or gRPC request on listen.dapr, and translates its response into the one that daprd
+// (Dapr's sidecar) would send. A turn is the exclusive right to handle a request for an actor.
 #include "daemon/dapr/service/dapr_request.hpp"
 
 #include <algorithm>
@@ -88,7 +90,7 @@ void DaprRequest::begin(const http::RequestHead& head, const Client& client, boo
   is_head_request_ = head.method == "HEAD";
   body_ended_ = end;
   is_rpc_ = head.http2 && is_grpc(head.fields);
-  gathers_ = is_cut_ = false;
+  buffers_reply_ = is_truncated_ = false;
   status_ = 0;
   reply_.clear();
   rpc_.reset();
@@ -304,42 +306,42 @@ void DaprRequest::send_interim(const http::ResponseHead& head) {
 // message.
 void DaprRequest::send_reply(const http::ResponseHead& head, bool end) {
   const auto error = http::find(head.fields, http::Name::ringside_error);
-  of_ringside_ = error.has_value();
+  is_ringside_error_ = error.has_value();
   too_deep_ = target_.what == What::call && error == api::row(api::Code::loop).name;
-  gathers_ = is_rpc_ || of_ringside_ || (target_.what == What::call && head.status / 100 != 2);
-  if (!gathers_) return client_.send_reply(head, end);
+  buffers_reply_ = is_rpc_ || is_ringside_error_ || (target_.what == What::call && head.status / 100 != 2);
+  if (!buffers_reply_) return client_.send_reply(head, end);
   status_ = head.status;
   if (end) finish();
 }
 
 void DaprRequest::send_reply_body(std::string_view data) {
-  if (!gathers_) return client_.send_reply_body(data);
+  if (!buffers_reply_) return client_.send_reply_body(data);
   const std::size_t most = status_ / 100 == 2 ? limits::rpc_message_bytes : error_bytes;
-  is_cut_ = is_cut_ || data.size() > most - reply_.size();
+  is_truncated_ = is_truncated_ || data.size() > most - reply_.size();
   reply_ += data.substr(0, most - reply_.size());
 }
 
 void DaprRequest::send_reply_end(const http::Trailers& trailers) {
-  if (!gathers_) return client_.send_reply_end(trailers);
+  if (!buffers_reply_) return client_.send_reply_end(trailers);
   finish();
 }
 
 void DaprRequest::abort_reply() {
-  if (!gathers_) return client_.abort_reply();
+  if (!buffers_reply_) return client_.abort_reply();
   status_ = 500;
   reply_ = "the response was cut off";
   finish();
 }
 
 std::size_t DaprRequest::reply_backlog() const {
-  return gathers_ ? 0 : client_.reply_backlog();
+  return buffers_reply_ ? 0 : client_.reply_backlog();
 }
 
 void DaprRequest::finish() {
-  if (status_ / 100 == 2 && !of_ringside_)
-    return is_cut_ ? fail(too_large("the response")) : reply_rpc(reply_);
+  if (status_ / 100 == 2 && !is_ringside_error_)
+    return is_truncated_ ? fail(too_large("the response")) : reply_rpc(reply_);
   // An error from ActorStorage keeps its status. All other errors are reported as 500.
-  const bool is_storage_error = !of_ringside_ && target_.what != What::call;
+  const bool is_storage_error = !is_ringside_error_ && target_.what != What::call;
   fail({.status = is_storage_error ? status_ : 500,
         .code = too_deep_ ? too_deep : error_code(target_.what, method_),
         .message = error_message()});
@@ -347,13 +349,14 @@ void DaprRequest::finish() {
 
 std::string DaprRequest::error_message() const {
   const auto members = json::members_of(reply_);
-  if (of_ringside_ || target_.what != What::call) {
-    const auto text =
-        members ? json::string_of(json::member(*members, of_ringside_ ? "detail" : "message")) : std::nullopt;
+  if (is_ringside_error_ || target_.what != What::call) {
+    const auto text = members
+                          ? json::string_of(json::member(*members, is_ringside_error_ ? "detail" : "message"))
+                          : std::nullopt;
     return text.value_or(reply_);
   }
   return "error from actor service: (status: " + std::to_string(status_) + ") " + reply_ +
-         (is_cut_ ? " ..." : "");
+         (is_truncated_ ? " ..." : "");
 }
 
 void DaprRequest::send_metadata() {

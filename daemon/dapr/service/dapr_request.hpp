@@ -1,5 +1,5 @@
-// Handles one HTTP or gRPC request on listen.dapr. The request runs as an HttpExchange, and its response is
-// translated into the response that daprd would send.
+// Handles one HTTP or gRPC request on listen.dapr. The request runs as an HttpExchange (ringside's ordinary
+// request pipeline), and its response is translated into the response that daprd would send.
 #pragma once
 
 #include <cstddef>
@@ -27,6 +27,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   void drained() override;
   [[nodiscard]] bool client_ended() override { return !exchange_->active() || exchange_->client_ended(); }
   void cancel() override;
+  // Aborts the request if it is among those that `what` selects.
   void cut(Cut what) override { exchange_->cut(what); }
   [[nodiscard]] const Route& route() const override { return route_; }
   [[nodiscard]] ExchangeHandle& exchange() override { return exchange_; }
@@ -56,7 +57,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   [[nodiscard]] bool find_app(const http::RequestHead&);
   void await_message(const http::RequestHead&);
   void begin_rpc();
-  void finish();
+  void finish();  // translates the buffered response and sends it
 
   void send_metadata();
   void answer(int status, std::string json);
@@ -75,7 +76,7 @@ class DaprRequest final : public AdapterRequest, Downstream {
   Target target_;
   OwnedHead head_;  // a copy of the request's headers, kept in the phases `gathering` and `waiting`
   Route route_;
-  std::string chain_;
+  std::string chain_;       // the Dapr-Reentrancy-Id generated for a new call chain
   http::RequestHead sent_;  // what is passed to the exchange; a member so that its memory is reused
 
   bool is_rpc_ = false;
@@ -83,11 +84,11 @@ class DaprRequest final : public AdapterRequest, Downstream {
   std::optional<Rpc> rpc_;
   std::string_view unsent_;  // the part of rpc_'s body that has not been passed to the exchange
 
-  // The following fields describe a response that is buffered (gathers_) for translation into Dapr's format.
-  bool gathers_ = false;
+  // The following fields describe a response that is buffered for translation into Dapr's format.
+  bool buffers_reply_ = false;
   // Whether the response has a Ringside-Error header, and whether that error is `loop`.
-  bool of_ringside_ = false, too_deep_ = false;
-  bool is_cut_ = false;  // reply_ is truncated
+  bool is_ringside_error_ = false, too_deep_ = false;
+  bool is_truncated_ = false;  // reply_ is truncated
   int status_ = 0;
   std::string reply_;
 

@@ -1,3 +1,5 @@
+// Decides which member hosts each Dapr actor, and stores an actor's reminders as delayed messages to itself
+// in its outbox (the key's list of unsent messages).
 #include "daemon/dapr/service/service.hpp"
 
 #include <map>

@@ -63,7 +63,8 @@ class Service {
   [[nodiscard]] std::unique_ptr<Adapter> make_adapter(Context&,
                                                       bool is_first);  // for worker::Shared::make_adapter
 
-  // Called on the control thread with each new view, before the workers receive it.
+  // Called on the control thread with each new view (a snapshot of the cluster and the app), before the
+  // workers receive it.
   void on_view(const api::View&);
 
   // Calls `use` with the Actors object of the key's shard, under the shard's lock, and returns the result.
@@ -79,7 +80,7 @@ class Service {
   SlowCalls slow_calls;
 
  private:
-  void scan(const std::function<void(Actors&, keys::Key&)>& visit);
+  void scan(const std::function<void(Actors&, keys::Key&)>& visit);  // visits each actor in memory
 
   keys::KeyService& keys_;
   const bool is_on_;
@@ -103,12 +104,12 @@ class Service {
 // Whether this node's app has the actor's type.
 [[nodiscard]] bool has_type_of(const api::View&, std::string_view key);
 
-// Each reminder is stored as a message from the actor to itself. The actor's document keeps only the
-// reminder's name, with a placeholder due time that is never reached. Because the document lists the
-// reminder, `ringside state import` can replace it, and deleting the key's value cancels it.
+// Each reminder is stored as a message from the actor to itself. The actor's document (its stored value)
+// keeps only the reminder's name, with a placeholder due time that is never reached. Because the document
+// lists the reminder, `ringside state import` can replace it, and deleting the key's value cancels it.
 
-// Decodes the value of an actor's key, and fills in the reminders from the key's outbox. Returns nullopt if
-// the value is not an actor's document.
+// Decodes the value of an actor's key, and fills in the reminders from the key's outbox of unsent messages.
+// Returns nullopt if the value is not an actor's document.
 [[nodiscard]] std::optional<Document> document_in(const keys::StateSnapshot&);
 // Returns the change that replaces the state in `snapshot` with the document, and updates the reminders in
 // the outbox to match.

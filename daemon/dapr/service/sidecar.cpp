@@ -1,3 +1,7 @@
+// Sends ringside's own requests to Dapr actors: reminders, timers and deactivations. A delivery is one
+// attempt to send such a request. A turn is the exclusive right to handle a request for an actor. An actor's
+// document is the stored value with its state and the names of its reminders, which are themselves stored as
+// delayed messages.
 #include "daemon/dapr/service/sidecar.hpp"
 
 #include "daemon/dapr/service/dapr_request.hpp"
@@ -71,7 +75,7 @@ void Sidecar::call_actor(messages::Delivery& delivery, OwnRequest request, const
 }
 
 void Sidecar::warn_of(const std::string& path, const messages::OwnResult& result) {
-  if (result.end == messages::OwnResult::End::failed && failures_.due(Clock::now()))
+  if (result.end == messages::OwnResult::End::failed && failure_log_throttle_.due(Clock::now()))
     obs::log(obs::Level::warn, "actor_callback_failed", {{"path", path}, {"cause", result.cause}});
 }
 
@@ -122,7 +126,7 @@ void Sidecar::send_reminder(messages::Delivery& delivery, const Reminder& remind
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const messages::OwnResult& result) {
     warn_of(path, result);
     // An attempt that certainly did not reach the app doesn't count against the reminder's failure policy.
-    // Neither does an app crash, unless an isolated retry shows that this reminder caused it.
+    // Neither does an app crash, unless a retry that runs alone shows that this reminder caused it.
     if (result.end == messages::OwnResult::End::stale) return delivery.finish();
     if (result.was_not_run() || result.end == messages::OwnResult::End::moved ||
         result.outcome == messages::OwnResult::Outcome::app_ended)

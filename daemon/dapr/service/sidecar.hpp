@@ -1,7 +1,8 @@
 // The per-worker part of the Dapr adapter. Requests on listen.dapr start in dapr_request.hpp and pass through
 // the stages in stages.hpp. This class also sends the requests that ringside itself makes to actors: PUT for
 // reminders and timers that are due, and DELETE to deactivate idle or moved actors. Each of these requests
-// waits for the actor's turn.
+// waits for the actor's turn (the exclusive right to handle a request for it). A delivery is one attempt to
+// send such a request.
 #pragma once
 
 #include "daemon/dapr/service/app_history.hpp"
@@ -39,11 +40,12 @@ class Sidecar final : public Adapter, messages::TimerAdapter {
                   std::function<void(const messages::OwnResult&)> then);
   void send_timer(messages::Delivery&, const Actors::Due&);
   void send_reminder(messages::Delivery&, const Reminder&);
+  // Applies `edit` to the actor's stored state and reminders, and finishes the delivery.
   void store(messages::Delivery&, std::function<void(Document&, WallTime now)> edit);
   void warn_of(const std::string& path, const messages::OwnResult&);
 
   std::optional<AppHistory> history_;  // on the first worker only
-  obs::LogThrottle failures_;
+  obs::LogThrottle failure_log_throttle_;
 };
 
 }  // namespace ringside::dapr

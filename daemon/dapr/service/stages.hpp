@@ -1,4 +1,7 @@
 // The two stages that the Dapr adapter adds to the request pipeline (worker/exchange/stage.hpp).
+//
+// A turn is the exclusive right to handle a request for an actor. An actor's host is the member whose app
+// runs it.
 #pragma once
 
 #include "daemon/base/hex.hpp"
@@ -206,7 +209,7 @@ class InstanceStage final : public Stage {
 
   Service& service_;
   TurnStage& turn_stage_;
-  std::uint64_t timer_ = 0;  // see OwnRequest::timer
+  std::uint64_t timer_ = 0;  // number of the timer call or deactivation; 0: any other call
   bool has_entered_ = false;
   net::Timer deadlock_check_{context_.timers, [this] { check_deadlock(); }};
 };

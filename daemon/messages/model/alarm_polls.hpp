@@ -1,5 +1,7 @@
-// Plans the queries with which a member finds its due alarms and messages in the store. Pure: no clock, I/O or
-// threads.
+// Plans the queries with which a member finds its due alarms and messages in the store. Pure: no clock, I/O
+// or threads.
+//
+// A slice is one of the fixed hash ranges by which stored rows are indexed.
 #pragma once
 
 #include <cstddef>

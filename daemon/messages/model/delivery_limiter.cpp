@@ -1,3 +1,5 @@
+// Decides when each message delivery may start. An isolated retry runs a message that is suspected of
+// crashing the app apart from other deliveries.
 #include "daemon/messages/model/delivery_limiter.hpp"
 
 #include <algorithm>

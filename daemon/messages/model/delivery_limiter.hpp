@@ -1,5 +1,5 @@
-// Isolates the retry of a suspected poison message (message.hpp) from the other deliveries to this member's
-// app, so that a crash can be attributed to it. Pure: no clock, I/O or threads.
+// Isolates the retry of a suspected poison message (one that crashes the app) from the other deliveries to
+// this member's app, so that a crash can be attributed to it. Pure: no clock, I/O or threads.
 //
 // An ordinary crash puts many jobs under suspicion, and each of them may take minutes to run. So the
 // isolation starts out loose, and gets stricter with each crash that the message is blamed for:

@@ -1,3 +1,5 @@
+// Schedules, alarms and dead letters of stored messages. An isolated retry runs a message that is suspected
+// of crashing the app apart from other deliveries.
 #include "daemon/messages/model/message.hpp"
 
 #include <algorithm>

@@ -1,6 +1,11 @@
 // A message is a stored request that one key sends to another key, or to itself (decisions/0093, 0114). Pure.
 //
-// A message may be delivered more than once. The receiver detects that by a receipt (keys/receipt.hpp).
+// A message may be delivered more than once. The receiver detects that because it stores a receipt, a record
+// of the message's id, together with its change.
+//
+// The message waits in the sending key's outbox. An isolated retry runs a message that is suspected of
+// crashing the app apart from other deliveries. A turn is a request's exclusive access to its key, and its
+// changes are committed together. An adapter serves some keys to the app through another protocol.
 #pragma once
 
 #include "daemon/keys/receipt.hpp"
@@ -18,7 +23,8 @@ struct MessageOptions {
   std::int64_t most_runs = 0;           // maximum number of runs; replaces limits::message_retry_time
   std::string tracestate{}, baggage{};  // the W3C headers of the same names
   // Set if another feature has stored the message to tell the app about an event (EventProducer). The text is
-  // that feature's own, except that it begins with two words: the kind of the event and what it has happened to.
+  // that feature's own, except that it begins with two words: the kind of the event and what it has happened
+  // to.
   std::string event{};
 
   friend bool operator==(const MessageOptions&, const MessageOptions&) = default;

@@ -1,3 +1,5 @@
+// Applies changes to a key's outbox, which holds the messages that it has yet to deliver. A turn is a
+// request's exclusive access to its key, and its changes are committed together.
 #include "daemon/messages/model/outbox.hpp"
 
 #include <algorithm>
@@ -170,8 +172,8 @@ bool has_room(const OutboxPtr& outbox, std::span<const MessageChange> changes, s
   for (const MessageChange& change : changes) bytes += change.message ? change.message->bytes() : 0;
   if (messages_of(outbox).size() + changes.size() <= limits::outbox_messages && bytes <= limits::outbox_bytes)
     return true;  // the changes fit even if they replace no message
-  // Events don't count. Otherwise a burst of them could fill the outbox and leave their handlers unable to send
-  // anything.
+  // Events don't count. Otherwise a burst of them could fill the outbox and leave their handlers unable to
+  // send anything.
   const auto use_of = [](const OutboxPtr& of) {
     std::pair<std::size_t, std::size_t> use;
     for (const MessagePtr& message : messages_of(of))

@@ -1,7 +1,8 @@
 // The messages that are stored under one key (decisions/0093, 0114). Pure.
 //
-// The outbox is part of the key's row, so it is stored in the same write as the key's value and is protected
-// by the row's version. Dead letters are only kept in the store. The outbox just counts them.
+// The outbox is part of the key's row (everything that is stored for the key), so it is stored in the same
+// write as the key's value and is protected by the row's version. Dead letters are only kept in the store.
+// The outbox just counts them.
 #pragma once
 
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -50,8 +51,8 @@ class Outbox final : public keys::Part {
                                       keys::Version version = {});
   [[nodiscard]] static OutboxPtr with(const OutboxPtr&, std::span<const MessageChange>, WallTime now,
                                       keys::Version version = {});
-  // Removes a message that has been delivered, or replaces it with its next repetition. `stored` is the version
-  // of the row that the store has.
+  // Removes a message that has been delivered, or replaces it with its next repetition. `stored` is the
+  // version of the row that the store has.
   [[nodiscard]] static OutboxPtr after_delivery(const OutboxPtr&, const Message&, WallTime now, keys::Version,
                                                 keys::Version stored);
 
@@ -59,7 +60,8 @@ class Outbox final : public keys::Part {
   // Drops the `dead_changes` that have been stored.
   [[nodiscard]] keys::PartPtr trimmed(const keys::Parts&, keys::Version stored) const override;
   [[nodiscard]] std::int64_t undelivered() const override { return std::ssize(messages) + dead; }
-  // For a message that the store still has: whether it is gone because it was delivered, rather than cancelled.
+  // For a message that the store still has: whether it is gone because it was delivered, rather than
+  // cancelled.
   [[nodiscard]] bool was_delivered(keys::RepeatId) const;
 
   std::vector<MessagePtr> messages;  // the live messages, sorted by Message::number

@@ -1,3 +1,5 @@
+// Chooses a key's next message, and sets the timer for it. A poll asks the store for messages that are due
+// soon, and a sweep for overdue ones. A key's row is everything that is stored for it.
 #include "daemon/messages/model/outbox_timer.hpp"
 
 #include <algorithm>

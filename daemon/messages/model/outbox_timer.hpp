@@ -1,4 +1,7 @@
 // Decides when each of a key's messages is delivered. Pure: no clock, I/O or threads.
+//
+// A lane is a class of timers. Lane::stored is for the messages and alarms in a key's row, which is
+// everything that is stored for the key.
 #pragma once
 
 #include <any>
@@ -84,14 +87,14 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   };
 
   [[nodiscard]] Next next(Now) const;
-  void plan(Now);
+  void plan(Now);  // sets the timer for the next message
   void set_no_later_than(Instant);
 
   TimerContext& context_;
   std::atomic<std::size_t>* counted_in_ = nullptr;
   bool is_checking_row_ = false, awaits_release_ = false;
   std::vector<MessagePtr> in_flight_;
-  WallTime listed_{};
+  WallTime listed_{};  // the due time that a poll of the store has reported
   Pause pause_;
 };
 

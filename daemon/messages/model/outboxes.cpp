@@ -1,3 +1,6 @@
+// Commits changes to a key's outbox (the messages that it has yet to deliver), and maintains its timer. A
+// turn is a request's exclusive access to its key, and its changes are committed together. A stale change no
+// longer applies, and is refused.
 #include "daemon/messages/model/outboxes.hpp"
 
 #include "daemon/base/text.hpp"
@@ -6,7 +9,8 @@ namespace ringside::messages {
 
 namespace {
 
-// A delivery is only aborted once its cancellation is stored, because the cancellation could still be dropped.
+// A delivery is only aborted once its cancellation is stored, because the cancellation could still be
+// dropped.
 class AbortDelivery final : public keys::Action {
  public:
   AbortDelivery(const Outboxes::Abort& abort, Cancelled message)
@@ -18,8 +22,9 @@ class AbortDelivery final : public keys::Action {
   Cancelled message_;
 };
 
-// Removing a message is stale if it has since been delivered, cancelled or replaced, unless the request itself has
-// erased it. Sends from a read in a shared turn are stale if other requests have since filled the outbox.
+// Removing a message is stale if it has since been delivered, cancelled or replaced, unless the request
+// itself has erased it. Sends from a read in a shared turn are stale if other requests have since filled the
+// outbox.
 bool is_stale(const keys::Draft& draft, std::span<const MessageChange> changes) {
   const keys::TurnQueue::Running& request = draft.commit->request;
   return !can_remove_all(outbox_of(request.has_erased() ? request.erased_parts : draft.before), changes) ||

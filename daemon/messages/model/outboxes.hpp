@@ -1,5 +1,7 @@
-// Connects messages to the table of keys. It applies MessageChanges when a key commits, and keeps an OutboxTimer
-// for each key that has a message due soon. Pure: no clock, I/O or threads.
+// Connects messages to the table of keys. It applies MessageChanges when a key commits, and keeps an
+// OutboxTimer for each key that has a message due soon. Pure: no clock, I/O or threads.
+//
+// A key's outbox holds the messages that it has yet to deliver.
 #pragma once
 
 #include "daemon/keys/table.hpp"
@@ -11,8 +13,8 @@ class Outboxes final : public keys::PartType {
  public:
   using Abort = std::function<void(const Cancelled&)>;
 
-  // Both functions are called on any thread, while a shard is locked. At most `failing_max` keys keep a timer for
-  // their next retry. Any others wait for a later poll of the store.
+  // Both functions are called on any thread, while a shard is locked. At most `failing_max` keys keep a timer
+  // for their next retry. Any others wait for a later poll of the store.
   Outboxes(std::function<PausedPathsPtr()> paused, Abort abort,
            std::size_t failing_max = limits::failing_timers)
       : PartType(type_tag<Outbox>),

@@ -1,3 +1,6 @@
+// Chooses between a retry and a dead letter after a failed delivery. An isolated retry runs a message that is
+// suspected of crashing the app apart from other deliveries. An attempt marker is stored before such an
+// attempt and cleared by its result, so a crash leaves evidence.
 #include "daemon/messages/model/retry_policy.hpp"
 
 #include <algorithm>

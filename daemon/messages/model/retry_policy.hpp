@@ -26,11 +26,11 @@ struct FailedAttempt {
   std::string_view cause{};
   WallTime began{}, ended{};
   Millis retry_after{};                      // the delay that the app has asked for
-  PoisonStatus before = PoisonStatus::none;  // the message's status before the attempt marker was stored
+  PoisonStatus before = PoisonStatus::none;  // the message's status before this attempt began
 };
 
 // Returns the message either with the time of its next attempt, or as a dead letter. Pass the message as it
-// currently is in the outbox. Alarms and reminders are never dead-lettered.
+// is currently stored. Alarms and reminders are never dead-lettered.
 [[nodiscard]] Message after_attempt(Message message, const FailedAttempt&, Rng&, const EventProducer& = {});
 
 // The backoff after this many consecutive failures, before jitter is added: 1, 2, 4 ... 240 seconds.

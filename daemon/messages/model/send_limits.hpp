@@ -1,5 +1,7 @@
-// Limits how many deliveries a member has in flight: in total, and to each key and member. Pure: no clock, I/O
-// or threads.
+// Limits how many deliveries a member has in flight: in total, and to each key and member. Pure: no clock,
+// I/O or threads.
+//
+// A delivery is the request that carries a stored message to its receiving key.
 #pragma once
 
 #include <list>
@@ -12,10 +14,10 @@
 
 namespace ringside::messages {
 
-// Limits the number of requests in flight for one lane. A request that has no response after
-// limits::alarm_slow_time is considered slow and gives up its slot, so that hanging handlers don't block the
-// timers of other keys. Slots aren't freed in this way while the app is working through a queue of requests,
-// because additional requests would only time out in that queue.
+// Limits the number of requests in flight for one class of timers (a keys::Lane). A request that has no
+// response after limits::alarm_slow_time is considered slow and gives up its slot, so that hanging handlers
+// don't block the timers of other keys. Slots aren't freed in this way while the app is working through a
+// queue of requests, because additional requests would only time out in that queue.
 class SendWindow {
  public:
   using Slot = std::pair<Instant, std::uint64_t>;
@@ -43,13 +45,14 @@ class SendWindow {
 //
 // A delivery first takes a permit for its receiving key. A key handles one message at a time, so any further
 // concurrent deliveries to it are *extra*. They allow commits to be batched, but spend most of their time
-// waiting for the key's turn, so all receivers share a small pool of them.
+// waiting for exclusive access to the key, so all receivers share a small pool of them.
 class Destinations {
  public:
   struct Limit {
     std::string name;
     std::size_t in_flight;
   };
+  // The result of take(); `all`: the delivery has every permit and may start.
   enum class Taken : std::uint8_t { all, waits, too_many_wait };
 
   explicit Destinations(std::size_t extra) : extra_left_(extra) {}
@@ -60,7 +63,8 @@ class Destinations {
   void release(const Due&);
   [[nodiscard]] bool can_resume() const { return !resumed_.empty(); }
   [[nodiscard]] Due resume();
-  // Call once per limits::alarm_poll. Counts the deliveries that would wait over a minute at the present rates.
+  // Call once per limits::alarm_poll. Counts the deliveries that would wait over a minute at the present
+  // rates.
   [[nodiscard]] std::size_t count_stalled();
 
  private:

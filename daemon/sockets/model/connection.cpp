@@ -1,3 +1,5 @@
+// The state machine of one socket at its entry member, the member that has the client's connection. The
+// "owner" is the member that serves the socket's key. A turn is a request's exclusive access to that key.
 #include "daemon/sockets/model/connection.hpp"
 
 #include <algorithm>

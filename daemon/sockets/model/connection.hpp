@@ -11,6 +11,11 @@
 // output. A browser that reloads the page does not wait for that frame. So if messages are still queued ahead
 // of a close, the close is announced to the owner at once, and the owner delays new opens until the close has
 // been handled.
+//
+// A held socket is a WebSocket or event stream that ringside keeps open for the app. A socket's entry member
+// is the cluster member that has the client's connection. The "owner" is the member that serves the socket's
+// key and keeps its socket registry, the stored list of its sockets. An "open" is the request that tells the
+// app about a new socket.
 #pragma once
 
 #include <list>
@@ -25,6 +30,8 @@ namespace ringside::sockets {
 
 class Connection {
  public:
+  // Why a socket closes. `vanished`: the client left without a Close frame. `leaving`: this member is
+  // shutting down. `unlisted`: the socket is no longer in the socket registry.
   enum class Cause : std::uint8_t { client, app, vanished, invalid, failed, overloaded, leaving, unlisted };
   struct End {
     Cause cause;

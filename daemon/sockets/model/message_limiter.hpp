@@ -1,6 +1,8 @@
 // Limits how many socket messages one worker has in flight, and queues the rest in order at the entry member.
 // Without this limit, a key with many sockets would keep its request queue full, and rejecting messages would
 // take more time than handling them. Pure: no clock, I/O or threads.
+//
+// A socket's entry member is the cluster member that has the client's connection.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>

@@ -1,3 +1,6 @@
+// Encodes and filters socket output. A push is a batch of it that a key's owner sends to the member that has
+// the clients' connections.
+//
 // In a push, each output is encoded as a line of hex numbers followed by its data. Every number is followed
 // by a space. The numbers are serial, kind, code, reply_to, owner, both parts of row_count, made, the size of
 // the data, and then the socket numbers, each as the difference from the previous one.

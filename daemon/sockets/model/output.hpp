@@ -1,5 +1,8 @@
 // The output that a key's owner sends to the sockets at one entry member, and its encoding between members
 // (decisions/0116). Pure.
+//
+// A socket's entry member is the cluster member that has the client's connection. A push is a request that
+// carries a batch of output from a key's owner to an entry member.
 #pragma once
 
 #include "daemon/keys/row.hpp"
@@ -14,7 +17,7 @@ struct SocketId {
 
   ProcessId process = 0;  // the entry member's process
   // The index of the entry member's worker in the top bits, and a counter that starts at 1. 0 identifies a
-  // sender record (registry.hpp).
+  // sender record, which is not a socket but notes that an owner may have output in transit.
   std::uint64_t number = 0;
 
   friend auto operator<=>(const SocketId&, const SocketId&) = default;

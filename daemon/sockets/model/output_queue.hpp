@@ -4,6 +4,8 @@
 // entry member confirms it. A key can't move to a new owner while it has queued output, so the queue gives up
 // if the entry member stalls. It then only remembers which sockets have lost output, and reports that once
 // the entry member responds again.
+//
+// A socket's entry member is the cluster member that has the client's connection.
 #pragma once
 
 #include <deque>
@@ -34,7 +36,7 @@ class OutputQueue {
   // Whether there are losses that still have to be reported.
   [[nodiscard]] bool has_losses() const { return !lost_.empty() || !reported_.empty(); }
   [[nodiscard]] bool holds_keys() const { return !queue_.empty(); }
-  [[nodiscard]] Instant moved_at() const { return moved_at_; }
+  [[nodiscard]] Instant moved_at() const { return moved_at_; }  // when the queue last made progress
 
  private:
   void lose(Output&);

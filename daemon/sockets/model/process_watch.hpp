@@ -2,6 +2,8 @@
 //
 // A wrong verdict only closes sockets, and doesn't violate any guarantee about state. So this class is
 // simpler than ownership::LeaseArbiter, and uses longer timeouts.
+//
+// A key's socket registry is the stored list of its sockets. Each entry names the process that it depends on.
 #pragma once
 
 #include <map>

@@ -1,3 +1,6 @@
+// Commits changes to socket registries (each key's stored list of its sockets). An "open" is the request that
+// tells the app about a new socket. A turn is a request's exclusive access to its key, and its changes are
+// committed together.
 #include "daemon/sockets/model/registries.hpp"
 
 #include "daemon/base/text.hpp"
@@ -45,8 +48,8 @@ class AfterEarlierCloses final : public keys::Condition {
                                  *outboxes_.paused());
   }
 
-  // A key's timer is normally only set by a write or a poll. A key that has just moved here has had neither, so its
-  // close events wouldn't be delivered yet.
+  // A key's timer is normally only set by a write or a poll. A key that has just moved here has had neither,
+  // so its close events wouldn't be delivered yet.
   void prepare(keys::Table& table, keys::Key& key, Now now) override {
     if (const messages::OutboxPtr outbox = messages::outbox_of(key.row.parts))
       outboxes_.listed(table, {key.name, next_due(outbox)}, now);
@@ -64,8 +67,8 @@ Registries::Registries(ProcessId self, messages::Outboxes& outboxes, Send send)
   outboxes.set_event_producer({event_field, is_untried_event});
 }
 
-// A turn doesn't see its own changes to sockets, so there is nothing to preview. A change that only sends output
-// doesn't modify the row.
+// A turn doesn't see its own changes to sockets, so there is nothing to preview. A change that only sends
+// output doesn't modify the row.
 bool Registries::apply(keys::Draft& draft) const {
   if (draft.commit == nullptr) return true;
   const auto changes = draft.operations.of<SocketChange>();

@@ -1,3 +1,8 @@
+// Applies changes to a socket registry, the stored list of a key's sockets. A sender record in that list
+// names an owner process that may still have output in transit. Events reach the app through the key's outbox
+// of undelivered messages. A socket's entry member is the cluster member that has the client's connection. A
+// deferred message is one that was stored for later delivery because its entry member had to exit. A room is
+// a key with many sockets, such as a chat room.
 #include "daemon/sockets/model/registry.hpp"
 
 #include <algorithm>
@@ -65,8 +70,8 @@ messages::Message with_state(messages::Message deferred, std::string_view socket
 
 // --- the registry
 
-// Only so much counts, or a large room would evict itself after every message. Its memory is limited by the number
-// of connections anyway.
+// Only so much counts, or a large room would evict itself after every message. Its memory is limited by the
+// number of connections anyway.
 std::size_t SocketRegistry::cached_bytes() const {
   constexpr std::size_t counted = 128 << 10;
   return std::min(bytes, counted);
@@ -326,7 +331,8 @@ void SocketRegistryEdit::take(const DeferMessage& deferred) {
   message.set_options(std::move(options));
 }
 
-// Closes the socket. If it is closed already, only the code and the reason that the app will get are replaced.
+// Closes the socket. If it is closed already, only the code and the reason that the app will get are
+// replaced.
 void SocketRegistryEdit::close_socket(SocketId id, const Payload& close) {
   const SocketPtr socket = find_socket(registry, id);
   if (!socket) return;

@@ -8,6 +8,11 @@
 // The registry also has a *sender record* for each owner process that may have output on its way to another
 // member. If that process dies, its output may be lost, so the record is replaced by a `resume` event for the
 // app.
+//
+// A key's row is everything that is stored for it, including its outbox of undelivered messages. A socket's
+// entry member is the cluster member that has the client's connection. A room is a key with many sockets,
+// such as a chat room. A turn is a request's exclusive access to its key, and its changes are committed
+// together.
 #pragma once
 
 #include <variant>

@@ -1,3 +1,5 @@
+// Tracks the live appends of a turn (a request's exclusive access to its key). These are stored at once,
+// instead of when the turn commits.
 #include "daemon/streams/model/live.hpp"
 
 #include <algorithm>

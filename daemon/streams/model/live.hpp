@@ -1,6 +1,8 @@
-// Keeps track of a turn's live appends, which are stored at once instead of with the turn (decisions/0115). Each
-// one names its turn, so that a stream can reject it if it arrives after a later turn of the same key has appended
-// (StreamChange::turn). Pure.
+// Keeps track of a turn's live appends, which are stored at once instead of with the turn (decisions/0115).
+// Each one names its turn, so that a stream can reject it if it arrives after a later turn of the same key
+// has appended (StreamChange::turn). Pure.
+//
+// A turn is a request's exclusive access to its key, and its changes are committed together.
 #pragma once
 
 #include "daemon/keys/transaction.hpp"

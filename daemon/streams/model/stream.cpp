@@ -1,3 +1,5 @@
+// Validates and applies changes to a key's streams. A turn is a request's exclusive access to its key, and
+// its changes are committed together. A fork is a point at which the store was copied or restored.
 #include "daemon/streams/model/stream.hpp"
 
 #include <algorithm>
@@ -206,8 +208,8 @@ StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
 std::optional<StreamsPtr> Streams::with(StreamsPtr all, std::span<const StreamChange> changes, WallTime now) {
   std::vector<std::int64_t> created;
   for (const StreamChange& given : changes) {
-    // If a turn meant to create a stream and another writer has done so first, all of the turn's appends must go to
-    // that writer's stream.
+    // If a turn meant to create a stream and another writer has done so first, all of the turn's appends must
+    // go to that writer's stream.
     std::optional<StreamChange> redirected;
     if (given.creates)
       created.push_back(given.id);

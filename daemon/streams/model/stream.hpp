@@ -1,9 +1,12 @@
-// Streams: the append-only logs of a key (decisions/0095). Pure. The rules are those of the Durable Streams protocol,
-// sections 4 and 5.1 to 5.4.
+// Streams: the append-only logs of a key (decisions/0095). Pure. The rules are those of the Durable Streams
+// protocol, sections 4 and 5.1 to 5.4.
 //
 // Like its outbox, a key's streams are part of its row. They are therefore stored in the same write as its
 // value, and the row's version prevents two owners from forking them. Only the end of a stream is kept in
 // memory.
+//
+// A turn is a request's exclusive access to its key, and its changes are committed together. A live append is
+// stored at once, instead of with the turn that makes it.
 #pragma once
 
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -156,9 +159,11 @@ class Streams final : public keys::Part {
 [[nodiscard]] StreamPtr find_stream(const StreamsPtr&, std::string_view name, WallTime now = {});
 // Returns the change with its `id` filled in, so that it can't apply to a later stream of the same name.
 [[nodiscard]] StreamChange with_stream_id(StreamChange, const StreamsPtr&, WallTime now, Rng&);
+// Returns whether the change can be applied, or else why not.
 [[nodiscard]] StreamVerdict judge(const StreamsPtr&, const StreamChange&, WallTime now);
 
-// The predicate with which a long poll watches a key: whether a commit has changed what a reader of the stream sees.
+// The predicate with which a long poll watches a key: whether a commit has changed what a reader of the
+// stream sees.
 struct StreamWatch {
   std::string name;
 
@@ -167,8 +172,8 @@ struct StreamWatch {
   }
 };
 
-// Applies StreamChanges when a key commits. They are stale if any of them no longer applies, so concurrent appends
-// don't conflict.
+// Applies StreamChanges when a key commits. They are stale if any of them no longer applies, so concurrent
+// appends don't conflict.
 class StreamsType final : public keys::PartType {
  public:
   StreamsType() : PartType(type_tag<Streams>) {}

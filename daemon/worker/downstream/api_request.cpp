@@ -1,3 +1,5 @@
+// Serves requests for ringside's own API from the view (this worker's snapshot of the cluster's state). A
+// Watch is such a request that stays open: a long poll, a stream, or a wait for all workers' statistics.
 #include "daemon/worker/downstream/api_request.hpp"
 
 #include <boost/asio/post.hpp>
@@ -64,33 +66,34 @@ api::Problem api_body_too_large() {
           .detail = "API bodies are limited to " + std::to_string(limits::api_body_bytes) + " bytes"};
 }
 
-Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::Response first, bool to_head)
+Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::Response initial,
+             bool to_head)
     : context_(context),
       downstream_(downstream),
       request_(std::move(request)),
-      kind_(first.later),
+      kind_(initial.later),
       is_head_request_(to_head),
-      pool_(Watches::pool_of(request_.client())),
-      subscription_(first.subscription),
+      poll_counter_(Watches::poll_counter_of(request_.client())),
+      subscription_(initial.subscription),
       index_(context.view->index),
-      timer_(context.timers, [this] { on_time(); }) {
+      timer_(context.timers, [this] { on_timer(); }) {
   context_.watches->all_.push_back(this);
   switch (kind_) {
     case api::Later::no: break;
     case api::Later::poll:
-      ++context_.watches->polls_[pool_];
+      ++context_.watches->polls_[poll_counter_];
       context_.metrics.long_polls.add(1);
-      timer_.after(first.wait);
+      timer_.after(initial.wait);
       break;
     case api::Later::stream:
       context_.metrics.event_streams.add(1);
-      begin_stream(first);
+      begin_stream(initial);
       break;
-    case api::Later::stats: gather(); break;
+    case api::Later::stats: gather_stats(); break;
     case api::Later::logs:
       context_.metrics.log_streams.add(1);
-      begin_stream(first);
-      read_log(first.log_level);
+      begin_stream(initial);
+      read_log(initial.log_level);
       break;
   }
 }
@@ -103,7 +106,7 @@ void Watch::cancel() {
   switch (std::exchange(kind_, api::Later::no)) {
     case api::Later::no: return;
     case api::Later::poll:
-      --context_.watches->polls_[pool_];
+      --context_.watches->polls_[poll_counter_];
       context_.metrics.long_polls.add(-1);
       break;
     case api::Later::stream: context_.metrics.event_streams.add(-1); break;
@@ -126,7 +129,7 @@ void Watch::view_changed() {
     case api::Later::poll:
       if (std::exchange(index_, context_.view->index) != context_.view->index) poll_again(false);
       return;
-    case api::Later::stream: return write_on();
+    case api::Later::stream: return write_pending();
     case api::Later::no:
     case api::Later::logs:
     case api::Later::stats: return;
@@ -135,8 +138,8 @@ void Watch::view_changed() {
 
 void Watch::end() {
   if (kind_ == api::Later::poll) return poll_again(true);
-  if (!has_no_end(kind_)) return;  // gather() sends the response once the statistics are collected
-  write_on();
+  if (!has_no_end(kind_)) return;  // gather_stats() sends the response once the statistics are collected
+  write_pending();
   cancel();
   downstream_.send_reply_end({});
 }
@@ -149,27 +152,27 @@ void Watch::poll_again(bool waited) {
   if (waited) timer_.after(response.wait);
 }
 
-void Watch::on_time() {
+void Watch::on_timer() {
   if (kind_ == api::Later::poll) return poll_again(true);
   if (has_no_end(kind_)) check_stream_health();
 }
 
 // --- streams
 
-void Watch::begin_stream(const api::Response& first) {
-  http::ResponseHead head = head_of(first);
-  head.fields.push_back({"Content-Type", first.content_type});
+void Watch::begin_stream(const api::Response& initial) {
+  http::ResponseHead head = head_of(initial);
+  head.fields.push_back({"Content-Type", initial.content_type});
   head.framing.kind = http::BodyKind::chunked;
   downstream_.send_reply(head, false);
-  write_on();
+  write_pending();
   timer_.after(limits::event_comment_time);
 }
 
 void Watch::drained() {
-  if (has_no_end(kind_)) write_on();
+  if (has_no_end(kind_)) write_pending();
 }
 
-void Watch::write_on() {
+void Watch::write_pending() {
   for (;;) {
     const std::size_t backlog = downstream_.reply_backlog();
     if (backlog >= limits::event_backlog_bytes) return;
@@ -192,7 +195,7 @@ std::string Watch::next_piece(std::size_t room) {
 void Watch::read_log(obs::Level level) {
   log_.emplace(level, [this, alive = std::weak_ptr(alive_), &io = context_.io] {
     boost::asio::post(io, [this, alive] {
-      if (!alive.expired()) write_on();
+      if (!alive.expired()) write_pending();
     });
   });
 }
@@ -228,7 +231,7 @@ void Watch::check_stream_health() {
 
 // --- statistics
 
-void Watch::gather() {
+void Watch::gather_stats() {
   context_.control->gather_stats(
       [this, alive = std::weak_ptr(alive_), &io = context_.io](std::shared_ptr<const api::Stats> stats) {
         boost::asio::post(io, [this, alive, stats = std::move(stats)] {

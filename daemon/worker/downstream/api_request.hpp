@@ -1,5 +1,5 @@
 // A request for ringside's own API, over HTTP/1.1 or HTTP/2. The whole request is buffered, and then served
-// from the current view.
+// from the current view (this worker's snapshot of the cluster's state).
 #pragma once
 
 #include <array>
@@ -59,15 +59,15 @@ class ApiRequest {
 [[nodiscard]] api::Problem api_body_too_large();
 
 // An API request that doesn't get an immediate response: a long poll, a stream of events or log lines, or a
-// request that collects data from all workers. It uses the same connection interface as an HttpExchange.
+// request that collects data from all workers. It responds through Downstream, as a proxied request does.
 // Events that a stream has not written yet stay in the event log (api/subscription.hpp), so a slow reader
 // costs only a bounded buffer and doesn't delay other readers.
 class Watch {
  public:
-  // `first` is the API's initial response, which says what to wait for. `to_head` means that the method is
+  // `initial` is the API's initial response, which says what to wait for. `to_head` means that the method is
   // HEAD, so no body is sent (a HEAD request for a stream needs no Watch at all). The Watch must not be
   // destroyed while it is calling send_reply_end() or abort_reply().
-  Watch(Context&, Downstream&, ApiRequest, api::Response first, bool to_head);
+  Watch(Context&, Downstream&, ApiRequest, api::Response initial, bool to_head);
   ~Watch();
   Watch(const Watch&) = delete;
   Watch& operator=(const Watch&) = delete;
@@ -81,13 +81,15 @@ class Watch {
   void end();  // the worker is shutting down; only GET /v1/drained keeps waiting
 
  private:
-  void begin_stream(const api::Response& first);
+  void begin_stream(const api::Response& initial);
   void read_log(obs::Level);
+  // These return the next output of a stream or of the log; `room` is the free buffer space in bytes.
   [[nodiscard]] std::string next_piece(std::size_t room);
   [[nodiscard]] std::string next_lines(std::size_t room);
-  void gather();
-  void write_on();
-  void on_time();
+  void gather_stats();
+  void write_pending();
+  void on_timer();
+  // `waited` means that the wait is over, because of the timeout or a shutdown.
   void poll_again(bool waited);
   void check_stream_health();
   void answer(const api::Response&);
@@ -97,7 +99,7 @@ class Watch {
   ApiRequest request_;
   api::Later kind_;  // what the request waits for or streams; `no`: finished
   bool is_head_request_;
-  std::size_t pool_;  // index in Watches::polls_
+  std::size_t poll_counter_;  // index in Watches::polls_
   std::optional<api::Subscription> subscription_;
   std::optional<obs::LogTap> log_;
   std::uint64_t index_;          // index of the view that a long poll's client already has
@@ -112,7 +114,7 @@ class Watch {
 class Watches {
  public:
   [[nodiscard]] bool polls_full(const Client& client) const noexcept {
-    return polls_[pool_of(client)] >= limits::long_polls;
+    return polls_[poll_counter_of(client)] >= limits::long_polls;
   }
   void on_view();
   void end_all();
@@ -121,7 +123,7 @@ class Watches {
   friend class Watch;
   // Long polls on listen.telemetry have a separate limit. That listener needs no token, so its clients must
   // not be able to crowd out the others.
-  [[nodiscard]] static std::size_t pool_of(const Client& client) {
+  [[nodiscard]] static std::size_t poll_counter_of(const Client& client) {
     return client.listener == Listener::telemetry ? 1 : 0;
   }
   std::vector<Watch*> all_;

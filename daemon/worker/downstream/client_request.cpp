@@ -1,3 +1,7 @@
+// Dispatches one client request. Most become an exchange (HttpExchange), which routes the request to an app
+// and relays the response. A "search" buffers the body first, to find the key in it. A "takeover" is a
+// feature that responds in place of the exchange, and "the adapter" is the optional compatibility API that
+// has its own listener.
 #include "daemon/worker/downstream/client_request.hpp"
 
 #include <bit>
@@ -113,7 +117,7 @@ void ClientRequest::begin_search(const http::RequestHead& head, const Client& cl
 
 // Looks for the key again only when the body has doubled in size, so that a body that arrives in tiny pieces
 // isn't rescanned for each piece.
-void ClientRequest::search(std::string_view data) {
+void ClientRequest::buffer_and_search(std::string_view data) {
   std::vector<char>& text = search_->text;
   const std::size_t before = text.size(), after = before + data.size();
   if (after > text.capacity()) {
@@ -230,7 +234,7 @@ void ClientRequest::body_room_grew() {
 
 // Whether the upload is being held up by the next hop rather than by the client. Any backlog counts, because
 // an HTTP/2 client may be blocked by flow control even while body_room() is above zero.
-bool ClientRequest::is_delayed() const {
+bool ClientRequest::is_backpressured() const {
   if (body_room() == 0) return true;
   if (kind_ == Kind::search) return false;
   const ExchangeHandle& next = kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
@@ -243,7 +247,7 @@ void ClientRequest::body(std::string_view data) {
     if (search_ && !exchange_->request_body().replayable()) search_.reset();
     return;
   }
-  if (kind_ == Kind::search) return search(data);
+  if (kind_ == Kind::search) return buffer_and_search(data);
   if (kind_ == Kind::adapter) return adapter_->body(data);
   if (is_taken_over()) return takeover_->input(data);
   if (kind_ == Kind::api && !api_->add(data)) refuse(api_body_too_large());
@@ -271,7 +275,7 @@ void ClientRequest::check_body() {
   if (kind_ == Kind::search && search_->is_enough) return end_search({});
   if (!is_exchange() && kind_ != Kind::adapter && kind_ != Kind::search) return;
   const Instant now = Clock::now();
-  if (is_delayed()) pace_.delayed_until(now);
+  if (is_backpressured()) pace_.delayed_until(now);
   if (const Millis most = context_.config.forward.idle_timeout; pace_.pause(now) >= most)
     return fail(too_slow("the request body stalled for " + print_duration(most) + " (forward.idle_timeout)"));
   if (pace_.is_too_slow(now, context_.client_limits.body_grace))
@@ -283,7 +287,7 @@ void ClientRequest::check_body() {
 // An established gRPC call may be silent without counting as stalled.
 Instant ClientRequest::stalled_since() const {
   const bool is_timed = grpc_ && is_exchange() ? !exchange_->client_may_be_silent() : timer_.pending();
-  return !is_timed || body_ended_ || kind_ == Kind::api || is_delayed() ? never : pace_.stalled_at();
+  return !is_timed || body_ended_ || kind_ == Kind::api || is_backpressured() ? never : pace_.stalled_at();
 }
 
 // The error response tells the client whether the app may already have acted on the incomplete request.

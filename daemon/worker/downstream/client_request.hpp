@@ -1,6 +1,8 @@
 // Handles one request, in the same way for HTTP/1 and HTTP/2. A request for a key or a member becomes an
-// HttpExchange. An API request is served from the view, by the control thread, or by a Watch. A feature can
-// take over from the exchange (Takeover).
+// HttpExchange, which routes it and relays the response. An API request is served from the view (this
+// worker's snapshot of the cluster's state), by the control thread, or by a Watch (a long poll or a stream).
+// A feature can take over from the exchange to send a long-lived response itself (Takeover). "The adapter" is
+// the optional compatibility API that has its own listener (config::adapter_option).
 //
 // The connection does the framing. It reports its input to this class, and receives output through the
 // Downstream interface.
@@ -50,10 +52,11 @@ class ClientRequest;
 // Buffers the body of a request until the key can be extracted from it (routes/decide.hpp).
 class BodyKeySearch : public SearchHook {
  public:
-  BodyKeySearch(Context& context, ClientRequest& owner, const http::RequestHead& of, const Client& from)
+  BodyKeySearch(Context& context, ClientRequest& owner, const http::RequestHead& request_head,
+                const Client& from)
       : request(owner), client(from), table(context.routes.back()), used_(context.key_body_bytes) {
     context.open_searches.push_back(*this);
-    head.assign(of);
+    head.assign(request_head);
     head.get().expect_continue = false;  // this node sends 100 Continue itself
   }
   ~BodyKeySearch() { used_ -= bytes_; }
@@ -113,6 +116,7 @@ class ClientRequest {
     if (is_taken_over()) takeover_->client_reset();
   }
   void cancel();  // the client is gone
+  // Aborts the request if it is of the kind that `what` selects, for example at shutdown.
   void cut(Cut what) {
     if (kind_ == Kind::exchange) exchange_->cut(what);
     if (kind_ == Kind::search && what == Cut::all)
@@ -121,13 +125,13 @@ class ClientRequest {
     if (kind_ == Kind::adapter) adapter_->cut(what);
     if (is_taken_over()) takeover_->cut(what);
   }
-  void hand_over(const BeginTakeover&);  // see Downstream
-  void turn_away(api::Response&&);       // see Downstream
+  void hand_over(const BeginTakeover&);  // lets a feature respond, after the exchange has ended
+  void turn_away(api::Response&&);       // sends a response that asks the client to reconnect
 
   // --- for FeatureWorker::intercept()
   void refuse(const api::Problem&);
-  // Starts the exchange for a request without a body, in place of the client's. `pending` takes over once a stage
-  // calls Downstream::hand_over().
+  // Starts the exchange for a request without a body, in place of the client's. `pending` takes over once a
+  // stage calls Downstream::hand_over().
   void forward(const http::RequestHead&, const Route&, const Client&, std::unique_ptr<Takeover> pending);
   [[nodiscard]] Downstream& connection() const { return connection_; }
   [[nodiscard]] AccessRecord* access_record() const { return record_.get(); }  // null: not logged
@@ -174,7 +178,7 @@ class ClientRequest {
   };
 
   void begin_search(const http::RequestHead&, const Client&);
-  void search(std::string_view data);
+  void buffer_and_search(std::string_view data);
   void end_search(const http::Trailers&);
   [[nodiscard]] bool reserve_for_search(std::size_t bytes);
   void refuse_search();
@@ -185,13 +189,15 @@ class ClientRequest {
   void await_body();
   void answer_api();
   void answer(const api::Response&);
+  // Finishes the delayed response of Kind::refusal.
   void end_refusal();
   void check_body();
-  [[nodiscard]] bool is_delayed() const;
+  [[nodiscard]] bool is_backpressured() const;
   [[nodiscard]] ExchangeHandle& exchange() {
     exchange_.restore();
     return kind_ == Kind::adapter ? adapter_->exchange() : exchange_;
   }
+  // These tell the exchange or the Takeover that the client no longer waits for it.
   void leave_exchange();
   void leave_takeover() {
     if (takeover_) takeover_->client_left();

@@ -1,3 +1,5 @@
+// Parses requests and writes responses on one HTTP/1.1 client connection. "The exchange" is the HttpExchange
+// that routes the current request and relays its response. A drain is this node's graceful shutdown.
 #include "daemon/worker/downstream/client_session.hpp"
 
 #include <sys/socket.h>
@@ -31,8 +33,8 @@ std::string last_response(const api::Response& response) {
   return out + response.body;
 }
 
-void tell(Context& context, std::string_view event, std::string_view from, std::size_t limit,
-          std::string_view remedy) {
+void log_refusal(Context& context, std::string_view event, std::string_view from, std::size_t limit,
+                 std::string_view remedy) {
   if (!context.turned_away.due(Clock::now())) return;
   obs::log(obs::Level::warn, event,
            {{"from", from},
@@ -52,7 +54,7 @@ ClientSession::ClientSession(Context& context, net::Socket socket, Client client
       on_closed_(std::move(on_closed)),
       on_http2_(std::move(on_http2)),
       stream_(std::move(socket), *this, buffer_max),
-      timer_(context.timers, [this] { out_of_time(); }),
+      timer_(context.timers, [this] { on_timer(); }),
       parser_(http_limits),
       request_(context, *this) {
   context_.metrics.connections_accepted.add();
@@ -82,7 +84,7 @@ void ClientSession::process() {
   for (;;) {
     switch (state_) {
       case State::greeting:
-        if (!greet()) return;
+        if (!read_preamble()) return;
         break;
       case State::head:
         if (!read_head()) return;
@@ -96,7 +98,7 @@ void ClientSession::process() {
 }
 
 // Handles the PROXY header and the start of TLS, if any. Returns true if the buffer can now be read as HTTP.
-bool ClientSession::greet() {
+bool ClientSession::read_preamble() {
   if (client_.announced && !read_proxy_header()) return false;
   if (client_.secured) return begin_tls();
   state_ = State::head;
@@ -255,7 +257,7 @@ void ClientSession::send_continue() {
 
 // Sends the 101 response. From here on the connection is a tunnel, and its bytes are treated as request and
 // response bodies that end when the connection does.
-void ClientSession::send_switch(const http::ResponseHead& reply) {
+void ClientSession::send_upgrade_response(const http::ResponseHead& reply) {
   request_.response_began(reply);
   upgraded_ = body_left_ = true;
   keep_alive_ = chunked_reply_ = false;
@@ -265,7 +267,7 @@ void ClientSession::send_switch(const http::ResponseHead& reply) {
 }
 
 void ClientSession::send_reply(const http::ResponseHead& reply, bool end) {
-  if (reply.status == 101) return send_switch(reply);
+  if (reply.status == 101) return send_upgrade_response(reply);
   http::ResponseHead& head = context_.scratch_reply;
   head = reply;
   context_.date.add_to(head);
@@ -393,7 +395,7 @@ void ClientSession::next_request() {
     timer_.at(std::min<Instant>(timer_.due(), answered_at_ + limits::idle_buffer_time));
   if (context_.draining) drain();
   process();
-  if (state_ == State::head && stream_.half_closed()) return end();
+  if (state_ == State::head && stream_.half_closed()) return close_after_output();
   if (state_ != State::closed) stream_.read();
 }
 
@@ -420,7 +422,7 @@ void ClientSession::on_drained() {
 // --- closing
 
 // Closes, but only after the current response has been written.
-void ClientSession::end() {
+void ClientSession::close_after_output() {
   if (stream_.backlog() > 0) return linger();
   close();
 }
@@ -449,7 +451,7 @@ void ClientSession::on_eof() {
       return body_left_ ? close() : await_response();  // an incomplete body can never be finished now
     case State::answered: return;
     case State::greeting:
-    case State::head: return end();
+    case State::head: return close_after_output();
     case State::lingering:
       if (stream_.backlog() == 0) close();
       return;
@@ -497,7 +499,7 @@ void ClientSession::note_bad_handshake(std::string_view cause) {
   obs::log(obs::Level::info, "client_tls_refused", {{"from", client_.address}, {"cause", cause}});
 }
 
-void ClientSession::out_of_time() {
+void ClientSession::on_timer() {
   switch (state_) {
     case State::greeting: return close();
     case State::head:
@@ -510,7 +512,8 @@ void ClientSession::out_of_time() {
                               .detail = "the request headers took too long to arrive",
                               .status = 408});
       note_bad_handshake("it took too long");
-      return context_.draining ? end() : close();  // a drain must not truncate the last response
+      return context_.draining ? close_after_output()
+                               : close();  // a drain must not truncate the last response
     case State::request: return check_response();
     case State::answered:
     case State::lingering:
@@ -529,7 +532,7 @@ void ClientSession::close() {
 // closing with unread bytes causes a reset, which can overtake the error response.
 void turn_away(Context& context, net::Socket socket, const Client& client, std::size_t limit) {
   context.metrics.clients_refused.add();
-  tell(context, "client_refused", client.address, limit, client_remedy);
+  log_refusal(context, "client_refused", client.address, limit, client_remedy);
   if (client.secured) return;
   static const std::string error = last_response(api::render(
       {.code = api::Code::overloaded, .detail = "this worker has reached its limit of client connections"}));
@@ -552,11 +555,12 @@ void turn_away(Context& context, Caller caller) {
   switch (caller) {
     case Caller::client:
       context.metrics.clients_refused.add();
-      return tell(context, "client_refused", "listen.tchannel", limits::client_connections, client_remedy);
+      return log_refusal(context, "client_refused", "listen.tchannel", limits::client_connections,
+                         client_remedy);
     case Caller::member:
       context.metrics.member_calls_refused.add();
-      return tell(context, "peer_refused", "listen.peer", limits::peer_connections,
-                  "use `ringside members` to find out which members are opening so many connections");
+      return log_refusal(context, "peer_refused", "listen.peer", limits::peer_connections,
+                         "use `ringside members` to find out which members are opening so many connections");
   }
 }
 

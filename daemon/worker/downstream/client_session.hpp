@@ -28,7 +28,7 @@ class ClientSession final : public Downstream,
   ~ClientSession() override;
 
   void drain();   // finishes the current request, then closes
-  void cut(Cut);  // aborts the current request if it matches the Cut
+  void cut(Cut);  // aborts the current request if it is of the kind that the Cut selects
   [[nodiscard]] bool idle() const {
     return state_ == State::greeting || (state_ == State::head && !parser_.mid_head());
   }
@@ -72,25 +72,28 @@ class ClientSession final : public Downstream,
   };
 
   void process();
-  bool greet();
+  bool read_preamble();
   bool read_proxy_header();
   bool begin_tls();
   bool is_http1();
   bool read_head();
   void begin(const http::RequestHead&);
   void read_body();
+  // Refuses a request whose headers are malformed or incomplete.
   void refuse_unread(const api::Problem&);
-  void send_switch(const http::ResponseHead&);
+  void send_upgrade_response(const http::ResponseHead&);
   void reply_body_sent(std::size_t bytes);
   void response_finished();
   void next_request();
   [[nodiscard]] bool awaits_next_request() const;
+  // Writes the remaining output and discards input for a while, before closing.
   void linger();
-  void end();
+  void close_after_output();
+  // These limit how long a client that has half-closed the connection waits for its response.
   void await_response();
   void check_response();
   void note_bad_handshake(std::string_view cause);  // reports a failed TLS handshake, if any
-  void out_of_time();
+  void on_timer();
   void close();
 
   Context& context_;

@@ -1,3 +1,5 @@
+// Serves one accepted HTTP/2 connection, from a client or from a peer (another ringside). A "spliced" body is
+// moved from socket to socket with splice(2), without being copied into this process.
 #include "daemon/worker/downstream/http2_server.hpp"
 
 #include <algorithm>
@@ -138,7 +140,7 @@ void ServedStream::send_reply_body_of(net::Pipe& pipe) {
 }
 
 void ServedStream::body_sent(std::size_t bytes) {
-  link_.count_out(bytes);
+  link_.count_bytes_out(bytes);
   request_.response_sent(bytes);
   link_.wants_flush();
 }
@@ -196,7 +198,7 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, Client client, 
       on_closed_(std::move(on_closed)),
       session_(http2::Role::server, client_settings, *this),
       stream_(std::move(stream), *this, limits::link_buffer_bytes),
-      timer_(context.timers, [this] { rest(); }) {
+      timer_(context.timers, [this] { on_idle_timer(); }) {
   context_.metrics.connections_open.add(1);
   timer_.after(context.client_limits.idle_time);
   stream_.disable_uring_reads();
@@ -259,7 +261,7 @@ void Http2Server::on_heard() {
   on_view();
 }
 
-void Http2Server::ask() {
+void Http2Server::send_ping() {
   session_.ping();
   wants_flush();
 }
@@ -271,8 +273,8 @@ void Http2Server::give_up() {
 
 // Frees the pooled streams once the connection is idle, so that a burst of requests doesn't tie up memory for
 // as long as the connection stays open.
-void Http2Server::free_spent_when_idle() {
-  if (Clock::now() - used_at_ < limits::stall_time) return spent_timer_.at(used_at_ + limits::stall_time);
+void Http2Server::trim_pool_when_idle() {
+  if (Clock::now() - used_at_ < limits::stall_time) return pool_timer_.at(used_at_ + limits::stall_time);
   stream_pool_.resize(std::min<std::size_t>(stream_pool_.size(), 1));
 }
 
@@ -281,8 +283,8 @@ void Http2Server::flush() {
   for (auto& stream : closed_streams_)
     if (stream_pool_.size() < most && !stream->is_large()) stream_pool_.push_back(std::move(stream));
   closed_streams_.clear();
-  if (!closed_ && sender_ == Sender::client && stream_pool_.size() > 1 && !spent_timer_.pending())
-    free_spent_when_idle();
+  if (!closed_ && sender_ == Sender::client && stream_pool_.size() > 1 && !pool_timer_.pending())
+    trim_pool_when_idle();
   if (!closed_ && stream_.backlog() > 0) stream_.flush();  // first sends the bytes left from an earlier write
   while (!closed_ && session_.wants_write() && stream_.backlog() == 0) {
     session_.take_output(stream_.out(), limits::link_buffer_bytes);
@@ -295,7 +297,7 @@ void Http2Server::flush() {
 
 void Http2Server::on_bytes() {
   if (closed_) return;
-  moved_ = true;
+  had_traffic_ = true;
   const auto bytes = stream_.buffered();
   if (sender_ == Sender::client) context_.metrics.bytes_in.add(bytes.size());
   const bool good = session_.receive(
@@ -313,7 +315,7 @@ void Http2Server::on_eof() {
   close();
 }
 void Http2Server::on_drained() {
-  moved_ = true;
+  had_traffic_ = true;
   wants_flush();
 }
 void Http2Server::on_broken(boost::system::error_code) {
@@ -321,10 +323,10 @@ void Http2Server::on_broken(boost::system::error_code) {
 }
 
 // Idle timer: closes a connection with no active request and no traffic. Requests have their own timeouts.
-void Http2Server::rest() {
+void Http2Server::on_idle_timer() {
   const bool busy =
       std::any_of(streams_.begin(), streams_.end(), [](const auto& item) { return item.second->active(); });
-  const bool moved = std::exchange(moved_, false);
+  const bool moved = std::exchange(had_traffic_, false);
   if (!busy && !moved && !streams_.empty()) return close();
   if (!busy && !moved) drain();
   timer_.after(context_.client_limits.idle_time);
@@ -377,7 +379,7 @@ void Http2Server::close() {
   if (std::exchange(closed_, true)) return;
   timer_.cancel();
   unread_timer_.cancel();
-  spent_timer_.cancel();
+  pool_timer_.cancel();
   context_.unread_bytes -= std::exchange(unread_, 0);
   watch_.end();
   for (auto& [id, stream] : streams_) stream->gone();
@@ -392,7 +394,7 @@ bool Http2Server::has_too_much_unread() const {
   return unread > limits::api_unread_bytes;
 }
 
-void Http2Server::count_out(std::size_t bytes) {
+void Http2Server::count_bytes_out(std::size_t bytes) {
   if (sender_ == Sender::client) context_.metrics.bytes_out.add(bytes);
 }
 

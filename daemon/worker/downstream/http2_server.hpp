@@ -1,6 +1,7 @@
 // One accepted HTTP/2 connection, from another ringside or from a client. A ringside sends requests for keys
 // that it believes this node owns. A client may send any request (RFC 9113, cleartext with prior knowledge),
-// and has tighter limits. Each stream has its own HttpExchange.
+// and has tighter limits. Each stream has its own HttpExchange, which routes the request and relays the
+// response.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -99,7 +100,7 @@ class Http2Server final : public net::StreamEvents,
         on_closed_(std::move(on_closed)),
         session_(http2::Role::server, context.peer_settings(context.view->name), *this),
         stream_(std::move(connection), *this, limits::link_buffer_bytes),
-        timer_(context.timers, [this] { rest(); }) {
+        timer_(context.timers, [this] { on_idle_timer(); }) {
     context_.metrics.peer_links.add(1);
     on_view();
     stream_.disable_uring_reads();
@@ -112,9 +113,10 @@ class Http2Server final : public net::StreamEvents,
 
   [[nodiscard]] bool plain() const { return stream_.tls() == nullptr; }
   void drain();   // sends GOAWAY: finishes the current requests, accepts no new ones
-  void cut(Cut);  // ends the current requests that match the Cut
-  // Call on a peer's connection after a view change. A stale connection, or one from a dead peer, is closed
-  // if it stays silent. Otherwise a half-sent request would hold its key's turn until TCP times out.
+  void cut(Cut);  // aborts the current requests of the kind that the Cut selects
+  // Call on a peer's connection after the cluster's state has changed. If the peer is dead or either end's
+  // address has changed, the connection is closed if it stays silent. Otherwise a half-sent request would
+  // block other requests for its key until TCP times out.
   void on_view();
 
   [[nodiscard]] Instant evictable_since() const override;
@@ -142,17 +144,19 @@ class Http2Server final : public net::StreamEvents,
   void wants_flush() { context_.batch.flush_link(*this); }
   ServedStream* find(http2::StreamId id);
   ServedStream& open(http2::StreamId id);
-  void rest();
+  void on_idle_timer();
   void response_ended(http2::StreamId);
+  // Measures the complete responses that the client has not read, and enforces the limit on them.
   void count_unread();
-  void free_spent_when_idle();
+  void trim_pool_when_idle();
   [[nodiscard]] bool has_too_much_unread() const;
-  void count_out(std::size_t bytes);
+  void count_bytes_out(std::size_t bytes);
   [[nodiscard]] bool awaits_answer() const override { return false; }
   [[nodiscard]] bool in_use() const override { return !streams_.empty(); }
   void identify_sender();
+  // Called whenever bytes have arrived.
   void on_heard();
-  void ask() override;
+  void send_ping() override;
   void give_up() override;
 
   Context& context_;
@@ -165,14 +169,14 @@ class Http2Server final : public net::StreamEvents,
   std::vector<std::unique_ptr<ServedStream>> closed_streams_;  // may be on the call stack until flush()
   std::vector<std::unique_ptr<ServedStream>> stream_pool_;     // ended streams, kept for reuse
   net::Timer timer_;                                           // closes a client's idle connection
-  bool moved_ = false;  // bytes were received or sent since the timer was set
+  bool had_traffic_ = false;  // bytes were received or sent since the timer was set
   bool closed_ = false;
   Instant used_at_ = Clock::now();  // when the client last connected, got a response or read from one
   std::int64_t written_ = 0;        // bytes that flush() has written to the connection
   std::int64_t read_ = 0;           // written_ minus bytes_in_transit(), when the client last made progress
   std::size_t unread_ = 0;          // this connection's share of Context::unread_bytes
   net::Timer unread_timer_{context_.timers, [this] { count_unread(); }};
-  net::Timer spent_timer_{context_.timers, [this] { free_spent_when_idle(); }};
+  net::Timer pool_timer_{context_.timers, [this] { trim_pool_when_idle(); }};
 
   std::string_view origin_ = context_.self_address;  // this node's address when it accepted the connection
   std::string remote_host_ = sender_ == Sender::peer ? stream_.remote_host() : std::string();

@@ -1,3 +1,5 @@
+// Implements POST /v1/scatter, which sends one request to many targets (members or keys) and writes one line
+// of output for each. An exchange (HttpExchange) routes each of these subrequests.
 #include "daemon/worker/downstream/scatter_call.hpp"
 
 #include <algorithm>
@@ -14,7 +16,7 @@ namespace ringside::worker {
 
 // The request to one app. It only records the events of its HttpExchange, because an exchange must not be
 // ended or restarted from its own callbacks.
-class ScatterCall::Part final : public Downstream {
+class ScatterCall::Subrequest final : public Downstream {
  public:
   enum class State : unsigned char {
     idle,
@@ -26,7 +28,7 @@ class ScatterCall::Part final : public Downstream {
     failed,  // the request has ended without a response from the app
   };
 
-  explicit Part(ScatterCall& call) : call_(call), exchange_(call.context_, *this) {}
+  explicit Subrequest(ScatterCall& call) : call_(call), exchange_(call.context_, *this) {}
 
   void ask(const std::string& target);
   void expire();
@@ -44,7 +46,7 @@ class ScatterCall::Part final : public Downstream {
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view data) override {
     buffer_ += data;
-    call_.wake();
+    call_.schedule_step();
   }
   void send_reply_end(const http::Trailers&) override {
     complete(state_ == State::refused ? State::failed : State::whole);
@@ -75,8 +77,8 @@ class ScatterCall::Part final : public Downstream {
   ExchangeHandle exchange_;
 };
 
-void ScatterCall::Part::ask(const std::string& target) {
-  const api::Scatter& ask = *call_.ask_;
+void ScatterCall::Subrequest::ask(const std::string& target) {
+  const api::Scatter& ask = *call_.scatter_;
   state_ = State::asked;
   (ask.by_key ? key_ : member_) = target;
   const auto left = std::chrono::duration_cast<Millis>(call_.deadline_ - Clock::now());
@@ -102,7 +104,7 @@ void ScatterCall::Part::ask(const std::string& target) {
   more_body();
 }
 
-void ScatterCall::Part::send_reply(const http::ResponseHead& head, bool end) {
+void ScatterCall::Subrequest::send_reply(const http::ResponseHead& head, bool end) {
   const auto error = http::find(head.fields, http::Name::ringside_error);
   state_ = error ? State::refused : State::answers;
   error_ = error.value_or("");
@@ -112,17 +114,17 @@ void ScatterCall::Part::send_reply(const http::ResponseHead& head, bool end) {
   if (!key_.empty())
     member_ = http::find(head.fields, error ? "ringside-owner" : "ringside-served-by").value_or("");
   if (end) return send_reply_end({});
-  call_.wake();
+  call_.schedule_step();
 }
 
-void ScatterCall::Part::complete(State state) {
+void ScatterCall::Subrequest::complete(State state) {
   state_ = state;
   if (call_.writing_ != this) call_.complete_.push_back(this);
-  call_.wake();
+  call_.schedule_step();
 }
 
-// Called at the scatter call's deadline. Ends this part's request if it is still in flight.
-void ScatterCall::Part::expire() {
+// Called at the scatter call's deadline. Ends this subrequest's request if it is still in flight.
+void ScatterCall::Subrequest::expire() {
   if (state_ != State::asked && state_ != State::refused && state_ != State::answers) return;
   leave();
   if (line_) return complete(State::broken);
@@ -131,7 +133,7 @@ void ScatterCall::Part::expire() {
   complete(State::failed);
 }
 
-void ScatterCall::Part::free() {
+void ScatterCall::Subrequest::free() {
   state_ = State::idle;
   member_.clear();
   key_.clear();
@@ -140,20 +142,20 @@ void ScatterCall::Part::free() {
   line_.reset();
 }
 
-// --- the output line of one part
+// --- the output line of one subrequest
 
-void ScatterCall::Part::begin_line(std::string& out) {
+void ScatterCall::Subrequest::begin_line(std::string& out) {
   using Form = api::ScatterLineWriter::Form;
   const bool text = !encoded_ && api::is_text(type_, buffer_);
   line_.emplace(asked(), status_, type_, text ? Form::text : Form::base64, out);
 }
 
-void ScatterCall::Part::take(std::size_t bytes) {
+void ScatterCall::Subrequest::take(std::size_t bytes) {
   taken_ += bytes;
   if (2 * taken_ >= buffer_.size()) buffer_.erase(0, std::exchange(taken_, 0));
 }
 
-ScatterCall::Part::Written ScatterCall::Part::write(std::string& out) {
+ScatterCall::Subrequest::Written ScatterCall::Subrequest::write(std::string& out) {
   if (state_ == State::failed) {
     out += api::failure_line(asked(), error_, buffer_);
     return Written::all;
@@ -182,16 +184,16 @@ ScatterCall::ScatterCall(Context& context, Downstream& client, const ApiRequest&
       authority_(request.authority()),
       trace_fields_(request.trace_fields()),
       takes_trailers_(request.takes_trailers()),
-      ask_(std::move(ask)),
-      deadline_(Clock::now() + ask_->timeout),
-      timer_(context.timers, [this] { out_of_time(); }) {
+      scatter_(std::move(ask)),
+      deadline_(Clock::now() + scatter_->timeout),
+      timer_(context.timers, [this] { on_deadline(); }) {
   timer_.at(deadline_);
-  wake();
+  schedule_step();
 }
 
 ScatterCall::~ScatterCall() = default;
 
-void ScatterCall::wake() {
+void ScatterCall::schedule_step() {
   if (std::exchange(*awake_, true)) return;
   boost::asio::post(context_.io, [this, weak = std::weak_ptr(awake_)] {
     const auto awake = weak.lock();
@@ -202,20 +204,20 @@ void ScatterCall::wake() {
 }
 
 void ScatterCall::step() {
-  if (phase_ == Phase::gathering || phase_ == Phase::answering) ask_more();
+  if (phase_ == Phase::gathering || phase_ == Phase::answering) start_subrequests();
   if (phase_ == Phase::gathering) decide_head();
   if (phase_ != Phase::over) write();
 }
 
-void ScatterCall::ask_more() {
-  const auto& targets = ask_->targets;
+void ScatterCall::start_subrequests() {
+  const auto& targets = scatter_->targets;
   for (std::size_t i = 0; i < limits::scatter_at_once && next_ < targets.size(); ++i) {
-    if (i == parts_.size()) parts_.push_back(std::make_unique<Part>(*this));
-    if (parts_[i]->state() == Part::State::idle) parts_[i]->ask(targets[next_++]);
+    if (i == subrequests_.size()) subrequests_.push_back(std::make_unique<Subrequest>(*this));
+    if (subrequests_[i]->state() == Subrequest::State::idle) subrequests_[i]->ask(targets[next_++]);
   }
 }
 
-void ScatterCall::out_of_time() {
+void ScatterCall::on_deadline() {
   if (phase_ == Phase::late) {
     end();
     return client_.abort_reply();
@@ -225,8 +227,8 @@ void ScatterCall::out_of_time() {
   if (phase_ == Phase::over) return;
   phase_ = Phase::late;
   timer_.after(limits::scatter_read_time);
-  for (const auto& part : parts_) part->expire();
-  wake();
+  for (const auto& subrequest : subrequests_) subrequest->expire();
+  schedule_step();
 }
 
 void ScatterCall::cancel() {
@@ -236,36 +238,38 @@ void ScatterCall::cancel() {
 void ScatterCall::end() {
   phase_ = Phase::over;
   timer_.cancel();
-  for (const auto& part : parts_) part->leave();
+  for (const auto& subrequest : subrequests_) subrequest->leave();
 }
 
 void ScatterCall::cut(Cut what) {
-  for (const auto& part : parts_) part->cut(what);
+  for (const auto& subrequest : subrequests_) subrequest->cut(what);
   if (what == Cut::all) timer_.after({});  // expires the deadline now, so that no further app is called
 }
 
 // --- the response headers for the client
 
-std::size_t ScatterCall::answering() const {
-  return answered_ + static_cast<std::size_t>(std::ranges::count_if(parts_, [](const auto& part) {
-           return part->state() == Part::State::answers || part->state() == Part::State::whole;
+std::size_t ScatterCall::count_responding() const {
+  return answered_ + static_cast<std::size_t>(std::ranges::count_if(subrequests_, [](const auto& subrequest) {
+           return subrequest->state() == Subrequest::State::answers ||
+                  subrequest->state() == Subrequest::State::whole;
          }));
 }
 
-std::size_t ScatterCall::lost() const {
-  return failed_ + static_cast<std::size_t>(std::ranges::count_if(parts_, [](const auto& part) {
-           return part->state() == Part::State::broken || part->state() == Part::State::failed;
+std::size_t ScatterCall::count_failed() const {
+  return failed_ + static_cast<std::size_t>(std::ranges::count_if(subrequests_, [](const auto& subrequest) {
+           return subrequest->state() == Subrequest::State::broken ||
+                  subrequest->state() == Subrequest::State::failed;
          }));
 }
 
 void ScatterCall::decide_head() {
-  if (answering() >= ask_->min_coverage) return send_head();
-  if (ask_->targets.size() - lost() < ask_->min_coverage) refuse();
+  if (count_responding() >= scatter_->min_coverage) return send_head();
+  if (scatter_->targets.size() - count_failed() < scatter_->min_coverage) refuse();
 }
 
 void ScatterCall::send_head() {
   phase_ = Phase::answering;
-  const std::string asked = std::to_string(ask_->targets.size());
+  const std::string asked = std::to_string(scatter_->targets.size());
   http::ResponseHead head;
   head.status = 200;
   head.framing.kind = http::BodyKind::chunked;
@@ -275,8 +279,9 @@ void ScatterCall::send_head() {
 }
 
 void ScatterCall::refuse() {
-  const std::string detail = std::to_string(answering()) + " of " + std::to_string(ask_->targets.size()) +
-                             " apps responded, but min_coverage is " + std::to_string(ask_->min_coverage);
+  const std::string detail = std::to_string(count_responding()) + " of " +
+                             std::to_string(scatter_->targets.size()) +
+                             " apps responded, but min_coverage is " + std::to_string(scatter_->min_coverage);
   end();
   send_whole(client_, api::render({.code = api::Code::low_coverage, .detail = detail}), false);
 }
@@ -284,55 +289,56 @@ void ScatterCall::refuse() {
 // --- the response body: one line for each target
 
 void ScatterCall::write() {
-  while (room() > 0 && (writing_ != nullptr || choose()) && write_some()) {
+  while (output_room() > 0 && (writing_ != nullptr || choose_next_line()) && write_some()) {
   }
   if (phase_ == Phase::gathering) return;
   if (phase_ == Phase::late) write_unasked();
-  if (answered_ + failed_ == ask_->targets.size()) return finish();
+  if (answered_ + failed_ == scatter_->targets.size()) return finish();
   if (!out_.empty()) client_.send_reply_body(std::exchange(out_, {}));
 }
 
-std::size_t ScatterCall::room() const {
+std::size_t ScatterCall::output_room() const {
   if (phase_ != Phase::gathering) return free_buffer_space(client_.reply_backlog() + out_.size());
   return limits::scatter_kept_bytes - std::min(limits::scatter_kept_bytes, out_.size());
 }
 
-// Chooses the part whose line is written next. Complete responses come first, because a response that is
-// still arriving could stall in the middle of its line and block all others.
-bool ScatterCall::choose() {
+// Chooses the subrequest whose line is written next. Complete responses come first, because a response that
+// is still arriving could stall in the middle of its line and block all others.
+bool ScatterCall::choose_next_line() {
   if (!complete_.empty()) {
     writing_ = complete_.front();
     complete_.pop_front();
   } else if (phase_ != Phase::gathering) {
-    const auto full = std::ranges::find_if(parts_, [](const auto& part) { return part->is_full(); });
-    if (full != parts_.end()) writing_ = full->get();
+    const auto full =
+        std::ranges::find_if(subrequests_, [](const auto& subrequest) { return subrequest->is_full(); });
+    if (full != subrequests_.end()) writing_ = full->get();
   }
   return writing_ != nullptr;
 }
 
 bool ScatterCall::write_some() {
   const auto written = writing_->write(out_);
-  if (written != Part::Written::all) return written == Part::Written::some;
-  ++(writing_->state() == Part::State::whole ? answered_ : failed_);
+  if (written != Subrequest::Written::all) return written == Subrequest::Written::some;
+  ++(writing_->state() == Subrequest::State::whole ? answered_ : failed_);
   std::exchange(writing_, nullptr)->free();
-  wake();  // the freed part can now call the next target
+  schedule_step();  // the freed subrequest can now call the next target
   return true;
 }
 
 void ScatterCall::write_unasked() {
-  const auto& targets = ask_->targets;
-  for (; writing_ == nullptr && next_ < targets.size() && room() > 0; ++next_, ++failed_) {
+  const auto& targets = scatter_->targets;
+  for (; writing_ == nullptr && next_ < targets.size() && output_room() > 0; ++next_, ++failed_) {
     const std::string& target = targets[next_];
-    const auto asked = ask_->by_key ? api::Asked{{}, target} : api::Asked{target, {}};
+    const auto asked = scatter_->by_key ? api::Asked{{}, target} : api::Asked{target, {}};
     out_ += api::failure_line(asked, api::row(api::Code::timeout).name, {});
   }
 }
 
 void ScatterCall::finish() {
-  const std::size_t asked = ask_->targets.size();
+  const std::size_t asked = scatter_->targets.size();
   out_ += api::coverage_line(answered_, asked);
   end();
-  parts_.clear();
+  subrequests_.clear();
   client_.send_reply_body(out_);
   const std::string coverage = api::coverage(answered_, asked);
   client_.send_reply_end(takes_trailers_ ? http::Trailers{{"Ringside-Coverage", coverage}}

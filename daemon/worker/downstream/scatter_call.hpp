@@ -24,12 +24,14 @@ class ScatterCall {
   ScatterCall(const ScatterCall&) = delete;
   ScatterCall& operator=(const ScatterCall&) = delete;
 
-  void drained() { wake(); }  // the client's connection has room for more output
-  void cancel();              // the client is gone
+  void drained() { schedule_step(); }  // the client's connection has room for more output
+  void cancel();                       // the client is gone
+  // Aborts the subrequests of the kind that the Cut selects, for example at shutdown.
   void cut(Cut);
 
  private:
-  class Part;
+  // The request to one app.
+  class Subrequest;
   enum class Phase : unsigned char {
     gathering,  // the response headers are withheld until min_coverage apps have responded
     answering,
@@ -37,22 +39,24 @@ class ScatterCall {
     over,
   };
 
-  void wake();
+  void schedule_step();
   void step();
-  void ask_more();
-  void out_of_time();
+  void start_subrequests();
+  void on_deadline();
   void end();
 
-  [[nodiscard]] std::size_t answering() const;
-  [[nodiscard]] std::size_t lost() const;
+  [[nodiscard]] std::size_t count_responding() const;
+  [[nodiscard]] std::size_t count_failed() const;
+  // Sends the response headers once min_coverage is reached, or an error once it is out of reach.
   void decide_head();
   void send_head();
   void refuse();
 
   void write();
-  [[nodiscard]] std::size_t room() const;
-  [[nodiscard]] bool choose();
+  [[nodiscard]] std::size_t output_room() const;
+  [[nodiscard]] bool choose_next_line();
   [[nodiscard]] bool write_some();
+  // Writes a timeout line for each target that was not called before the deadline.
   void write_unasked();
   void finish();
 
@@ -62,15 +66,15 @@ class ScatterCall {
   std::string authority_;
   ApiRequest::TraceFields trace_fields_;
   bool takes_trailers_;
-  std::shared_ptr<const api::Scatter> ask_;
+  std::shared_ptr<const api::Scatter> scatter_;
   Phase phase_ = Phase::gathering;
   Instant deadline_;
-  std::size_t next_ = 0;                                         // index of the next target to call
-  std::vector<std::unique_ptr<Part>> parts_;                     // one per concurrent call; reused
-  std::deque<Part*> complete_;                                   // finished parts whose line has not begun
-  Part* writing_ = nullptr;                                      // the part whose line is being written
-  std::size_t answered_ = 0, failed_ = 0;                        // finished lines, by outcome
-  std::string out_;                                              // output not yet given to the client
+  std::size_t next_ = 0;                                  // index of the next target to call
+  std::vector<std::unique_ptr<Subrequest>> subrequests_;  // one per concurrent call; reused
+  std::deque<Subrequest*> complete_;                      // finished subrequests whose line has not begun
+  Subrequest* writing_ = nullptr;                         // the subrequest whose line is being written
+  std::size_t answered_ = 0, failed_ = 0;                 // finished lines, by outcome
+  std::string out_;                                       // output not yet given to the client
   std::shared_ptr<bool> awake_ = std::make_shared<bool>(false);  // step() has been posted
   net::Timer timer_;
 };

@@ -56,15 +56,15 @@ void TlsAcceptor::enter(net::Socket socket, std::string_view first_bytes, std::s
   if (!context_.security.tls) return;  // dropping the socket closes it
   if (handshakes_.size() >= limits::tls_handshakes) {
     context_.metrics.tls_too_many.add();
-    leave(*handshakes_.begin()->second);
+    remove_handshake(*handshakes_.begin()->second);
   }
-  const auto number = next_++;
+  const auto number = next_number_++;
   handshakes_.emplace(
       number, std::make_unique<Handshake>(*this, number, std::move(socket), first_bytes, std::move(remote)));
 }
 
 // Removes the handshake. Its destruction is deferred, because the caller may be one of its callbacks.
-void TlsAcceptor::leave(Handshake& handshake) {
+void TlsAcceptor::remove_handshake(Handshake& handshake) {
   handshake.stop();
   auto node = handshakes_.extract(handshake.number());
   if (!node.empty()) context_.batch.delete_later(std::move(node.mapped()), nullptr);
@@ -77,18 +77,19 @@ void TlsAcceptor::finish(Handshake& handshake) {
     case security::Protocol::calls: exits_.calls(std::move(handshake.stream())); break;
     case security::Protocol::gossip: exits_.gossip(handshake.stream().release(), handshake.remote()); break;
   }
-  leave(handshake);
+  remove_handshake(handshake);
 }
 
 void TlsAcceptor::refuse(Handshake& handshake, boost::system::error_code error) {
-  if (error == security::TlsErrc::oneself) return leave(handshake);  // this node dialled itself as a seed
+  if (error == security::TlsErrc::oneself)
+    return remove_handshake(handshake);  // this node dialled itself as a seed
   context_.metrics.tls_refused.add();
   if (refused_.due(Clock::now())) {
     const auto* tls = handshake.stream().tls();
     obs::log(obs::Level::warn, "peer_refused",
              {{"peer", handshake.remote()}, {"cause", tls->error() == error ? tls->why() : error.message()}});
   }
-  leave(handshake);
+  remove_handshake(handshake);
 }
 
 }  // namespace ringside::worker

@@ -35,14 +35,14 @@ class TlsAcceptor {
 
  private:
   class Handshake;
-  void leave(Handshake&);
+  void remove_handshake(Handshake&);
   void finish(Handshake&);
   void refuse(Handshake&, boost::system::error_code);
 
   Context& context_;
   Exits exits_;
   std::map<std::uint64_t, std::unique_ptr<Handshake>> handshakes_;  // in order of arrival
-  std::uint64_t next_ = 0;
+  std::uint64_t next_number_ = 0;
   obs::LogThrottle refused_;
 };
 

@@ -1,5 +1,8 @@
 // Links a request to whatever is serving its current attempt. The link has two ends, Attempt and Upstream.
 // Detaching or destroying either end clears the pointers in both, so neither can dangle.
+//
+// An attempt is one try at having an app or another member serve the request. A detour goes through a third
+// member when the target can't be reached directly.
 #pragma once
 
 #include <cassert>
@@ -46,7 +49,8 @@ class Upstream {
   // if the protocol cannot signal that without ending the attempt.
   [[nodiscard]] virtual bool break_off_body() { return false; }
   virtual void client_reads() {}  // the client is slow but still reading; a link to a peer passes this on
-  virtual void is_queued() {}     // the remote member reported that the request is queued for its key's turn
+  // The remote member has reported that the request is queued behind others for its key.
+  virtual void is_queued() {}
 
   Attempt* attempt_ = nullptr;
 };

@@ -18,8 +18,8 @@ namespace ringside::worker {
 // call.
 [[nodiscard]] std::int64_t bytes_in_transit(const net::Stream&);
 
-// Any client can claim to speak gRPC, so the claim only counts if the app speaks HTTP/2. An entry node
-// without an app leaves this check to the owner.
+// Any client can claim to speak gRPC, so the claim only counts if the app speaks HTTP/2. A node without an
+// app leaves this check to the key's owner, to which it forwards the request.
 [[nodiscard]] inline bool app_may_speak_grpc(const Context& context) {
   const auto& app = context.view->app_settings;
   return app.address.empty() || app.protocol == config::AppProtocol::h2c;

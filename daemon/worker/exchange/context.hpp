@@ -1,4 +1,7 @@
 // State shared by the components of one worker. Only that worker's thread may access it.
+//
+// A view is a snapshot of the cluster's members and hash ring. A link is an HTTP/2 connection between two
+// members.
 #pragma once
 
 #include <array>
@@ -102,7 +105,8 @@ class Watches;
 class Breakers;
 struct Load;
 
-// Selects the in-flight requests that this node aborts.
+// Selects the in-flight requests that a cut() function aborts, when a drain runs out of time or the app
+// hangs.
 enum class Cut : std::uint8_t {
   hanging,  // reads stuck on this node's unresponsive app; they move to the next owner
   at_app,   // requests that this node's app is serving, or that are queued for it
@@ -126,8 +130,9 @@ struct Parts {
   keys::KeyService* key_service = nullptr;
   keys::AccessGuards* access_guards = nullptr;
   keys::StoreThreads* store = nullptr;  // null without state.store
-  Adapter* adapter = nullptr;           // null without state.store, or in a build without an adapter
-  trace::SpanQueue* spans = nullptr;    // null: no traces are sent
+  // Serves the API of another runtime. Null without state.store, or in a build without an adapter.
+  Adapter* adapter = nullptr;
+  trace::SpanQueue* spans = nullptr;  // null: no traces are sent
   std::unique_ptr<Pipeline> (*make_pipeline)(HttpExchange&) = nullptr;
 };
 
@@ -166,7 +171,7 @@ struct Waiting {
   forward::PastRings past_rings;  // recent rings, to tell whether this node used to own a key
 };
 
-// Links a BodyKeySearch (downstream/client_request.hpp) into Context::open_searches.
+// Links a request whose body is being searched for its key (BodyKeySearch) into Context::open_searches.
 struct SearchHook
     : boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {};
 
@@ -199,6 +204,7 @@ struct Context : Parts, Credentials, LogThrottles, Scratch, Waiting {
     return origin != self_address || (!there.empty() && there != name);
   }
 
+  // Compiles the view's routes and makes them the current table.
   void take_routes() { routes.push_back(*routes::Table::compile(*view->routes)); }
 
   // Updates self_address after a view change. In-flight requests keep the address with which they began.
@@ -256,8 +262,10 @@ struct Context : Parts, Credentials, LogThrottles, Scratch, Waiting {
   std::string_view self_address;        // this node's address in the ring, as of `view`
   std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
   int long_lived_in_flight = 0;  // long-lived requests counted as in flight because the stream limit is full
-  int moves_at_app = 0;          // requests with OwnRequest::completes_move that hold an app slot
-  int waiting_polls = 0;         // calls with Endpoint::is_poll that are waiting for a change
+  // How many requests at the app must finish before their key can move to another member
+  // (OwnRequest::completes_move).
+  int key_move_requests_at_app = 0;
+  int waiting_polls = 0;           // calls with Endpoint::is_poll that are waiting for a change
   std::size_t key_body_bytes = 0;  // memory used by request bodies that were buffered to find their key
   // The requests that hold part of key_body_bytes and whose body is still incomplete, oldest first.
   boost::intrusive::list<SearchHook, boost::intrusive::constant_time_size<false>> open_searches;
@@ -270,6 +278,7 @@ struct Context : Parts, Credentials, LogThrottles, Scratch, Waiting {
     Instant until{};
   };
   std::array<SessionHost, 64> session_hosts;
+  // This node is shutting down gracefully, and accepts no new connections.
   bool draining = false;
 };
 

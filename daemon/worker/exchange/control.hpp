@@ -25,7 +25,8 @@ class Control {
   virtual void receive(net::IncomingCall) = 0;  // handles a TChannel call to this node itself
   // Transfers ownership of a peer's gossip connection to the control thread, after the TLS handshake.
   virtual void adopt_gossip(net::Stream::Released, std::string remote) = 0;
-  // Tells the key's owner that the key is pinned to this node. `done` runs on the control thread.
+  // Tells the key's owner that the key is pinned to this node, meaning that its requests must come here.
+  // `done` runs on the control thread.
   virtual void announce(std::string key, std::function<void(ownership::Announced)> done) = 0;
   virtual void check_app() = 0;  // probes an app that refuses connections or isn't responding
   virtual void peer_lost(const std::string& address) = 0;  // a connection to that member broke or was refused

@@ -23,6 +23,7 @@ inline std::size_t free_buffer_space(std::size_t backlog) {
   return room < least ? 0 : room;
 }
 
+// Empties the pipe and returns what it held.
 inline std::string content_of(net::Pipe& pipe) {
   std::string bytes;
   pipe.read(pipe.size(), bytes);
@@ -31,22 +32,24 @@ inline std::string content_of(net::Pipe& pipe) {
 
 enum class Cut : std::uint8_t;
 
-// A feature's handler for a client's request that outlasts its HttpExchange, such as a long read or a connection
-// that ringside holds open. It sends its response straight to the Downstream. It is destroyed when the
-// connection's next request begins, so any function may still be called after the response has ended.
+// A feature's handler for a client's request that outlasts its HttpExchange, such as a long read or a
+// connection that ringside holds open. It sends its response straight to the Downstream. It is destroyed when
+// the connection's next request begins, so any function may still be called after the response has ended.
 class Takeover {
  public:
   virtual ~Takeover() = default;
 
-  // Whether the response lasts for as long as the client stays. If so, a half-close counts as the client leaving.
+  // Whether the response lasts for as long as the client stays. If so, a half-close counts as the client
+  // leaving.
   [[nodiscard]] virtual bool is_long_lived() const = 0;
-  // Whether this is a session rather than a response. Its access log line is written when it begins, and an abort
-  // asks the client to reconnect.
+  // Whether this is a session rather than a response. Its access log line is written when it begins, and an
+  // abort asks the client to reconnect.
   [[nodiscard]] virtual bool is_session() const { return false; }
 
   virtual void drained() = 0;      // the connection has room for more of the response
   virtual void client_left() = 0;  // make no further calls to the Downstream. May be called more than once
   virtual void declined() {}       // the client has got another response instead (ClientRequest::forward())
+  // Aborts the response if it is among those that the Cut selects, for example when a drain times out.
   virtual void cut(Cut) {}
 
   // --- what the client sends after an upgrade
@@ -56,8 +59,8 @@ class Takeover {
   virtual void client_reset() {}  // input that arrived before the reset still follows
 };
 
-// Begins a Takeover. The argument is null, or holds the object that was given to ClientRequest::forward(). The
-// function must leave an object there.
+// Begins a Takeover. The argument is null, or holds the object that was given to ClientRequest::forward().
+// The function must leave an object there.
 using BeginTakeover = std::function<void(std::unique_ptr<Takeover>&)>;
 
 // HttpExchange calls these functions, and none of them may destroy the exchange. The default implementations

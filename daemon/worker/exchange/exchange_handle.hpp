@@ -1,8 +1,9 @@
 // The classes that own an HttpExchange: ExchangeHandle and DetachedRequests.
 //
-// A request that the app is running in its key's turn does not end when its client disconnects or times out.
-// Otherwise the key's next request would run concurrently with it, and its state change would be lost. The
-// handle passes the exchange to DetachedRequests instead, and replaces it with an idle one.
+// A request that the app is running in its key's turn (the exclusive right to handle a request for the key)
+// does not end when its client disconnects or times out. Otherwise the key's next request would run
+// concurrently with it, and its state change would be lost. The handle passes the exchange to
+// DetachedRequests instead, and replaces it with an idle one.
 #pragma once
 
 #include "daemon/net/owned.hpp"
@@ -10,7 +11,8 @@
 
 namespace ringside::worker {
 
-// Owns the HttpExchange of a Downstream. The exchange is reused for consecutive requests.
+// Owns the HttpExchange (one request and its response) of a Downstream (the request's sender). The exchange
+// is reused for consecutive requests.
 class ExchangeHandle {
  public:
   ExchangeHandle(Context&, Downstream&);
@@ -49,6 +51,7 @@ class DetachedRequests final : public Downstream {
 
   void take(std::unique_ptr<HttpExchange> exchange) { all_.add(std::move(exchange)); }
   void ended(HttpExchange&);  // destroys the exchange at the end of the event loop's iteration
+  // Aborts the requests that the Cut selects: all of them, those at the app, or those stuck on a hung app.
   void cut(Cut);
   [[nodiscard]] bool idle() const { return all_.empty(); }
 

@@ -1,9 +1,13 @@
-// The interfaces through which a feature plugs into the daemon (decisions/0123). daemon/app/features.cpp lists the
-// features, and CONTRIBUTING.md explains how to add one.
+// The interfaces through which a feature plugs into the daemon (decisions/0123). daemon/app/features.cpp
+// lists the features, and CONTRIBUTING.md explains how to add one.
 //
 //   Feature        what the feature declares: its tables, endpoints and effects. A constant
 //   FeatureNode    its state in one member, shared by all threads
 //   FeatureWorker  its state in one worker thread. Only needed for stages, timers and connections
+//
+// An endpoint is an API call that ringside serves from the store. A stage is request middleware. Effects are
+// the side effects that the app lists in its Ringside-Effects response header. They are committed with the
+// request's turn (its exclusive right to handle the key).
 #pragma once
 
 #include <functional>
@@ -61,8 +65,8 @@ struct Feature {
   const cli::Extension* command_line = nullptr;
 };
 
-// Owns one object of each of several types, and finds them by type. It destroys them in reverse order, so each
-// may refer to those that were added before it.
+// Owns one object of each of several types, and finds them by type. It destroys them in reverse order, so
+// each may refer to those that were added before it.
 template <class Base>
 class ByType {
  public:
@@ -108,6 +112,7 @@ class FeatureNode {
   explicit FeatureNode(TypeTag own_type) : type(own_type) {}
   virtual ~FeatureNode() = default;
 
+  // Defines the data that this feature keeps for each key, and how operations change it.
   [[nodiscard]] virtual keys::PartType& part_type() = 0;
   // Called for each worker before its thread starts. Null: the feature has no state in that worker.
   [[nodiscard]] virtual std::unique_ptr<FeatureWorker> make_worker(WorkerSetup) { return nullptr; }
@@ -117,7 +122,7 @@ class FeatureNode {
   const TypeTag type;
 };
 
-// How a worker's new view differs from the one before.
+// How a worker's new view (its snapshot of the members and the hash ring) differs from the one before.
 struct ViewChange {
   const api::View& before;
   bool has_new_ring;   // or a new phase
@@ -133,18 +138,20 @@ class FeatureWorker {
 
   // --- requests
 
-  // Called when a client's request has matched a route of listen.ingress. Returns true if the feature has handled
-  // it, by calling the ClientRequest's refuse(), turn_away() or forward(). `end` means that it has no body.
+  // Called when a client's request has matched a route of listen.ingress. Returns true if the feature has
+  // handled it, by calling the ClientRequest's refuse(), turn_away() or forward(). `end` means that it has no
+  // body.
   [[nodiscard]] virtual bool intercept(ClientRequest&, const http::RequestHead&, const Route&, const Client&,
                                        bool /*end*/) {
     return false;
   }
-  // Called before any stage sees a request, if it is a call to an Endpoint or the member has turns.
+  // Called before any stage sees a request, if it is a call to an Endpoint or the member runs requests in
+  // turns.
   virtual void choose_stages(FeatureStages&) {}
   // Called just before a turn's change is committed, if it has any operations.
   virtual void before_commit(const IncomingRequest&, keys::Change&) {}
-  // Called at a client's entry member, after all stages, if the response has any feature's ResponseField. Returns
-  // true if the feature has ended the exchange.
+  // Called on the member that the client is connected to, after all stages, if the response has any feature's
+  // ResponseField. Returns true if the feature has ended the exchange.
   [[nodiscard]] virtual bool take_response(HttpExchange&, Response&) { return false; }
 
   // --- the worker
@@ -152,6 +159,7 @@ class FeatureWorker {
   virtual void start() {}  // the worker has its first view, and its thread is about to start
   virtual void on_view(const ViewChange&) {}
   virtual void drain() {}  // the member is about to exit, so start nothing new
+  // Aborts the feature's requests that the Cut selects, for example when a drain times out.
   virtual void cut(Cut) {}
   [[nodiscard]] virtual bool is_idle() const { return true; }  // a drain waits for this
 

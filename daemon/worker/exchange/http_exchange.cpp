@@ -1,3 +1,5 @@
+// Drives one HTTP request through its stages (middleware) and its attempts at the app or at other members.
+// The Downstream is the request's sender, and forward::Request decides when to send, retry or fail.
 #include "daemon/worker/exchange/http_exchange.hpp"
 
 #include "daemon/base/retry_after.hpp"
@@ -271,7 +273,7 @@ void HttpExchange::pass_on(const Response& response) {
   const Instant now = Clock::now();
   if (!request_.calls(&Endpoint::is_poll)) context_.metrics.request_seconds.observe(now - started_);
   context_.dispatcher->answered(*this);
-  if (response.head.status >= 400 && turns_away(response)) return;
+  if (response.head.status >= 400 && try_ask_to_reconnect(response)) return;
   if (response.end) {
     finish();
     return downstream_->send_reply(response.head, true);
@@ -285,7 +287,7 @@ void HttpExchange::pass_on(const Response& response) {
   if (active() && !body_.ended()) downstream_->more_body();
 }
 
-bool HttpExchange::turns_away(const Response& response) {
+bool HttpExchange::try_ask_to_reconnect(const Response& response) {
   Refusal refusal{response.head.status};
   const auto error = http::find(response.head.fields, "ringside-error");
   if (const api::CodeRow* const row = error ? api::find_row(*error) : nullptr) refusal.code = row->code;
@@ -424,9 +426,9 @@ void HttpExchange::cut(Cut what) {
   // Cut::hanging spares the oldest request at the app. A single-threaded app may still be working on that
   // request, and the next owner would have to start it again.
   if (!attempt_.active() || context_.dispatcher->is_oldest_at_app(*this)) return;
-  // If keys have turns, a request that was already sent stays here, because even an unresponsive app may
-  // still be running it. The exception is a long poll, which has no turn. It moves if the app is
-  // unresponsive; otherwise it can still get its events here.
+  // If keys have turns (one request per key at a time), a request that was already sent stays here, because
+  // even an unresponsive app may still be running it. The exception is a long poll, which has no turn. It
+  // moves if the app is unresponsive; otherwise it can still get its events here.
   const bool waits_in_vain = request_.metadata.is_long_poll && context_.view->app.is_silent;
   const bool may_leave = request_.is_read() && (waits_in_vain || !request_.has_turns(context_));
   if (const auto outcome = forwarding_.outcome_for_hung_app(facts(), may_leave, attempt_.sent()))

@@ -42,7 +42,8 @@ class HttpExchange final : public net::Deletable {
   // Call when the client has half-closed its connection. Returns false for a long poll, an event stream or a
   // route with `abort`. In those cases the client is presumed to be gone and needs no response.
   [[nodiscard]] bool client_ended();
-  void cut(Cut);  // aborts or reroutes the request if it matches the Cut
+  // Aborts the request if the Cut selects it, or reroutes it if it is stuck on a hung app.
+  void cut(Cut);
 
   [[nodiscard]] bool active() const { return forwarding_.active(); }
   [[nodiscard]] bool body_finished() const { return body_.ended(); }
@@ -130,7 +131,8 @@ class HttpExchange final : public net::Deletable {
   void carry_out(const auto&) {}  // only stages handle the other actions (Stage::on_action)
   void on_timer();
   void pass_on(const Response&);
-  [[nodiscard]] bool turns_away(const Response&);  // true: the client was asked to reconnect instead
+  // Returns true if the client was asked to reconnect instead of being sent this error.
+  [[nodiscard]] bool try_ask_to_reconnect(const Response&);
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
 
   Context& context_;

@@ -1,3 +1,8 @@
+// Loads a request from a client, a peer or this node, validates it, and works out its timeouts and retries.
+//
+// A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
+// stored and retries until it succeeds, such as a message or an alarm. The entry node is the one that
+// received the request from the client.
 #include "daemon/worker/exchange/incoming_request.hpp"
 
 #include <algorithm>
@@ -54,7 +59,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   // Overrides are ignored on listen.ingress, because they would let a client choose which app serves a path.
   take_metadata(request, false, metadata, !replaces, client.listener == Listener::api ? &overrides : nullptr);
   endpoint = wanted.endpoint;
-  if (!metadata.feature_fields.empty()) sort_feature_fields(context);
+  if (!metadata.feature_fields.empty()) filter_feature_fields(context);
   if (!wanted.feature_field.name.empty())
     metadata.feature_fields.push_back(
         {wanted.feature_field.name, feature_value_ = wanted.feature_field.value});
@@ -79,13 +84,13 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     metadata.response_timeout = wanted.timeout ? wanted.timeout : route->rule.timeout;
     metadata.turn = wanted.turn ? wanted.turn : route->rule.turn;
     metadata.aborts = route->rule.abort;
-    if (route->rule.pins_keys()) pin_keys(wanted.kind == Route::Kind::key);
+    if (route->rule.pins_keys()) apply_pin_options(wanted.kind == Route::Kind::key);
     seeks_capacity =
         wanted.kind == Route::Kind::begin || (wanted.kind == Route::Kind::key && route->rule.spill);
     const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
     if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
   }
-  if (endpoint != nullptr) take_state_call(from);
+  if (endpoint != nullptr) mark_as_state_call(from);
   metadata.is_long_poll = is_long_poll();
   if (metadata.is_long_poll) metadata.response_timeout = Millis::zero();
   if (wanted.kind == Route::Kind::any || wanted.kind == Route::Kind::begin || is_redirected) {
@@ -97,12 +102,12 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   request.target = target_;
 }
 
-void IncomingRequest::pin_keys(bool names_key) {
+void IncomingRequest::apply_pin_options(bool names_key) {
   metadata.uses_pin = names_key;
   metadata.pin_time = route->rule.pin_time();
   metadata.learns = !route->learn.empty();
-  // Learned keys can't be found in a compressed response. `Accept-Encoding: identity` is kept because S3
-  // clients include it in their signature (rclone 1.73).
+  // A route with `learn` looks for new keys in the response, which fails if it is compressed.
+  // `Accept-Encoding: identity` is kept because S3 clients include it in their signature (rclone 1.73).
   if (std::ranges::any_of(route->learn, &routes::Key::reads_body))
     std::erase_if(head.get().fields, [](const http::Field& field) {
       return http::equals_ignore_case(field.name, "accept-encoding") &&
@@ -112,7 +117,7 @@ void IncomingRequest::pin_keys(bool names_key) {
 
 // A client must not retry a state change, because the retry could overwrite a change made in the meantime.
 // Members can retry safely, because they deduplicate by the call's id.
-void IncomingRequest::take_state_call(const http::RequestHead& from) {
+void IncomingRequest::mark_as_state_call(const http::RequestHead& from) {
   metadata.is_state_call = true;
   metadata.repeatable = http::is_safe(http().method);
   if (has_caller_timeout() && endpoint->keeps_timeout &&
@@ -127,7 +132,7 @@ void IncomingRequest::find_endpoint(const Context& context) {
 }
 
 // Puts the headers that the endpoint reads back into the head. Of the others, only a member's can be trusted.
-void IncomingRequest::sort_feature_fields(const Context& context) {
+void IncomingRequest::filter_feature_fields(const Context& context) {
   std::erase_if(metadata.feature_fields, [&](const http::Field& field) {
     const EndpointField* declared = context.declarations->endpoints.find_field(field.name);
     if (declared == nullptr) return !from_member;
@@ -154,7 +159,7 @@ void IncomingRequest::from_peer(const Context& context, const http::RequestHead&
   head.assign(from);
   take_metadata(head.get(), true, metadata);
   find_endpoint(context);
-  if (!metadata.feature_fields.empty()) sort_feature_fields(context);
+  if (!metadata.feature_fields.empty()) filter_feature_fields(context);
   if (is_delivery()) metadata.repeatable = true;
   here_only = !metadata.node.empty() || (metadata.offer && !metadata.uses_pin && !metadata.to_holder);
   if (!metadata.node.empty()) follow_detour(*context.view);
@@ -259,7 +264,8 @@ bool IncomingRequest::waits_for_events(const Context& context) const {
 }
 
 // A change that is rejected with a 4xx can't have been applied earlier: a malformed change fails on every
-// attempt, and one that the key's state rejects is first recorded as void in the key's row (keys/calls.hpp).
+// attempt, and one that the key's state rejects is first recorded as void in the key's stored data, so that a
+// delayed attempt can't apply it later.
 bool IncomingRequest::refuses_all_attempts(api::Code code) const {
   if (!is_changing_call()) return metadata.is_state_call;
   return api::row(code).status < 500 && code != api::Code::not_owner && code != api::Code::key_queue_full;

@@ -2,6 +2,11 @@
 // the options of its route and caller. Consecutive requests on a connection reuse the object, so it stops
 // allocating once its buffers have grown. Data that only one feature needs belongs in that feature's stage
 // (Stage::on_source).
+//
+// A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
+// stored and retries until it succeeds, such as a message or an alarm. A pin keeps a key on the member whose
+// app serves it (the pin holder), even if the hash ring names another owner. The adapter serves the API of
+// another runtime, so that apps written for it can use keys.
 #pragma once
 
 #include <optional>
@@ -19,28 +24,32 @@ namespace ringside::worker {
 // A request that this node generates for a key, for example because a timer is due.
 struct OwnRequest {
   std::string_view key{}, method{}, target{};
-  std::string_view body{};                      // from_node() reads only its size
-  std::string_view type{};                      // Content-Type; empty: none
-  std::array<http::Field, 3> fields{};          // extra headers; those with an empty value are omitted
-  std::array<http::Field, 3> feature_fields{};  // see Metadata; those with an empty value are omitted
-  // Set if the request is a delivery that `key` has stored (keys/receipt.hpp): its id, its receiving and sending
-  // keys, and the traceparent to link to. `sender` is empty unless a turn has sent it.
+  std::string_view body{};              // from_node() reads only its size
+  std::string_view type{};              // Content-Type; empty: none
+  std::array<http::Field, 3> fields{};  // extra headers; those with an empty value are omitted
+  // Ringside-* headers that only a feature's stages read. Those with an empty value are omitted.
+  std::array<http::Field, 3> feature_fields{};
+  // Set if the request is a delivery that `key` has stored: its id, its receiving and sending keys, and the
+  // traceparent to link to. `sender` is empty unless a turn has sent it.
   std::string_view delivery{}, receiver{}, sender{}, link{};
   std::uint64_t timer = 0;          // the adapter's timer id; 0: none
   std::optional<Millis> timeout{};  // nullopt: use forward.timeout
-  Millis slot_wait{};               // overrides forward.queue_wait if it is longer
-  bool completes_move = false;      // the key has moved, and can't be released until this ends
-  bool here_only = false;           // served on this node, regardless of the key's owner
-  bool is_state_call = false;       // an API call that ringside handles without the app
-  bool is_long_poll = false;        // see Metadata::is_long_poll
-  std::string_view node{};          // the name of the target member; used instead of `key`
+  // How long to wait for a busy app. Overrides forward.queue_wait if it is longer.
+  Millis slot_wait{};
+  // The key has moved to another member, and this node can't hand it over until this request ends.
+  bool completes_move = false;
+  bool here_only = false;      // served on this node, regardless of the key's owner
+  bool is_state_call = false;  // an API call that ringside handles without the app
+  bool is_long_poll = false;   // may wait for events indefinitely
+  std::string_view node{};     // the name of the target member; used instead of `key`
 
-  // Whether the key delivers to itself (keys::Change::delivered).
+  // Whether this is a stored request, such as an alarm, that `key` sends to itself rather than to another
+  // key.
   [[nodiscard]] bool is_own_delivery() const { return !delivery.empty() && receiver == key; }
 };
 
-// Something that has happened on a connection that a feature holds for the app. The feature tells the app about it
-// with a request, and decides itself what becomes of the response.
+// Something that has happened on a connection that a feature holds for the app. The feature tells the app
+// about it with a request, and decides itself what becomes of the response.
 struct ConnectionEvent {
   obs::RequestKind kind;
   std::string_view connection;  // identifies it in the access log; may be empty
@@ -96,6 +105,7 @@ struct IncomingRequest {
   [[nodiscard]] bool is_call() const {
     return !metadata.callers.empty() || http::find(http().fields, http::Name::actor_chain);
   }
+  // Whether the response is to a HEAD request, and so has no body.
   [[nodiscard]] bool to_head() const { return http().method == "HEAD"; }
   [[nodiscard]] bool is_read() const { return http().method == "GET" || to_head(); }
   // Whether the request runs without taking a turn (`turn: none`), and so cannot change the key's state.
@@ -124,12 +134,13 @@ struct IncomingRequest {
 
   OwnedHead head;
   Metadata metadata;
-  Overrides overrides;             // per-request options of an API client
-  std::string key;                 // empty: the request is for a member, not for a key
-  bool from_member = false;        // forwarded by another ringside
-  bool from_ingress = false;       // received from a client on this node's listen.ingress
-  bool here_only = false;          // for this node's app, regardless of the key's owner
-  bool seeks_capacity = false;     // for any member with spare capacity; set only on the entry node
+  Overrides overrides;        // per-request options of an API client
+  std::string key;            // empty: the request is for a member, not for a key
+  bool from_member = false;   // forwarded by another ringside
+  bool from_ingress = false;  // received from a client on this node's listen.ingress
+  bool here_only = false;     // for this node's app, regardless of the key's owner
+  // For any member with spare capacity. Only set on the node that received the request from the client.
+  bool seeks_capacity = false;
   bool for_other_app = false;      // for another cluster's app, called through the adapter
   std::string node, node_address;  // the remote member that the request is addressed to; empty: none
   bool is_sticky = false;          // fall back to the ring if the member from find_node() stops serving
@@ -140,15 +151,18 @@ struct IncomingRequest {
 
   // --- set by features, in FeatureWorker::choose_stages()
   std::optional<ConnectionEvent> event;
-  bool is_optimistic = false;  // see keys::Turn::Request
-  bool may_join_turn = true;   // false overrides Endpoint::joins
+  // The request is expected not to change its key, so it runs without a turn. If it does change the key, it
+  // is run again with one.
+  bool is_optimistic = false;
+  // False commits an API call separately, even if its endpoint would join the calling handler's turn.
+  bool may_join_turn = true;
 
  private:
   void clear();
-  void pin_keys(bool names_key);
-  void take_state_call(const http::RequestHead& from);
+  void apply_pin_options(bool names_key);
+  void mark_as_state_call(const http::RequestHead& from);
   void find_endpoint(const Context&);
-  void sort_feature_fields(const Context&);
+  void filter_feature_fields(const Context&);
   void follow_detour(const api::View&);
   // Returns the reserved app path that this request is not allowed to call; nullptr if it is allowed.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;

@@ -24,6 +24,8 @@ class HttpExchange;
 struct TimedRequest
     : boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
   struct Spent {
+    // Waiting for earlier requests for the key, waiting for the app, running in the app, and waiting for the
+    // store.
     Duration turn{}, queue{}, app{}, commit{};
 
     // Returns the total for a step. is_measured() must be true for that step.

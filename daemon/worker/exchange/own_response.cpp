@@ -1,3 +1,4 @@
+// Builds and sends the responses that ringside generates itself, most of which are errors.
 #include "daemon/worker/exchange/own_response.hpp"
 
 #include "daemon/worker/request/grpc.hpp"
@@ -11,8 +12,8 @@ namespace {
 
 // Corrects an error that says `executed: no` when an earlier attempt may have run.
 void admit_earlier_attempt(api::Problem& problem, const IncomingRequest& request) {
-  // A delivery that is no longer wanted keeps the code state_differs, because its sender relies on that code
-  // to recognise it.
+  // A delivery (a stored message or alarm) that is no longer wanted keeps the code state_differs, because its
+  // sender relies on that code to recognise it.
   const bool is_stale_delivery = request.is_delivery() && problem.code == Code::state_differs;
   if (is_stale_delivery || request.refuses_all_attempts(problem.code)) return;
   problem.detail = "an earlier attempt may have run; then " + problem.detail;
@@ -89,8 +90,8 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   fields.push_back({"X-Request-Id", problem.request_id, http::Name::x_request_id});
 
   auto& metrics = context.metrics;
-  // Refusing an offer or a detour, and redirecting to a pin holder, are normal steps in placing a request, so
-  // they don't count as errors.
+  // Declining a request for lack of spare capacity, declining to relay one, and redirecting to the member
+  // that the key is pinned to are normal steps in placing a request, so they don't count as errors.
   const bool is_step = problem.code == Code::not_owner
                            ? request.metadata.offer || http::find(fields, "ringside-pinned-to")
                            : problem.code == Code::circuit_open && request.metadata.came_as_detour;

@@ -20,8 +20,9 @@ void send_whole(Downstream&, const api::Response&, bool to_head, std::span<const
 // replaced for sockets that ringside holds. In all other cases the app talks to the client itself.
 [[nodiscard]] Reconnects who_reconnects(const IncomingRequest&, const Refusal&);
 
-// On the entry node, adds Ringside-Owner and Ringside-Forward-Attempts for a request that was routed by key,
-// whichever node generated the response. `attempts` provides the storage for the second header's value.
+// On the node that the client is connected to, adds Ringside-Owner and Ringside-Forward-Attempts for a
+// request that was routed by key, whichever node generated the response. `attempts` provides the storage for
+// the second header's value.
 void add_routing_fields(std::vector<http::Field>&, const IncomingRequest&, const forward::Routing&,
                         std::string& attempts);
 

@@ -5,7 +5,7 @@
 namespace ringside::worker {
 namespace {
 
-constexpr std::size_t first_out = 16;  // requests released to a restarted app before its first response
+constexpr std::size_t first_batch = 16;  // requests released to a restarted app before its first response
 
 }  // namespace
 
@@ -16,8 +16,8 @@ RestartQueue::RestartQueue(Context& context)
 
 bool RestartQueue::may_wait(const AppWaiter& waiter, bool nobody_listens) {
   const AppState state = context_.view->app.state;
-  const bool hope = state == AppState::up || state == AppState::restarting;
-  if (!hope || context_.config.app.grace == Millis::zero()) return false;
+  const bool may_return = state == AppState::up || state == AppState::restarting;
+  if (!may_return || context_.config.app.grace == Millis::zero()) return false;
   if (nobody_listens) hold();
   return holding_ || waiter.restart_position.where_ == RestartQueuePosition::Where::released;
 }
@@ -33,7 +33,7 @@ void RestartQueue::hold() {
 bool RestartQueue::enter(AppWaiter& waiter, std::size_t bytes) {
   // A waiter that was released but has to wait again keeps its original position in the queue.
   const bool again = waiter.restart_position.where_ == RestartQueuePosition::Where::released;
-  out_ -= again;
+  released_ -= again;
   if (again && releasing_) next_.at(Clock::now());
   waiter.restart_position.where_ = RestartQueuePosition::Where::outside;
   if (!context_.waiting_limit.take(bytes)) {
@@ -56,19 +56,19 @@ void RestartQueue::give_up_place(AppWaiter& waiter) {
     context_.waiting_limit.give_back(waiter.restart_position.bytes_);
     context_.metrics.app_waiting.set(static_cast<std::int64_t>(waiting_.size()));
   } else {
-    --out_;
-    ++out_max_;
+    --released_;
+    ++released_max_;
   }
   if (releasing_) next_.at(Clock::now());
 }
 
 void RestartQueue::release() {
-  while (releasing_ && !waiting_.empty() && out_ < out_max_) {
+  while (releasing_ && !waiting_.empty() && released_ < released_max_) {
     AppWaiter& waiter = *waiting_.begin()->second;
     give_up_place(waiter);
     waiter.restart_position.where_ = RestartQueuePosition::Where::released;
-    ++out_;
-    out_max_ += !waiter.paces_others();
+    ++released_;
+    released_max_ += !waiter.paces_others();
     waiter.app_is_back();
   }
   if (!releasing_ || !waiting_.empty()) return;
@@ -78,11 +78,11 @@ void RestartQueue::release() {
 // Calls `tell` for each current waiter. Iterates over a copy, because `tell` may make other waiters leave.
 template <class Tell>
 void RestartQueue::for_each_waiting(Tell tell) {
-  std::vector<std::uint64_t> tickets;
-  tickets.reserve(waiting_.size());
-  for (const auto& item : waiting_) tickets.push_back(item.first);
-  for (const std::uint64_t ticket : tickets) {
-    const auto at = waiting_.find(ticket);
+  std::vector<std::uint64_t> sequences;
+  sequences.reserve(waiting_.size());
+  for (const auto& item : waiting_) sequences.push_back(item.first);
+  for (const std::uint64_t sequence : sequences) {
+    const auto at = waiting_.find(sequence);
     if (at != waiting_.end()) tell(*at->second);
   }
 }
@@ -95,7 +95,8 @@ void RestartQueue::on_view(bool ring_moved) {
     case AppState::up:
       if (!holding_ || releasing_ || app.answers == answers_seen_) break;
       releasing_ = true;
-      out_max_ = out_ + first_out;  // requests that an earlier restart has released may still be open
+      // Requests that an earlier restart has released may still be open.
+      released_max_ = released_ + first_batch;
       release();
       break;
     case AppState::restarting:

@@ -1,8 +1,8 @@
 // Queues requests in arrival order while this node's app restarts (app.grace). When the app refuses a
 // connection, the queue starts holding every request and asks the control thread to probe the app. The result
-// arrives in a new view. If the app is back, requests are released in order, a few at first and then more
-// with every response, so that the restarted app isn't overloaded. New requests queue up behind them. If the
-// app is declared down, each request is told to go elsewhere.
+// arrives in a new view (the worker's snapshot of the cluster). If the app is back, requests are released in
+// order, a few at first and then more with every response, so that the restarted app isn't overloaded. New
+// requests queue up behind them. If the app is declared down, each request is told to go elsewhere.
 //
 // Context::waiting_limit bounds the queue. Only the worker's thread may use it.
 #pragma once
@@ -73,7 +73,7 @@ class RestartQueue {
   bool releasing_ = false;
   std::uint64_t answers_seen_ = 0;  // AppView::answers when holding began; a change means the app is back
   // The number of released requests that are still in flight, and the current limit on that number.
-  std::size_t out_ = 0, out_max_ = 0;
+  std::size_t released_ = 0, released_max_ = 0;
   net::Timer next_;  // defers releases to the next loop iteration, when a connection may be free
 };
 

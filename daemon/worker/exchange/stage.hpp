@@ -64,8 +64,8 @@ class Stage {
   // Called when the client has disconnected. A stage may set `until` to keep the attempt running until then.
   virtual void on_client_left(std::optional<Instant>& /*until*/) {}
   virtual void on_failure(forward::Failure, api::Problem&) {}  // may rewrite the error for the client
-  // Called when ringside sends the client an error of its own (api::CodeRow). Status 0 means that the
-  // response is aborted instead.
+  // Called when ringside sends the client an error of its own. `name` is the error's code. Status 0 means
+  // that the response is aborted instead.
   virtual void on_error(int /*status*/, std::string_view /*name*/) {}
   // May add headers to ringside's error response. Usually called after on_end().
   virtual void on_error_fields(std::vector<http::Field>&) {}

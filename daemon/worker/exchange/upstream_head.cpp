@@ -1,3 +1,7 @@
+// Builds the request headers for one attempt at this node's app or at another member.
+//
+// A pin keeps a key on the member whose app serves it (the pin holder), even if the hash ring names another
+// owner. A detour goes through a third member when the target can't be reached directly.
 #include "daemon/worker/exchange/upstream_head.hpp"
 
 #include <algorithm>
@@ -145,7 +149,8 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
                                const forward::Request& state, bool body_ended) {
   const api::View& view = *context.view;
   const forward::Routing& routing = state.routing();
-  // For a ConnectionEvent, the feature adds these headers, because it knows the site that the client connected to.
+  // For a ConnectionEvent, the feature adds these headers, because it knows the site that the client
+  // connected to.
   if ((request.is_own() || request.is_delivery()) && !request.event)
     http::make_internal(head_, view.app_settings.origin);
   if (key_ != request.key && is_grpc(request.http().fields)) {

@@ -167,7 +167,7 @@ void AccessRecord::write_common(WallTime time, std::string& line) const {
   line += bytes_out_ == 0 ? "-" : std::to_string(bytes_out_);
 }
 
-AccessLog::AccessLog(const config::Config& config, net::WriteBatch& turn) : config_(config), batch_(turn) {}
+AccessLog::AccessLog(const config::Config& config, net::WriteBatch& batch) : config_(config), batch_(batch) {}
 
 std::unique_ptr<AccessRecord> AccessLog::begin(const http::RequestHead& head, const Client* client,
                                                Rng& rng) const {

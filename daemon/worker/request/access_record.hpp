@@ -45,6 +45,7 @@ class AccessRecord {
   void write(config::AccessLogFormat, End, WallTime, Instant now, std::string& line) const;
 
  private:
+  // The request target, with secrets removed.
   [[nodiscard]] std::string shown_target() const;
   void write_json(End, WallTime, Instant now, std::string& line) const;
   void write_common(WallTime, std::string& line) const;

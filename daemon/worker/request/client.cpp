@@ -12,12 +12,13 @@ namespace ringside::worker {
 namespace {
 
 // Whether `network` contains `address`. Parsing cannot fail: the configuration was validated on loading.
-bool holds(const std::string& network, const std::string& address) {
+bool network_contains(const std::string& network, const std::string& address) {
   return network == address || (network != "unix" && Network::parse(network)->contains(address));
 }
 
 bool is_trusted(const config::Config& config, const std::string& address) {
-  return std::ranges::any_of(config.ingress.trusted, [&](const auto& each) { return holds(each, address); });
+  return std::ranges::any_of(config.ingress.trusted,
+                             [&](const auto& each) { return network_contains(each, address); });
 }
 
 // Returns the bearer token in an Authorization header, or an empty string if there is none.

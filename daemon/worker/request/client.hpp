@@ -45,6 +45,7 @@ class ApiAccess {
     bool wrong_token = false;    // the request has an invalid token in Ringside-Token
     bool authorization = false;  // the token is in Authorization, so that header isn't passed to the app
   };
+  // Determines the request's role.
   [[nodiscard]] Verdict judge(const http::RequestHead&, const Caller&) const;
 
  private:
@@ -58,7 +59,7 @@ enum class Listener : std::uint8_t {
   api,        // listen.api: the API, and requests for the apps
   ingress,    // listen.ingress: only requests for the apps
   telemetry,  // listen.telemetry: only health pages and metrics
-  adapter,    // config::adapter_option: the API of the adapter
+  adapter,    // config::adapter_option: the optional compatibility API
 };
 
 struct Client {

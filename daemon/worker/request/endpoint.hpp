@@ -1,6 +1,9 @@
 // Describes the API calls that ringside serves from the store, in place of the app. The core and each feature
-// list theirs in a table. A request is matched against these tables once at each member, and from then on the core
-// only looks at the properties of its Endpoint, never at its path (decisions/0123). No I/O happens here.
+// list theirs in a table. A request is matched against these tables once at each member, and from then on the
+// core only looks at the properties of its Endpoint, never at its path (decisions/0123). No I/O happens here.
+//
+// A key's turn is a request's right to use the key: exclusive for a write, shared among reads. A call that
+// "joins" a turn is committed together with the changes of the request that holds the turn.
 #pragma once
 
 #include <memory>
@@ -24,8 +27,8 @@ struct EndpointField {
 };
 
 struct Endpoint {
-  // Which paths match, and where the key is. A call with a key is served by the key's owner. A call without one
-  // is served by the member that gets it.
+  // Which paths match, and where the key is. A call with a key is served by the key's owner. A call without
+  // one is served by the member that gets it.
   enum class Paths : std::uint8_t {
     exact,         // only `path`, with no key
     exact_or_key,  // only `path`, with an optional ?key=
@@ -45,7 +48,8 @@ struct Endpoint {
   Paths paths = Paths::key_segment;
   std::string_view
       methods{};  // separated by spaces; empty: all. The handler rejects those it doesn't support
-  // Creates the object that serves the call (state/key_call.hpp). It is reused for later calls on the connection.
+  // Creates the object that serves the call (state/key_call.hpp). It is reused for later calls on the
+  // connection.
   std::unique_ptr<KeyCall> (*make_call)(HttpExchange&) = nullptr;
   // If set instead of `make_call`, the member that gets the call serves it, and it is never routed.
   void (*serve_at_entry)(HttpExchange&) = nullptr;
@@ -72,8 +76,8 @@ struct Endpoint {
   bool may_be_relayed = false;     // it is addressed to a member, and may take a detour to get there
   // It completes work that was already admitted, so the limits on requests in flight don't apply.
   bool is_continuation = false;
-  // A member makes this call over and over on behalf of many waiting clients, and retries it by itself. It never
-  // waits for an owner, delays no drain, and isn't counted in the request metrics.
+  // A member makes this call over and over on behalf of many waiting clients, and retries it by itself. It
+  // never waits for an owner, delays no drain, and isn't counted in the request metrics.
   bool is_poll = false;
 
   // --- observability
@@ -92,7 +96,8 @@ class Endpoints {
  public:
   void add(std::span<const Endpoint>);  // the table must outlive this object
 
-  // Returns the first endpoint that matches, or null. `is_member` means that the caller is this or another member.
+  // Returns the first endpoint that matches, or null. `is_member` means that the caller is this or another
+  // member.
   [[nodiscard]] const Endpoint* find(std::string_view method, std::string_view target, bool is_member) const;
   // Returns null if no endpoint reads this header.
   [[nodiscard]] const EndpointField* find_field(std::string_view name) const;

@@ -1,3 +1,6 @@
+// Rewrites the headers of requests and responses at each hop. The entry node is the member that the client is
+// connected to. Ringside-Passport is the header in which members pass on a request's hop count, origin and
+// id.
 #include "daemon/worker/request/fields.hpp"
 
 #include <algorithm>
@@ -24,7 +27,7 @@ constexpr std::string_view nobody = "-";  // in Ringside-Passport: no client add
 
 // Whether this Connection value lists a header other than the standard hop-by-hop ones, which are always
 // removed.
-bool nominates(std::string_view value) noexcept {
+bool lists_custom_header(std::string_view value) noexcept {
   while (!value.empty()) {
     const auto option = http::next_element(value);
     if (option.empty() || http::equals_ignore_case(option, "close")) continue;
@@ -107,8 +110,8 @@ void take_offer(std::string_view value, Metadata& metadata) {
     metadata.offer = offer;
 }
 
-// Reads a header that carries a setting of the entry node's route, or an option of the caller. Returns false if the
-// header is neither.
+// Reads a header that carries a setting of the entry node's route, or an option of the caller. Returns false
+// if the header is neither.
 bool take_from_entry(std::string_view name, std::string_view value, Metadata& metadata) {
   if (http::equals_ignore_case(name, "ringside-route-timeout")) {
     if (const auto timeout = parse_duration(value))
@@ -185,7 +188,7 @@ std::string_view scheme(bool secured) {
 
 // Removes all headers called `name` and joins their values in `into` (RFC 9110 5.3). Returns false if there
 // were none.
-bool gather(http::RequestHead& head, std::string_view name, std::string& into) {
+bool take_and_join(http::RequestHead& head, std::string_view name, std::string& into) {
   into.clear();
   for (const auto& field : head.fields)
     if (http::equals_ignore_case(field.name, name)) (into += into.empty() ? "" : ", ") += field.value;
@@ -335,7 +338,7 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
   metadata.repeatable = http::is_idempotent(head.method);
   std::optional<Millis> grpc_timeout;
   const bool nominated = std::any_of(head.fields.begin(), head.fields.end(), [](const http::Field& field) {
-    return field.known == http::Name::connection && nominates(field.value);
+    return field.known == http::Name::connection && lists_custom_header(field.value);
   });
   if (nominated) http::remove_hop_by_hop(head.fields, kept);
   std::erase_if(head.fields, [&](const http::Field& field) {
@@ -430,7 +433,7 @@ void fit_head(http::RequestHead& head, std::size_t own) {
   std::erase_if(head.fields, [&](const http::Field& field) {
     const auto [name, value, known] = field;
     switch (known) {
-      case http::Name::connection: nominated = nominated || nominates(value); return !nominated;
+      case http::Name::connection: nominated = nominated || lists_custom_header(value); return !nominated;
       case http::Name::content_type: notes.content_type = value; return false;
       case http::Name::x_request_id: notes.has_request_id = true; return false;
       case http::Name::ringside_served_by: notes.served_by = value; return true;
@@ -495,10 +498,10 @@ bool ends_here(const http::RequestHead& head) {
 void append_forwarded(http::RequestHead& head, const Client& client, ForwardedStore& store) {
   if (client.forwarded != config::ForwardedFields::append) return;
   auto& fields = head.fields;
-  gather(head, for_field, store.addresses);
+  take_and_join(head, for_field, store.addresses);
   (store.addresses += store.addresses.empty() ? "" : ", ") += client.address;
   fields.push_back({"X-Forwarded-For", store.addresses, http::Name::x_forwarded});
-  if (gather(head, elements_field, store.elements)) {
+  if (take_and_join(head, elements_field, store.elements)) {
     add_element(store.elements, client.address, client.secured);
     fields.push_back({"Forwarded", store.elements});
   }

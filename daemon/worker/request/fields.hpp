@@ -1,6 +1,11 @@
 // How headers are rewritten at each hop (proto/spec/forwarding.md, section "Header fields"): which ones are
 // removed from a request or response, and which are added for the next ringside, the app and the caller. No
 // I/O happens here.
+//
+// The entry node is the member that the client is connected to. A key's turn is a request's right to use the
+// key: exclusive for a write, shared among reads. A pinned key remains on one member (its pin holder) while
+// it is in use, even if the ring changes. A state call is an API call, such as /v1/state, that ringside
+// serves from the store without the app.
 #pragma once
 
 #include <algorithm>
@@ -91,7 +96,8 @@ struct Metadata {
   std::string state_ttl;               // Ringside-State-TTL of a state call; empty: as configured
   std::string alarm;                   // Ringside-Alarm of a state call; empty: unchanged
   std::string callers;  // Ringside-Call-Chain: transaction ids of the calling requests (keys::Access)
-  // For a delivery (keys/receipt.hpp): Ringside-Message-Id, and Ringside-Sender if a key's turn has sent it.
+  // For a request that another key has stored and resends until it succeeds: Ringside-Message-Id, and
+  // Ringside-Sender if a key's turn has sent it.
   std::string delivery, sender;
   // Ringside-* headers that the core doesn't know. take_metadata() collects them as views into the head, and
   // IncomingRequest then keeps only those that come from a member. They aren't forwarded automatically.
@@ -180,7 +186,8 @@ struct ResponseMetadata {
 // Parses Ringside-Alarm: a duration from now (parse_time_left), an RFC 3339 time, or "off". "off" is returned
 // as WallTime{}. An alarm in the past is due at once. On failure, returns a message for the user.
 [[nodiscard]] Result<WallTime, std::string> parse_alarm(std::string_view, WallTime now);
-// Parses Ringside-Timeout. Zero means no limit, and a negative duration gives 1 ms. On failure, returns a message.
+// Parses Ringside-Timeout. Zero means no limit, and a negative duration gives 1 ms. On failure, returns a
+// message.
 [[nodiscard]] Result<Millis, std::string> parse_timeout(std::string_view,
                                                         std::string_view name = "Ringside-Timeout");
 // Parses Ringside-State-TTL, a duration (parse_time_left). A negative duration gives 1 ms rather than zero,
@@ -209,8 +216,8 @@ class OwnedResponseHead {
   http::ResponseHead head_;
 };
 
-// Like take_metadata(), but for a response. Fills ResponseMetadata, and removes the hop-by-hop and all Ringside-*
-// headers.
+// Like take_metadata(), but for a response. Fills ResponseMetadata, and removes the hop-by-hop and all
+// Ringside-* headers.
 ResponseMetadata take_reply(http::ResponseHead&, std::span<const ResponseField* const> of_features = {});
 [[nodiscard]] http::Trailers without_own_fields(http::Trailers);  // without Ringside-*
 

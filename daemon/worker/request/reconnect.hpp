@@ -14,7 +14,8 @@ namespace ringside::worker {
 enum class Reconnects : std::uint8_t { no, websocket, event_source };
 
 // Works out the kind of client from its request. `is_held` means that the request is a valid handshake on a
-// route with `socket: true`, or the open event that was built from one.
+// route with `socket: true`, or the request that ringside builds from one to ask the app whether to accept
+// it.
 [[nodiscard]] Reconnects reconnects(const http::RequestHead&, bool is_held);
 
 // Whether the same request may succeed if it is retried shortly. Only ringside's own errors have a code.

@@ -23,7 +23,8 @@ using LinkStore = std::forward_list<std::string>;
 void hide_app_address(http::ResponseHead&, std::string_view app, LinkStore&);
 
 // Prepends `prefix`, such as "/v1/route/user:42", to cookie paths and to links that lead to `authority`, the
-// request's Host. A cookie with Path=/ is not changed. This function is called on the entry node.
+// request's Host. A cookie with Path=/ is not changed. This function is called on the node that the client is
+// connected to.
 void add_path_prefix(http::ResponseHead&, std::string_view prefix, std::string_view authority, LinkStore&);
 
 }  // namespace ringside::worker

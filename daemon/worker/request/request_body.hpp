@@ -15,11 +15,11 @@ namespace ringside::worker {
 
 class RequestBody {
  public:
-  // `ended` means that the request has no body. `most` is the buffer limit in bytes.
-  void begin(bool ended, std::size_t most) {
+  // `ended` means that the request has no body. `limit` is the buffer limit in bytes.
+  void begin(bool ended, std::size_t limit) {
     kept_.clear();
     trailers_.clear();
-    most_ = most;
+    limit_ = limit;
     received_ = 0;
     ended_ = ended;
     replayable_ = true;
@@ -28,11 +28,11 @@ class RequestBody {
   void reserve(const http::Framing& framing) {
     if (framing.kind == http::BodyKind::length) kept_.reserve(bytes(framing));
   }
-  void raise_limit(std::size_t most) { most_ = std::max(most_, most); }
+  void raise_limit(std::size_t limit) { limit_ = std::max(limit_, limit); }
   void add(std::string_view data) {
     received_ += data.size();
     if (!replayable_) return;
-    if (kept_.size() + data.size() <= most_) {
+    if (kept_.size() + data.size() <= limit_) {
       kept_.append(data);
     } else {
       drop();
@@ -62,12 +62,12 @@ class RequestBody {
   [[nodiscard]] std::uint64_t received() const { return received_; }  // total body bytes so far
   [[nodiscard]] bool replayable() const { return replayable_; }       // all received bytes are buffered
   [[nodiscard]] bool empty() const { return ended_ && kept_.empty() && trailers_.get().empty(); }
-  [[nodiscard]] std::size_t room() const { return most_ - std::min(most_, kept_.size()); }
+  [[nodiscard]] std::size_t room() const { return limit_ - std::min(limit_, kept_.size()); }
   // Returns an upper bound on the buffer's size while the request waits. `framing` is the body framing that
   // the request's headers announced.
   [[nodiscard]] std::size_t bytes(const http::Framing& framing) const {
     if (ended_) return kept_.size();
-    return framing.kind == http::BodyKind::length ? std::min<std::uint64_t>(most_, framing.length) : most_;
+    return framing.kind == http::BodyKind::length ? std::min<std::uint64_t>(limit_, framing.length) : limit_;
   }
   [[nodiscard]] const std::string& kept() const { return kept_; }
   [[nodiscard]] const http::Trailers& trailers() const { return trailers_.get(); }
@@ -75,7 +75,7 @@ class RequestBody {
  private:
   std::string kept_;
   http::OwnedTrailers trailers_;
-  std::size_t most_ = 0;
+  std::size_t limit_ = 0;
   std::uint64_t received_ = 0;
   bool ended_ = false, replayable_ = true;
 };

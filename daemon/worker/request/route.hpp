@@ -1,6 +1,8 @@
 // Finds the destination of a client's request: a key's owner, this node's app, or (on the API listener only)
 // a named node's app or the API itself. No I/O happens here. The rules are in proto/spec/forwarding.md,
 // section "Keys".
+//
+// "The adapter" is the optional compatibility API that has its own listener (config::adapter_option).
 #pragma once
 
 #include <cstdint>
@@ -38,6 +40,7 @@ class WebGuard {
 
  private:
   void add_name(const std::string&);
+  // Whether the request's Host names this node.
   [[nodiscard]] bool is_own(const http::RequestHead&) const;
   [[nodiscard]] bool is_own_name(std::string_view host) const;
   [[nodiscard]] api::Problem wrong_host(std::string_view authority) const;
@@ -85,7 +88,7 @@ struct Route {
   routes::Decision decision;           // scratch memory that ingress_route() reuses
 
   // --- for a feature that starts a request in place of the client's (ClientRequest::forward())
-  http::Field feature_field{};             // see Metadata::feature_fields. The name must be a literal
+  http::Field feature_field{};             // a Ringside-* header for a feature; its name must be a literal
   std::optional<routes::TurnMode> turn{};  // overrides that of `matched`
   std::optional<Millis> timeout{};         // likewise
 };

@@ -1,3 +1,5 @@
+// Exchanges HTTP requests with ringpop-node members, which wrap them in the TChannel call /proxy/req. An
+// exchange (HttpExchange) routes one request and relays its response.
 #include "daemon/worker/ringpop/proxy_req.hpp"
 
 #include <boost/asio/post.hpp>
@@ -30,10 +32,10 @@ constexpr std::uint8_t ok = 0;
 // --- one call
 
 void RingpopClientStream::send_body(std::string_view data) {
-  if (over_cap_ || exchange() == nullptr) return;
+  if (exceeds_limit_ || exchange() == nullptr) return;
   if (body_.size() + data.size() > limits::proxy_body_bytes) {
-    over_cap_ = true;
-    return calls_.later(id_, [](RingpopClientStream& stream) {
+    exceeds_limit_ = true;
+    return calls_.post_to_stream(id_, [](RingpopClientStream& stream) {
       stream.done().answer({api::Code::body_too_large, "a request body for a ringpop-node is limited to " +
                                                            std::to_string(limits::proxy_body_bytes) +
                                                            " bytes"});
@@ -45,7 +47,7 @@ void RingpopClientStream::send_body(std::string_view data) {
 }
 
 void RingpopClientStream::send_end(const http::Trailers&) {  // /proxy/req has no place for trailers
-  if (!over_cap_ && exchange() != nullptr) post_call();
+  if (!exceeds_limit_ && exchange() != nullptr) post_call();
 }
 
 void RingpopClientStream::post_call() {
@@ -146,15 +148,15 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
   auto& stream = open_[id];
   stream = std::make_unique<RingpopClientStream>(*this, id, exchange, std::string(address));
   if (buffered_bytes_ > limits::proxy_buffered_bytes) {
-    stream->over_cap_ = true;
-    later(id, [](RingpopClientStream& refused) {
+    stream->exceeds_limit_ = true;
+    post_to_stream(id, [](RingpopClientStream& refused) {
       refused.done().answer(
           {api::Code::overloaded, "too many bodies are buffered for members that run ringpop-node"});
     });
   } else if (end) {
     stream->post_call();
   } else {  // the call needs the whole body, and accepted() lets the client send it
-    later(id, [](RingpopClientStream& waiting) { waiting.exchange()->accepted(); });
+    post_to_stream(id, [](RingpopClientStream& waiting) { waiting.exchange()->accepted(); });
   }
 }
 
@@ -174,7 +176,7 @@ void RingpopClient::on_view() {
   }
 }
 
-void RingpopClient::later(std::uint64_t id, void (*what)(RingpopClientStream&)) {
+void RingpopClient::post_to_stream(std::uint64_t id, void (*what)(RingpopClientStream&)) {
   boost::asio::post(context_.io, [this, id, what] {
     const auto found = open_.find(id);
     if (found != open_.end()) what(*found->second);
@@ -236,12 +238,12 @@ void RingpopServerRequest::send_reply(const http::ResponseHead& head, bool end) 
 }
 
 void RingpopServerRequest::send_reply_body(std::string_view data) {
-  if (over_cap_) return;
+  if (exceeds_limit_) return;
   if (reply_body_.size() + data.size() <= limits::proxy_body_bytes) {
     reply_body_.append(data);
     return;
   }
-  over_cap_ = true;  // leave() is posted, because the exchange must not end inside its own callback
+  exceeds_limit_ = true;  // leave() is posted, because the exchange must not end inside its own callback
   boost::asio::post(server_.context_.io, [&server = server_, id = id_] {
     const auto found = server.open_.find(id);
     if (found == server.open_.end()) return;
@@ -251,7 +253,7 @@ void RingpopServerRequest::send_reply_body(std::string_view data) {
 }
 
 void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/req has no trailers
-  if (over_cap_)
+  if (exceeds_limit_)
     return fail_executed("a response to a ringpop-node is limited to " +
                          std::to_string(limits::proxy_body_bytes) + " bytes");
   // A refusal (TChannel code 1) makes ringpop-node retry the call regardless of its method. So a ringside

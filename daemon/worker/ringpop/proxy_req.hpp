@@ -3,6 +3,9 @@
 // body is buffered, up to a limit, and sent once it is complete. The response also arrives in one piece, and
 // is passed on as fast as the client reads it. The control thread owns the connections, so calls are posted
 // to it and it posts the responses back.
+//
+// An exchange (HttpExchange) routes one request and relays its response. Each try at sending the request is
+// an attempt.
 #pragma once
 
 #include <cstdint>
@@ -38,6 +41,7 @@ class RingpopClientStream final : public Upstream, public net::Deletable {
  private:
   friend class RingpopClient;
   void post_call();
+  // Handles the result of the call, and passes a successful one to take_reply().
   void take_answer(net::CallResult);
   void take_reply(tchannel::CallResponse&&);
   HttpExchange& done();  // detaches the exchange; the caller then reports its final event
@@ -47,7 +51,7 @@ class RingpopClientStream final : public Upstream, public net::Deletable {
   std::string address_;
   std::string body_;
   std::size_t buffered_ = 0;  // request body bytes that this call has added to RingpopClient::buffered_bytes_
-  bool over_cap_ = false;
+  bool exceeds_limit_ = false;
   bool replying_ = false;
   ringpop::ProxyResponse reply_;
   std::string reply_body_;
@@ -61,13 +65,14 @@ class RingpopClient {
 
   // Sends the exchange's current attempt to the ringpop-node at `address`. `end` means that there is no body.
   void start(HttpExchange&, std::string_view address, bool end);
+  // Call when the membership has changed.
   void on_view();  // fails the in-flight calls to members that have been declared dead
 
  private:
   friend class RingpopClientStream;
   // Runs `what` from the event loop, if the stream `id` still exists by then. It is deferred because an
   // HttpExchange must not receive its response while it is calling send_body().
-  void later(std::uint64_t id, void (*what)(RingpopClientStream&));
+  void post_to_stream(std::uint64_t id, void (*what)(RingpopClientStream&));
   void discard(RingpopClientStream&);
 
   Context& context_;
@@ -103,7 +108,7 @@ class RingpopServerRequest final : public Downstream, public net::Deletable {
   ringpop::ProxyResponse reply_;
   std::string reply_body_;
   std::string refused_;  // the response's Ringside-Error value; empty if the app generated the response
-  bool over_cap_ = false;
+  bool exceeds_limit_ = false;
   bool answered_ = false;
   net::Timer timer_;  // the caller's timeout
   ExchangeHandle exchange_;

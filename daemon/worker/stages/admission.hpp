@@ -8,6 +8,8 @@
 //              request keeps counting as in flight, but requests whose duration depends on the client
 //              may use only half of the in-flight slots
 //   waiting    waiting for an owner or for the app; limited by Context::waiting_limit
+//
+// A turn is the exclusive right to handle a request for a key. A drain is this node's graceful shutdown.
 #pragma once
 
 #include "daemon/routes/decide.hpp"
@@ -23,12 +25,13 @@ class AdmissionStage final : public Stage, RingWaiter {
   AdmissionStage(HttpExchange& exchange, AppSlotStage& slot, SessionStage& sessions)
       : Stage(exchange), slot_(slot), sessions_(sessions) {}
 
-  // Counts the request as a stream if possible. Returns false if the worker has no room for another long request.
+  // Counts the request as a stream if possible. Returns false if the worker has no room for another long
+  // request.
   [[nodiscard]] bool admit_long_lived() {
-    if (become_stream() || lasts_in_flight_) return true;
-    lasts_in_flight_ = has_room_in_flight();
-    context_.long_lived_in_flight += lasts_in_flight_;
-    return lasts_in_flight_;
+    if (become_stream() || is_long_lived_in_flight_) return true;
+    is_long_lived_in_flight_ = has_room_in_flight();
+    context_.long_lived_in_flight += is_long_lived_in_flight_;
+    return is_long_lived_in_flight_;
   }
   // Undoes admit_long_lived(). The request was already admitted, so the in-flight limit is not checked again.
   void count_in_flight() {
@@ -43,11 +46,12 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
   // Whether this is a long-lived request and the worker has no room for another one.
   [[nodiscard]] bool holds_last_long_lived_slot() const {
-    return (count_ == Count::stream || lasts_in_flight_) && !has_room_for_stream() && !has_room_in_flight();
+    return (count_ == Count::stream || is_long_lived_in_flight_) && !has_room_for_stream() &&
+           !has_room_in_flight();
   }
 
-  // Whether the request's route has reached its concurrency. Each worker has its own counter, and the values read
-  // here may be slightly stale. So the limit can be exceeded by one request per worker.
+  // Whether the request's route has reached its concurrency. Each worker has its own counter, and the values
+  // read here may be slightly stale. So the limit can be exceeded by one request per worker.
   [[nodiscard]] bool route_is_full() const {
     std::int64_t in_flight = 0;
     for (const auto& worker : context_.all_metrics.workers)
@@ -76,7 +80,7 @@ class AdmissionStage final : public Stage, RingWaiter {
 
   Next on_action(const forward::Action& action) override {
     count_for_drain();
-    if (std::holds_alternative<forward::BecomeStream>(action)) return lasts_long();
+    if (std::holds_alternative<forward::BecomeStream>(action)) return on_long_response();
     if (std::holds_alternative<forward::CountAsQueued>(action)) (void)become_stream();
     if (std::holds_alternative<forward::Wait>(action)) return wait_for_owner();
     if (std::holds_alternative<forward::AwaitApp>(action)) count_as(Count::waiting);
@@ -107,7 +111,8 @@ class AdmissionStage final : public Stage, RingWaiter {
 
   void count_as(Count count) {
     const Count before = std::exchange(count_, count);
-    if (count != Count::in_flight) context_.long_lived_in_flight -= std::exchange(lasts_in_flight_, false);
+    if (count != Count::in_flight)
+      context_.long_lived_in_flight -= std::exchange(is_long_lived_in_flight_, false);
     context_.metrics.in_flight.add((count == Count::in_flight) - (before == Count::in_flight));
     context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
     context_.waiting_polls += (count == Count::waiting_poll) - (before == Count::waiting_poll);
@@ -149,7 +154,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
 
   // Counts a long response as a stream. This node's own requests are instead aborted at their deadline.
-  Next lasts_long() {
+  Next on_long_response() {
     const Instant now = Clock::now();
     if (request_.is_own() && now >= forwarding_.deadline()) return act(forward::Abort{});
     if (!request_.is_own()) {
@@ -211,7 +216,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   SessionStage& sessions_;
   Count count_ = Count::nothing;
   bool has_route_slot_ = false;
-  bool lasts_in_flight_ = false;  // counts in Context::long_lived_in_flight
+  bool is_long_lived_in_flight_ = false;  // counts in Context::long_lived_in_flight
   bool is_at_app_ = false, streams_at_app_ = false;
 };
 

@@ -1,11 +1,16 @@
-// Decides which member serves the request's key (ownership/placement.hpp). On routes with `pin`, the key remains
-// pinned to this node while the request is at the app. From the responses of other members, this stage learns
-// which member a key is pinned to (its pin holder) and which members refuse it.
+// Decides which member serves the request's key (ownership/placement.hpp). On routes with `pin`, the key
+// remains pinned to this node while the request is at the app. From the responses of other members, this
+// stage learns which member a key is pinned to (its pin holder) and which members refuse it.
 //
 // After a key has moved, its former owner may still be running a turn (decisions/0104). Until that member
 // releases the key, two kinds of request are sent to it as if it were the pin holder: requests that need no
 // turn of their own, and calls from handlers, because only that member can detect their deadlocks. These are
 // called handoff requests. The former owner refuses them only after it has released the key.
+//
+// A turn is the exclusive right to handle a request for a key. The entry member is the one that received the
+// request from the client. A stand-in serves keys while the ring is empty. A detour goes through a third
+// member when the target can't be reached directly. An offer is an attempt that the receiver may refuse if it
+// is too loaded.
 #pragma once
 
 #include "daemon/base/hex.hpp"
@@ -56,6 +61,7 @@ class AffinityStage final : public Stage {
     return is_relayed && can_return() ? send_back() : Next::go;
   }
 
+  // Responds with not_owner, so that the sender routes the request again.
   Next deny_key() {
     return answer({api::Code::not_owner, "the key is no longer served by " + context_.view->name});
   }
@@ -64,7 +70,7 @@ class AffinityStage final : public Stage {
 
   Next on_start() override {
     pin_.begin();
-    if (pin_.matters() && !request_.from_member) request_.metadata.direct = direct_way();
+    if (pin_.matters() && !request_.from_member) request_.metadata.direct = direct_preference();
     if (!request_.metadata.to_holder) return Next::go;
     if (request_.metadata.offer && pin_.use() == ownership::PinUse::request)
       pin_.accept(*request_.metadata.offer);
@@ -83,7 +89,7 @@ class AffinityStage final : public Stage {
   void on_facts(forward::Facts& facts) override {
     const Metadata& metadata = request_.metadata;
     const bool app_is_up = context_.view->app.state == api::AppState::up;
-    const PlacementOptions wish{
+    const PlacementOptions options{
         .is_exclusive = pin_.matters() && (request_.uses_pin() || request_.has_turns(context_) ||
                                            (pin_.may_name_pinned_key() && context_.routes.back().learns())),
         .uses_pin = metadata.uses_pin,
@@ -97,12 +103,12 @@ class AffinityStage final : public Stage {
         .offered = metadata.uses_pin ? std::string_view() : offers_.to,
         .holder = metadata.holder == context_.view->name ? std::string_view() : metadata.holder};
     const ownership::Place place =
-        place_of(context_, request_.key, forwarding_.routing().key_hash(), wish, facts.now);
+        place_of(context_, request_.key, forwarding_.routing().key_hash(), options, facts.now);
     facts.cluster = cluster_of(context_, place, metadata.hops);
     placed_ = facts.cluster.is_holder ? Placed::by_pin : Placed::by_ring;
-    if (wish.is_exclusive &&
+    if (options.is_exclusive &&
         (metadata.to_holder || !metadata.holder.empty() || context_.key_service->awaits_releases()))
-      follow_turn(facts.cluster);
+      route_to_former_owner(facts.cluster);
   }
 
   [[gnu::always_inline]] Next on_action(const forward::Action& action) override {
@@ -137,9 +143,9 @@ class AffinityStage final : public Stage {
       if (on_refusal(*refusal, notes) == Next::stop) return Next::stop;
     was_passed_on_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
     // Remember the pin holder, so that the next request goes there directly.
-    const bool is_news =
+    const bool is_new_holder =
         was_passed_on_ || (!notes.served_by.empty() && notes.served_by == request_.metadata.holder);
-    if (request_.uses_pin() && is_news && notes.served_by != context_.view->name)
+    if (request_.uses_pin() && is_new_holder && notes.served_by != context_.view->name)
       pin_.offer_hint(notes.served_by);
     if (pin_.matters()) pin_.judge(response);
     return Next::go;
@@ -190,7 +196,7 @@ class AffinityStage final : public Stage {
   }
 
   // Redirects the request to the member that has yet to release the key, if there is one.
-  [[gnu::noinline]] void follow_turn(forward::Cluster& cluster) {
+  [[gnu::noinline]] void route_to_former_owner(forward::Cluster& cluster) {
     if (!request_.follows_ring()) return;
     const api::View& view = *context_.view;
     const bool is_here =
@@ -262,7 +268,7 @@ class AffinityStage final : public Stage {
   // A WebSocket, event stream or long poll would break whenever any member that relays it goes away. So if
   // such a request comes through the key's owner, the pin holder does not serve it. It responds with its own
   // name instead, and the entry member resends the request directly.
-  [[nodiscard]] Direct direct_way() const {
+  [[nodiscard]] Direct direct_preference() const {
     if (!request_.uses_pin() && !pin_.may_name_pinned_key()) return Direct::no;
     if (!request_.http().upgrade.empty()) return Direct::wanted;
     const bool lasts = request_.metadata.is_long_poll || http::accepts_event_stream(request_.http().fields);
@@ -272,6 +278,7 @@ class AffinityStage final : public Stage {
     return lasts ? Direct::wanted : Direct::possible;
   }
 
+  // Asks the entry member to resend the request directly to this node.
   Next send_back() {
     if (request_.uses_pin())
       context_.key_service->use_pin(

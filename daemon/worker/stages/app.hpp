@@ -6,7 +6,8 @@
 
 namespace ringside::worker {
 
-// Whether the action takes the request away from this node's app, so that its turn and slot must be released.
+// Whether the action takes the request away from this node's app, so that it must release its turn (exclusive
+// use of its key) and its slot (its share of app.max_concurrency).
 [[nodiscard]] inline bool leaves_app(const forward::Action& action) {
   return std::holds_alternative<forward::SendToPeer>(action) ||
          std::holds_alternative<forward::Wait>(action) || std::holds_alternative<forward::AwaitApp>(action);

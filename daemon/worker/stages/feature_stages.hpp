@@ -1,4 +1,7 @@
 // The places in the pipeline (pipeline.cpp) at which features and the adapter can add their own stages.
+//
+// A stage is request middleware. A turn is the exclusive right to handle a request for a key. The adapter
+// serves the API of another runtime, so that apps written for it can use keys.
 #pragma once
 
 #include <array>
@@ -12,7 +15,8 @@ namespace ringside::worker {
 
 class TurnStage;
 
-// The features' stages of one exchange. Each stage is created when a request first needs it, and is then reused.
+// The features' stages of one exchange. Each stage is created when a request first needs it, and is then
+// reused.
 class FeatureStages {
  public:
   // Stages at the same position run in the order in which they were added.

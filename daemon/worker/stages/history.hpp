@@ -1,4 +1,7 @@
 // Stages that record what happened to a key, for operators (decisions/0117).
+//
+// A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
+// stored and retries until it succeeds, such as a message or an alarm.
 #pragma once
 
 #include "daemon/keys/access.hpp"

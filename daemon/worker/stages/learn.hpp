@@ -1,6 +1,8 @@
 // For routes with `learn`: pins the keys that the app names in a response to this node (routes/learner.hpp).
 // The part of the response that names a key is held back until the key's owner knows about the pin, because
 // the client may use the key at once (decisions/0092).
+//
+// Pinning a key makes its requests come to this node, even if the hash ring names another owner.
 #pragma once
 
 #include <boost/asio/post.hpp>
@@ -111,6 +113,7 @@ class LearnStage final : public Stage {
     return Next::go;
   }
 
+  // Pins the key to this node, and announces that to the key's owner if necessary.
   Next hold(std::string key) {
     keys::KeyService& service = *context_.key_service;
     const ownership::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;

@@ -1,7 +1,10 @@
-// Load-based placement (ownership/loads.hpp, decisions/0092). This stage offers a request to a member with spare
-// capacity, and handles the offers of other members. An offer is an attempt that the receiver may refuse if
-// it is too loaded. The entry member offers requests that spill or that may start a session. Offers for
-// pinned keys are made by affinity.hpp.
+// Load-based placement (ownership/loads.hpp, decisions/0092). This stage offers a request to a member with
+// spare capacity, and handles the offers of other members. An offer is an attempt that the receiver may
+// refuse if it is too loaded. The entry member offers requests that spill or that may start a session. Offers
+// for pinned keys are made by affinity.hpp.
+//
+// The entry member is the one that received the request from the client. A request spills when it may go to a
+// less loaded member than its key's owner. A pinned key stays on the member whose app serves it.
 #pragma once
 
 #include "daemon/key_service/key_service.hpp"
@@ -143,23 +146,23 @@ class OfferStage final : public Stage {
       offer.bound = std::min(offer.bound, slots);
     const auto part = offer.spills ? &ownership::Load::requests : &ownership::Load::keys;
     if (!has_space(offer.spills) || !loads_.take(part, offer.bound)) return false;
-    taken_ = part;
+    counted_in_ = part;
     return true;
   }
 
   void give_back(bool began_session = false) {
-    if (taken_ != nullptr) loads_.give_back(std::exchange(taken_, nullptr), began_session);
+    if (counted_in_ != nullptr) loads_.give_back(std::exchange(counted_in_, nullptr), began_session);
   }
 
   // A spilled request counts towards the load until it ends. Any other request has created its session or key
   // by now, which is counted instead.
   Next answer_offer(Response& response) {
-    if (const auto& session = request_.metadata.session; taken_ == &ownership::Load::keys)
+    if (const auto& session = request_.metadata.session; counted_in_ == &ownership::Load::keys)
       give_back(session && (session->source >= routes::Session::Source::query ||
                             !routes::new_session_id(response.head, *session).empty()));
     if (!request_.metadata.offer) return Next::go;
     ownership::Load load = loads_.own();
-    load.requests -= taken_ != nullptr;  // most responses end at once
+    load.requests -= counted_in_ != nullptr;  // most responses end at once
     offers_.load = ownership::to_text(load);
     response.head.fields.push_back({"Ringside-Load", offers_.load, http::Name::ringside});
     return Next::go;
@@ -167,8 +170,8 @@ class OfferStage final : public Stage {
 
   Offers& offers_;
   keys::SharedLoads& loads_;
-  keys::SharedLoads::Part taken_ = nullptr;  // the part of this node's load in which the request counts
-  std::vector<std::string> refused_;         // addresses of the members that have refused the request
+  keys::SharedLoads::Part counted_in_ = nullptr;  // the part of this node's load in which the request counts
+  std::vector<std::string> refused_;              // addresses of the members that have refused the request
 };
 
 }  // namespace ringside::worker

@@ -2,9 +2,9 @@
 // end on their own. The client then reconnects to the new owner. This stage also ends any response early when
 // this node has to leave.
 //
-// While the last turn is still running at the former owner, new events come from that member's app. So event
-// streams and long polls are served there as handoff requests (affinity.hpp), and are ended again when the
-// key is released.
+// While the key's last turn (a request with exclusive use of the key) is still running at the former owner,
+// new events come from that member's app. So event streams and long polls are still served there (these are
+// called handoff requests), and are ended again when the key is released.
 #pragma once
 
 #include "daemon/worker/request/grpc.hpp"
@@ -35,7 +35,8 @@ class OpenEndedStage final : public Stage {
     if (affinity_.uses_pin() && !has_lost_key && !release_) return;
     const bool has_owner = !owner.address.empty();
     if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
-    // If the key has no owner, the app goes on serving it, unless this node drains as the last member or is outvoted.
+    // If the key has no owner, the app goes on serving it, unless this node drains as the last member or is
+    // on the losing side of a network partition.
     if (!has_owner && facts.cluster.joined && context_.view->drain.state == api::DrainState::none) return;
 
     if (forwarding_.is<forward::Tunnel>())
@@ -60,7 +61,7 @@ class OpenEndedStage final : public Stage {
 
   Next on_start() override {
     view_index_ = context_.view->index;
-    if (request_.metadata.is_long_poll && !request_.is_own()) enlist();
+    if (request_.metadata.is_long_poll && !request_.is_own()) add_to_open_ended();
     return Next::go;
   }
 
@@ -83,7 +84,7 @@ class OpenEndedStage final : public Stage {
     if (response.head.status != 101 && ending_ != Ending::anywhere) return Next::go;
     // The key may have moved while the app was preparing the response headers.
     if (!index_ && context_.view->index != view_index_) check_.after({});
-    enlist();
+    add_to_open_ended();
     return Next::go;
   }
 
@@ -150,7 +151,7 @@ class OpenEndedStage final : public Stage {
     exchange_.answer({api::Code::no_owner, context_.view->name + " is leaving"});
   }
 
-  void enlist() {
+  void add_to_open_ended() {
     if (index_) return;
     index_ = context_.open_ended.size();
     context_.open_ended.push_back(this);

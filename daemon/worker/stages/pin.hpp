@@ -1,5 +1,9 @@
-// Keeps a key pinned to this node while its request is at the app (ownership/pin.hpp). If the key is not pinned
-// yet, its owner may instead assign the pin to a less loaded member (decisions/0092).
+// Keeps a key pinned to this node while its request is at the app (ownership/pin.hpp). If the key is not
+// pinned yet, its owner may instead assign the pin to a less loaded member (decisions/0092).
+//
+// A pin keeps a key on the member whose app serves it (the pin holder), even if the hash ring names another
+// owner. In the code, such an assignment is called a grant. A hint is a member's cached guess at the pin
+// holder. A turn is the exclusive right to handle a request for a key.
 #pragma once
 
 #include "daemon/key_service/guards.hpp"
@@ -38,6 +42,7 @@ class RequestPin {
     matters_ = may_name_pinned_key_ || request_.metadata.uses_pin || request_.metadata.to_holder ||
                request_.has_turns(context_);
   }
+  // Whether pins can affect where this request is served.
   [[nodiscard]] bool matters() const { return matters_; }
   // The result of routes::Table::may_be_pinned() for the request's key.
   [[nodiscard]] bool may_name_pinned_key() const { return may_name_pinned_key_; }
@@ -95,7 +100,7 @@ class RequestPin {
   // carries the assignment.
   void send_to_holder(const forward::Peer& to) {
     asked_ = Clock::now();
-    if (use() != ownership::PinUse::request || !decides()) return;
+    if (use() != ownership::PinUse::request || !may_assign_pins()) return;
     Offer offer{.ring = context_.view->ring->digest()};
     service_.use_pin(request_.key, [&](ownership::Pin& pin) {
       if (pin.begin_grant(to.name)) granted_ = to.name;
@@ -177,7 +182,7 @@ class RequestPin {
   }
 
   // Whether this node owns the key and knows the pin holders of all its keys.
-  [[nodiscard]] bool decides() const {
+  [[nodiscard]] bool may_assign_pins() const {
     const ownership::Place place =
         place_of(context_, request_.key, routing_.key_hash(), {.is_exclusive = true, .uses_pin = true}, {});
     return place.member.address == context_.self_address && !place.awaits_handover;
@@ -186,7 +191,7 @@ class RequestPin {
   // Tries to assign the new pin to a less loaded member. Returns false if the key is to be pinned here.
   [[nodiscard]] bool grant(ownership::Pin& pin) {
     const api::View& view = *context_.view;
-    if (!service_.may_grant() || !decides() || api::ringpop_member(view) != nullptr) return false;
+    if (!service_.may_grant() || !may_assign_pins() || api::ringpop_member(view) != nullptr) return false;
     const auto choice = service_.loads.with([&](ownership::Loads& all, ownership::Load own) {
       return all.begin({*view.ring, view.address, own, refused_}, true, limits::room_margin, context_.rng);
     });

@@ -1,5 +1,10 @@
-// To add a stage: derive a final class from Stage in a header of this folder, make it a member here, and give it its place
-// in choose(). A feature adds its stages through FeatureStages instead. tests/unit/stages runs stages without sockets.
+// Chooses the stages (middleware) that each request passes through, and calls their hooks in order. A turn is
+// the exclusive right to handle a request for a key. A slot is one of the app.max_concurrency requests that
+// the app may handle at a time.
+//
+// To add a stage: derive a final class from Stage in a header of this folder, make it a member here, and give
+// it its place in choose(). A feature adds its stages through FeatureStages instead. tests/unit/stages runs
+// stages without sockets.
 #include "daemon/worker/stages/pipeline.hpp"
 
 #include "daemon/worker/stages/admission.hpp"
@@ -17,7 +22,8 @@
 namespace ringside::worker {
 namespace {
 
-// The stages for keys with turns. Allocated on first use, because most stateless services never need them.
+// The stages that run a key's requests one at a time. Allocated on first use, because most stateless services
+// never need them.
 struct TurnStages {
   TurnStages(HttpExchange& exchange, AffinityStage& affinity, WaitsStage& waits, TimingStage& timing,
              HistoryStage& history)
@@ -47,16 +53,16 @@ class Stages {
                                   framing.kind == http::BodyKind::length && framing.length > 0 &&
                                   framing.length <= context.replay_bytes();
     using enum FeatureStages::Position;
-    of_features_.begin_request(has_turn);
+    feature_stages_.begin_request(has_turn);
     if (metadata.is_state_call || context.key_service->gives_turns())
-      for (const auto& feature : *context.features) feature->choose_stages(of_features_);
+      for (const auto& feature : *context.features) feature->choose_stages(feature_stages_);
     if (context.adapter != nullptr && (request.for_other_app || context.adapter->owns(request.key)))
-      context.adapter->choose_stages(of_features_);
+      context.adapter->choose_stages(feature_stages_);
     return std::tuple{
         // These stages act at every member that the request passes.
         request.is_own() && is_for_app && context.access_log.is_on() ? &own_log_ : nullptr,
         &feature_fields_,
-        of_features_.at(first),
+        feature_stages_.at(first),
         context.spans != nullptr && (request.endpoint == nullptr || request.endpoint->is_traced) ? &trace()
                                                                                                  : nullptr,
         &timing_,
@@ -66,20 +72,20 @@ class Stages {
         &affinity_,
         !request.http().upgrade.empty() ? &tunnel_ : nullptr,
         sessions_.is_needed() ? &sessions_ : nullptr,
-        has_offers ? &room() : nullptr,
+        has_offers ? &offer() : nullptr,
         &report_,
         &waits_,
         // Most of the stages below act only at the serving member, but that member is not known yet.
         has_turn || HistoryStage::records_call(request) ? &history_ : nullptr,
-        of_features_.at(after_routing),
-        of_features_.at(before_call),
+        feature_stages_.at(after_routing),
+        feature_stages_.at(before_call),
         request.metadata.is_state_call ? &state_api() : nullptr,
         metadata.learns ? &learn() : nullptr,
         is_for_app ? &app_ : nullptr,
         has_turn || slot_awaits_body ? &turn_stages().small_body : nullptr,
-        of_features_.at(before_turn),
+        feature_stages_.at(before_turn),
         has_turn ? &turn_stages().turn : nullptr,
-        of_features_.at(in_turn),
+        feature_stages_.at(in_turn),
         is_for_app ? &app_slot_ : nullptr,
     };
   }
@@ -90,7 +96,8 @@ class Stages {
     return *turn_;
   }
 
-  [[nodiscard]] std::optional<Millis> wanted_turn() const {
+  // Returns the turn's time limit if this request has its key's turn and others are waiting for it.
+  [[nodiscard]] std::optional<Millis> contended_turn_length() const {
     if (!turn_ || !turn_->turn.blocks_others()) return std::nullopt;
     return turn_->turn.length_of_turn();
   }
@@ -100,9 +107,9 @@ class Stages {
     return *state_api_;
   }
 
-  OfferStage& room() {
-    if (!room_) room_ = std::make_unique<OfferStage>(exchange_, affinity_.offers());
-    return *room_;
+  OfferStage& offer() {
+    if (!offer_) offer_ = std::make_unique<OfferStage>(exchange_, affinity_.offers());
+    return *offer_;
   }
 
   LearnStage& learn() {
@@ -121,7 +128,7 @@ class Stages {
   AppSlotStage app_slot_{exchange_, timing_};
   SessionStage sessions_{exchange_};
   AdmissionStage admission_{exchange_, app_slot_, sessions_};
-  SlowClientStage slow_client_{exchange_, admission_, app_slot_, [this] { return wanted_turn(); }};
+  SlowClientStage slow_client_{exchange_, admission_, app_slot_, [this] { return contended_turn_length(); }};
   AffinityStage affinity_{exchange_};
   TunnelStage tunnel_{exchange_};
   OpenEndedStage open_ended_{exchange_, affinity_, tunnel_};
@@ -132,9 +139,9 @@ class Stages {
   OwnLogStage own_log_{exchange_};
   std::unique_ptr<TurnStages> turn_;
   // Declared after turn_, because its stages may refer to that.
-  FeatureStages of_features_{exchange_, [this]() -> TurnStage& { return turn_stages().turn; }};
+  FeatureStages feature_stages_{exchange_, [this]() -> TurnStage& { return turn_stages().turn; }};
   std::unique_ptr<StateApiStage> state_api_;
-  std::unique_ptr<OfferStage> room_;
+  std::unique_ptr<OfferStage> offer_;
   std::unique_ptr<LearnStage> learn_;
   std::unique_ptr<TraceStage> trace_;
 };

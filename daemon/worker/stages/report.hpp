@@ -16,8 +16,8 @@ inline void warn_of_field(HttpExchange& exchange, std::string_view name, std::st
                           std::string_view event = "response_field_ignored") {
   const std::hash<std::string_view> hash;
   const auto kind = cause.substr(0, cause.find(':'));  // details after ':' vary, defeating the rate limit
-  auto& paces = exchange.context().response_fields;
-  if (!paces[(hash(name) ^ hash(kind)) % paces.size()].due(Clock::now())) return;
+  auto& throttles = exchange.context().response_fields;
+  if (!throttles[(hash(name) ^ hash(kind)) % throttles.size()].due(Clock::now())) return;
   obs::log(obs::Level::warn, event,
            {{"field", name}, {"cause", cause}, {"request_id", exchange.request().metadata.request_id}});
 }
@@ -31,7 +31,7 @@ inline void remove_state_fields(HttpExchange& exchange, std::vector<http::Field>
   });
 }
 
-// Logs why a response's effects were rejected, and returns the error for the client.
+// Logs why a response's side effects (Ringside-Effects) were rejected, and returns the error for the client.
 [[nodiscard]] inline api::Problem refuse_effects(HttpExchange& exchange, std::string_view fault) {
   const std::string cause(fault);
   warn_of_field(exchange, "Ringside-Effects", "the response was rejected: " + cause, "effect_refused");

@@ -4,6 +4,8 @@
 //
 // Requests of a session go to the member where the session began, as long as that member
 // serves them. After that the session's id is the key, so all later requests reach the same new member.
+//
+// The entry member is the one that received the request from the client. A drain is a graceful shutdown.
 #pragma once
 
 #include "daemon/ring/hash.hpp"
@@ -18,7 +20,7 @@ class SessionStage final : public Stage {
   // Call for a client's request that matches a route, before it is routed.
   void read_ids(const Route& wanted, const Client& client) {
     if (wanted.kind == Route::Kind::session) find_session(client);
-    hide_marks(context_.routes.back());
+    hide_session_suffixes(context_.routes.back());
   }
   [[nodiscard]] bool is_needed() const { return request_.metadata.session || !sessions_.empty(); }
 
@@ -88,7 +90,8 @@ class SessionStage final : public Stage {
     request_.key = id_.empty() ? "session of " + std::to_string(client.number) : session_key(id_);
   }
 
-  void hide_marks(const routes::Table& table) {
+  // Removes the suffixes and ringside's own cookies from the request, so that the app sees its original ids.
+  void hide_session_suffixes(const routes::Table& table) {
     sessions_ = table.sessions();
     if (sessions_.empty()) return;
     for (const routes::Session& session : sessions_)

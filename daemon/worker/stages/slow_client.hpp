@@ -2,9 +2,13 @@
 // the entry member and at the owner, which sees the client's pace through the flow control of the link
 // between them.
 //
-// A request that waits for its body counts as a stream. A request is *stalled* if it has waited limits::stall_time
-// for its client, and fewer than limits::stall_bytes have moved in that time. A stalled request is ended as soon as
-// another request needs something that it holds.
+// A request that waits for its body counts as a stream. A request is *stalled* if it has waited
+// limits::stall_time for its client, and fewer than limits::stall_bytes have moved in that time. A stalled
+// request is ended as soon as another request needs something that it holds.
+//
+// The entry member is the one that received the request from the client. A turn is the exclusive right to
+// handle a request for a key. A stream is a long-lived request, limited by forward.long_lived instead of
+// forward.in_flight.
 #pragma once
 
 #include "daemon/worker/stages/admission.hpp"

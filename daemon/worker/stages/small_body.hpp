@@ -1,5 +1,8 @@
-// Waits for a request's body before the request asks for its key's turn or for a slot at the app, so that a stalled
-// upload holds neither. Only what fits in forward.retry.buffer is awaited (decisions/0078).
+// Waits for a request's body before the request asks for its key's turn or for a slot at the app, so that a
+// stalled upload holds neither. Only what fits in forward.retry.buffer is awaited (decisions/0078).
+//
+// A turn is the exclusive right to handle a request for a key. A slot is one of the app.max_concurrency
+// requests that the app may handle at a time.
 #pragma once
 
 #include "daemon/worker/stages/state.hpp"

@@ -1,4 +1,8 @@
 // Passes the key's value to the app in request headers, and reads the change from the app's response.
+//
+// A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
+// stored and retries until it succeeds, such as a message or an alarm. A ConnectionEvent is a request that
+// tells the app about a connection that ringside holds for it.
 #pragma once
 
 #include "daemon/keys/turn.hpp"
@@ -124,9 +128,9 @@ class TurnValue {
   }
 
   // Returns text for an error message if Ringside-State has pushed the request headers over one of
-  // usual_head_limits, and otherwise an empty string. `was_named` means that the app responded with 431. In
+  // usual_head_limits, and otherwise an empty string. `is_431` means that the app responded with 431. In
   // that case the text is also returned if the value makes up at least an eighth of the headers.
-  [[nodiscard]] std::string note_on_size(bool was_named) const {
+  [[nodiscard]] std::string note_on_size(bool is_431) const {
     if (!has_state()) return {};
     const http::RequestHead& head = exchange_.upstream_head().get();
     std::size_t all = head.method.size() + head.target.size() + head.authority.size() + 24;
@@ -134,7 +138,7 @@ class TurnValue {
     const std::size_t value = http::find(head.fields, http::Name::ringside_state).value_or("").size();
     const bool crosses = std::ranges::any_of(
         usual_head_limits, [&](std::size_t limit) { return all - value <= limit && all > limit; });
-    if (!crosses && !(was_named && value >= all / 8)) return {};
+    if (!crosses && !(is_431 && value >= all / 8)) return {};
     return "; its headers were about " + std::to_string(all) + " bytes, " + std::to_string(value) +
            " of them in Ringside-State, which may be more than the app's server accepts";
   }

@@ -4,6 +4,9 @@
 // runs the turn knows about it, and that is the member that the app calls. So the entry member decides
 // whether the call joins the turn, is rejected because the turn was aborted, or is committed separately at
 // its key's owner (decisions/0093).
+//
+// An endpoint is an API call that ringside serves from the store, such as /v1/state. A turn is the exclusive
+// right to handle a request for a key. The entry member is the one that received the request from the client.
 #pragma once
 
 #include "daemon/worker/stages/timing.hpp"

@@ -3,6 +3,8 @@
 // stage's hooks.
 //
 // Every request passes through this stage, so it reads the clock only when the time is actually needed.
+//
+// The step `turn` is the wait for a key's turn (the exclusive right to handle a request for the key).
 #pragma once
 
 #include "daemon/worker/exchange/http_exchange.hpp"
@@ -88,8 +90,8 @@ class TimingStage final : public Stage, TimedRequest {
     if (observer_ != nullptr) observer_->on_step(next, now);
   }
 
-  // Waiting for a former owner's report counts as waiting for the key's turn, just like waiting for its
-  // release.
+  // Waiting for a former owner to report which keys it still uses counts as waiting for the key's turn, just
+  // like waiting for its release.
   void await_owner() {
     if (!forwarding_.routing().awaits_handover()) return leave_app(obs::Step::owner);
     static_cast<void>(on_app());

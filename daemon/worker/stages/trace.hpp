@@ -15,7 +15,8 @@ class TraceStage final : public Stage, TimingStage::Observer {
     link_ = source.own != nullptr ? trace::parse_traceparent(source.own->link) : std::nullopt;
   }
 
-  // A new trace is passed on even if it is not sampled, so that the next member and the app follow the decision.
+  // A new trace is passed on even if it is not sampled, so that the next member and the app follow the
+  // decision.
   Next on_start() override {
     const auto caller = caller_span(request_.http());
     trace::SpanContext own =
@@ -27,38 +28,38 @@ class TraceStage final : public Stage, TimingStage::Observer {
     if (!own.sampled) return Next::go;
 
     const auto wall = std::chrono::system_clock::now();
-    whole_ = Whole{own, caller ? caller->span : 0, wall - Clock::now().time_since_epoch()};
-    if (!caller) whole_->link = link_;
+    request_span_ = RequestSpan{own, caller ? caller->span : 0, wall - Clock::now().time_since_epoch()};
+    if (!caller) request_span_->link = link_;
     span_ = sent_;
     timing_.observe(*this);
     return Next::go;
   }
 
   Next on_response(Response& response) override {
-    if (!whole_) return Next::go;
-    whole_->status = response.head.status;
-    whole_->error = response.notes.error;
+    if (!request_span_) return Next::go;
+    request_span_->status = response.head.status;
+    request_span_->error = response.notes.error;
     return Next::go;
   }
 
   void on_error(int status, std::string_view name) override {
-    if (!whole_) return;
-    if (whole_->status == 0) whole_->status = status;
-    whole_->error = name;
+    if (!request_span_) return;
+    if (request_span_->status == 0) request_span_->status = status;
+    request_span_->error = name;
   }
 
   void on_end() override {
-    if (!whole_) return;
+    if (!request_span_) return;
     const Instant now = Clock::now();
-    end_part(now);
-    add_whole(now);
-    whole_.reset();
+    end_step_span(now);
+    add_request_span(now);
+    request_span_.reset();
   }
 
  private:
   using Kind = trace::Span::Kind;
 
-  struct Whole {
+  struct RequestSpan {
     trace::SpanContext context;
     std::uint64_t caller;                   // 0: the trace begins here
     std::chrono::sys_time<Duration> epoch;  // the wall time at the steady clock's 0
@@ -66,7 +67,7 @@ class TraceStage final : public Stage, TimingStage::Observer {
     int status = 0;       // 0: there is no response
     std::string error{};  // the code of ringside's own error, or "aborted"
   };
-  struct Part {
+  struct StepSpan {
     obs::Step step;
     trace::SpanContext context;
     Instant began;
@@ -92,31 +93,32 @@ class TraceStage final : public Stage, TimingStage::Observer {
   // An attempt's span includes the response body, as the receiver's span does. The request's traceparent
   // header is a view of `sent_`, so rewriting `sent_` makes each attempt name its own span as the parent.
   void on_step(obs::Step step, Instant begins) override {
-    if (part_ && (is_attempt(part_->step) ? step == obs::Step::response : step == part_->step)) return;
-    end_part(begins);
-    part_ = Part{step, whole_->context.new_span(context_.rng), begins,
-                 step == obs::Step::forward ? forwarding_.routing().owner() : ""};
-    if (is_attempt(step)) trace::print_traceparent(part_->context, sent_);
+    if (step_span_ && (is_attempt(step_span_->step) ? step == obs::Step::response : step == step_span_->step))
+      return;
+    end_step_span(begins);
+    step_span_ = StepSpan{step, request_span_->context.new_span(context_.rng), begins,
+                          step == obs::Step::forward ? forwarding_.routing().owner() : ""};
+    if (is_attempt(step)) trace::print_traceparent(step_span_->context, sent_);
   }
 
   [[nodiscard]] std::string_view span() const override { return span_; }
 
-  void end_part(Instant now) {
-    if (!part_) return;
-    const trace::Attribute attributes[] = {{"ringside.member", std::string_view(part_->member)}};
-    context_.spans->add({.context = part_->context,
-                         .parent = whole_->context.span,
-                         .name = name_of(part_->step),
-                         .kind = is_attempt(part_->step) ? Kind::client : Kind::internal,
-                         .start = whole_->epoch + part_->began.time_since_epoch(),
-                         .end = whole_->epoch + now.time_since_epoch(),
+  void end_step_span(Instant now) {
+    if (!step_span_) return;
+    const trace::Attribute attributes[] = {{"ringside.member", std::string_view(step_span_->member)}};
+    context_.spans->add({.context = step_span_->context,
+                         .parent = request_span_->context.span,
+                         .name = name_of(step_span_->step),
+                         .kind = is_attempt(step_span_->step) ? Kind::client : Kind::internal,
+                         .start = request_span_->epoch + step_span_->began.time_since_epoch(),
+                         .end = request_span_->epoch + now.time_since_epoch(),
                          .attributes = attributes});
-    part_.reset();
+    step_span_.reset();
   }
 
   // The query is left out, and so are the path and key of a session, because they may contain secrets.
-  void add_whole(Instant now) {
-    Whole& whole = *whole_;
+  void add_request_span(Instant now) {
+    RequestSpan& whole = *request_span_;
     const bool has_failed = whole.status >= 500 || whole.error == "aborted";
     if (whole.error.empty() && whole.status == 0) whole.error = "client_left";
     if (whole.error.empty() && has_failed) whole.error = std::to_string(whole.status);
@@ -151,10 +153,10 @@ class TraceStage final : public Stage, TimingStage::Observer {
   }
 
   TimingStage& timing_;
-  std::optional<Whole> whole_;  // nullopt: the request is not sampled
-  std::optional<Part> part_;    // the step in progress
-  std::string span_;            // the traceparent of `whole_`
-  std::string sent_;            // the traceparent for the present attempt
+  std::optional<RequestSpan> request_span_;  // nullopt: the request is not sampled
+  std::optional<StepSpan> step_span_;        // the step in progress
+  std::string span_;                         // the traceparent of `request_span_`
+  std::string sent_;                         // the traceparent for the present attempt
   // When this node delivers a message, the span that sent it.
   std::optional<trace::SpanContext> link_;
 };

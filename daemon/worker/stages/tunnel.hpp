@@ -3,9 +3,9 @@
 // bodies, until both sides have closed. A tunnel has no idle timeout until one side half-closes;
 // forward.idle_timeout then applies to the other side.
 //
-// This node closes a tunnel when the key moves or the node leaves. In each direction of a WebSocket it completes
-// the current frame, sends a Close frame and ends the stream. Both sides have limits::upgrade_close_time to
-// disconnect. Any other protocol can only be aborted.
+// This node closes a tunnel when the key moves or the node leaves. In each direction of a WebSocket it
+// completes the current frame, sends a Close frame and ends the stream. Both sides have
+// limits::upgrade_close_time to disconnect. Any other protocol can only be aborted.
 #pragma once
 
 #include "daemon/worker/exchange/http_exchange.hpp"
@@ -44,12 +44,12 @@ class TunnelStage final : public Stage {
 
   Next on_body(std::string_view data) override {
     if (!open_) return Next::go;
-    if (passes(open_->to_app, data) == Next::stop) return Next::stop;
+    if (on_data(open_->to_app, data) == Next::stop) return Next::stop;
     if (!forwarding_.flow()->endless) (void)forwarding_.piece_passed(Clock::now(), data.size());
     return Next::go;
   }
 
-  Next on_response_body(std::string_view data) override { return passes(open_->to_client, data); }
+  Next on_response_body(std::string_view data) override { return on_data(open_->to_client, data); }
 
   Next on_body_end() override { return open_ ? half_ended(open_->to_app) : Next::go; }
 
@@ -58,8 +58,8 @@ class TunnelStage final : public Stage {
     return half_ended(open_->to_client);
   }
 
-  // An app that closes its socket with unread input sends a reset. If a Close frame is on its way to the client,
-  // an abort would discard it.
+  // An app that closes its socket with unread input sends a reset. If a Close frame is on its way to the
+  // client, an abort would discard it.
   Next on_response_broken() override {
     const Direction& to_client = open_->to_client;
     const bool has_close = to_client.frames.closed() || (open_->closing && to_client.ended);
@@ -83,7 +83,7 @@ class TunnelStage final : public Stage {
   };
 
   // Returns Next::go if all of `data` is to be passed on.
-  Next passes(Direction& direction, std::string_view data) {
+  Next on_data(Direction& direction, std::string_view data) {
     if (direction.ended) return Next::stop;  // closed by this node: the data is dropped
     if (open_->closing) {
       send(direction, data.substr(0, direction.frames.next(data)));

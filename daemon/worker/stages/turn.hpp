@@ -1,9 +1,10 @@
 // Drives the keys::Turn state machine on the node whose app serves the request.
 //
-// The request waits for its key's turn and value. Reads share a turn (decisions/0088). The turn ends when the
-// app responds, when the connection to the app breaks, or after forward.timeout. It does not end when the
-// client leaves (decisions/0078). The change in the response is committed, and the response is held back
-// until everything that the request has seen and changed is in the store.
+// The request waits for its key's turn (the exclusive right to handle a request for the key) and value. Reads
+// share a turn (decisions/0088). The turn ends when the app responds, when the connection to the app breaks,
+// or after forward.timeout. It does not end when the client leaves (decisions/0078). The change in the
+// response is committed, and the response is held back until everything that the request has seen and changed
+// is in the store.
 //
 // The response headers are usually enough to commit. The whole response is buffered ("gathered") first only
 // if it will be stored for an Idempotency-Key (replay.hpp), or if its gRPC status is still to come. If the
@@ -13,6 +14,9 @@
 // response ends, so that two streamed responses for one key do not interleave. If the client leaves, the
 // handler may keep running. The rest of the response is then read and discarded, for at most the length of a
 // turn.
+//
+// A delivery is a request that ringside has stored and retries until it succeeds, such as a message or an
+// alarm. Effects are the side effects that the app lists in its Ringside-Effects response header.
 #pragma once
 
 #include "daemon/base/hex.hpp"
@@ -35,8 +39,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }           // for earlier stages
   [[nodiscard]] keys::TransactionGuard& transaction() { return transaction_; }  // for later stages
 
-  // Makes the request wait for a condition as well as for its turn. Call from on_source(). Each attempt gets a new
-  // condition.
+  // Makes the request wait for a condition as well as for its turn. Call from on_source(). Each attempt gets
+  // a new condition.
   void set_condition(std::function<std::shared_ptr<keys::Condition>()> make) {
     make_condition_ = std::move(make);
   }
@@ -97,8 +101,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     turn_.sent(Clock::now());
     // The app's server would obey grpc-timeout by ending the stream, and so the turn, while the handler runs.
     head.remove(http::Name::grpc_timeout);
-    // The response timeout counts from the last piece of the body, and a caller may set a long one. Without a limit
-    // for the upload a client could hold its key indefinitely.
+    // The response timeout counts from the last piece of the body, and a caller may set a long one. Without a
+    // limit for the upload a client could hold its key indefinitely.
     if (!exchange_.body_finished())
       check_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
     else if (turn_.joins_others())
@@ -114,8 +118,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   Next on_body_end() override {
     if (!gathers()) return Next::go;
-    if (pending_->has_ended()) return gathered_all();
-    time_gathering();
+    if (pending_->has_ended()) return on_response_gathered();
+    set_gather_timer();
     return Next::go;
   }
 
@@ -228,7 +232,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   Next on_response_end(const http::Trailers& trailers) override {
     if (!pending_) return finish();
     pending_->trailers.emplace().assign(trailers);
-    return gathers() ? gathered_all() : Next::stop;
+    return gathers() ? on_response_gathered() : Next::stop;
   }
 
   Next on_response_broken() override {
@@ -415,7 +419,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   Next gather(const http::ResponseHead& head, bool end) {
     keep_pending({OwnedResponseHead(head)}, end);
-    if (end) return gathered_all();
+    if (end) return on_response_gathered();
     // The body of a delivery's response is discarded, so its headers must not announce a length.
     if (request_.is_delivery()) pending_->head.get().framing = {http::BodyKind::chunked};
     const auto type = http::find(head.fields, http::Name::content_type).value_or("");
@@ -423,12 +427,12 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     const auto most = static_cast<std::uint64_t>(context_.config.state.idempotency_max_response);
     if (head.framing.kind == http::BodyKind::length && head.framing.length > most && !is_grpc_type(type))
       return end_gathering(Replayable::too_large);
-    return time_gathering();
+    return set_gather_timer();
   }
 
-  // Sets the time at which buffering stops and the response counts as a stream. No time is set for a delivery,
-  // because only the final gRPC status tells whether the app has handled it.
-  Next time_gathering() {
+  // Sets the time at which buffering stops and the response counts as a stream. No time is set for a
+  // delivery, because only the final gRPC status tells whether the app has handled it.
+  Next set_gather_timer() {
     if (request_.is_delivery()) return Next::stop;
     const Instant now = Clock::now();
     Duration time = (end_of_turn(now) - now) / 2;  // leaves time for the commit
@@ -443,12 +447,12 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   // Called when the whole response is buffered. Over HTTP/2 the app may respond before the frame that ends
   // the request body has arrived. With an Idempotency-Key the commit waits for that frame, because a retry is
   // verified against the digest of the complete body.
-  Next gathered_all() {
+  Next on_response_gathered() {
     const auto& framing = request_.http().framing;
     const bool has_all =
         framing.kind == http::BodyKind::length && framing.length == exchange_.request_body().received();
     if (turn_.request().repeat && !exchange_.body_finished() && (has_all || is_grpc_call(exchange_)))
-      return time_gathering();
+      return set_gather_timer();
     return end_gathering(Replayable::yes);
   }
 
@@ -509,8 +513,9 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   // Ends the turn. On a conflict this function retries or fails the request, so the caller must stop.
   End commit(const std::optional<keys::Change>& change) {
     waits_.stop_watching();
-    // A long poll, or a turn at a member that was outvoted in a partition, does not prevent its key from
-    // moving. If the key has moved, the new owner does not expect the change, so it is treated as a conflict.
+    // A long poll, or a turn at a member on the losing side of a network partition, does not prevent its key
+    // from moving. If the key has moved, the new owner does not expect the change, so it is treated as a
+    // conflict.
     const bool is_late = change && (turn_.request().is_long_poll || !context_.view->has_joined) &&
                          !forwarding_.routing().is_ours(exchange_.facts().cluster);
     const bool needs_turn = is_late || (change && turn_.request().is_optimistic);

@@ -7,6 +7,8 @@
 // serves another key's request (Ringside-Call-Chain) may end up waiting for that very request. A queued call
 // waits for the request that holds its key's turn, and a running call waits for everything that its own calls
 // wait for.
+//
+// A turn is the exclusive right to handle a request for a key.
 #pragma once
 
 #include "daemon/base/text.hpp"
@@ -77,13 +79,14 @@ class WaitsStage final : public Stage {
     if (waits && refuse_if_deadlocked(paths) == Next::stop) return;
     report(write_waits(paths));
     // report() stops after limits::deadlock_changes updates, so checks slow down once half of those are used.
-    const bool saves = call_->changes > limits::deadlock_changes / 2;
-    call_->pause = std::min<Duration>(
-        2 * call_->pause, saves ? Duration(limits::deadlock_check_longest) : limits::deadlock_check_usual);
+    const bool slows_down = call_->changes > limits::deadlock_changes / 2;
+    call_->pause = std::min<Duration>(2 * call_->pause, slows_down ? Duration(limits::deadlock_check_longest)
+                                                                   : limits::deadlock_check_usual);
     call_->next_check.after(call_->is_in_deadlock ? limits::deadlock_check : call_->pause);
   }
 
-  // A call that comes back to the key of one of its callers needs no turn. It may still wait for the key's row.
+  // A call that comes back to the key of one of its callers needs no turn. It may still wait for the key's
+  // row.
   [[nodiscard]] keys::WaitPaths awaited_turns() const {
     auto paths = context_.key_service->waits_for(request_.key);
     const auto begins_with_caller = [this](const keys::WaitPath& path) {
@@ -97,10 +100,10 @@ class WaitsStage final : public Stage {
   Next refuse_if_deadlocked(const keys::WaitPaths& paths) {
     const auto deadlock = keys::find_deadlock(paths, request_.metadata.callers);
     if (!std::exchange(call_->is_in_deadlock, deadlock.is_victim) || !deadlock.is_victim) return Next::go;
-    std::string circle = quote(deadlock.keys.front());
+    std::string cycle = quote(deadlock.keys.front());
     for (const auto& key : deadlock.keys)
-      if (&key != &deadlock.keys.front()) circle += " waits for " + quote(key) + ", which";
-    return answer({api::Code::deadlock, circle + " waits for " + quote(deadlock.keys.front())});
+      if (&key != &deadlock.keys.front()) cycle += " waits for " + quote(key) + ", which";
+    return answer({api::Code::deadlock, cycle + " waits for " + quote(deadlock.keys.front())});
   }
 
   // Reports the waits to the caller's node: the member that has forwarded the call, or else this node.

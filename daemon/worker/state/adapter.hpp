@@ -12,8 +12,8 @@ class ExchangeHandle;
 class FeatureStages;
 struct Route;
 
-// Handles the requests of one connection or stream on the adapter's listener. See ClientRequest for what each
-// function does.
+// Handles the requests of one connection or stream on the adapter's listener. The connection passes in the
+// request's head and body, and reports what the client does.
 class AdapterRequest {
  public:
   virtual ~AdapterRequest() = default;
@@ -23,9 +23,11 @@ class AdapterRequest {
   [[nodiscard]] virtual std::size_t body_room() const = 0;
   virtual void body(std::string_view) = 0;
   virtual void body_end(const http::Trailers&) = 0;
+  // The connection has room for more of the response.
   virtual void drained() = 0;
   [[nodiscard]] virtual bool client_ended() = 0;
   virtual void cancel() = 0;
+  // Aborts the request if the Cut selects it, for example when a drain times out.
   virtual void cut(Cut) = 0;
   [[nodiscard]] virtual const Route& route() const = 0;  // its key is empty until one is found
   [[nodiscard]] virtual ExchangeHandle& exchange() = 0;  // idle unless the request is being forwarded
@@ -44,6 +46,7 @@ class Adapter {
   // Called for a request whose key the adapter owns, or that goes to another app (Route::other_app).
   virtual void choose_stages(FeatureStages&) = 0;
   virtual void on_erase(std::string_view key) = 0;  // called before any key is erased, even if not owns(key)
+  // Called when the worker has a new snapshot of the members and the hash ring.
   virtual void on_view() = 0;
 };
 

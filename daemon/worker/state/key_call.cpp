@@ -1,3 +1,6 @@
+// The common code of API calls that a key's owner serves without the app. A turn is the exclusive right to
+// handle a request for a key. A handoff request is one that the key's former owner serves, because it has yet
+// to release the key.
 #include "daemon/worker/state/key_call.hpp"
 
 #include <algorithm>

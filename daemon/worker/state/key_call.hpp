@@ -1,5 +1,8 @@
 // The base class for API calls that the key's owner serves without the app. A KeyCall takes the app's place
 // as the Upstream, so the call is routed like any other request.
+//
+// A turn is the exclusive right to handle a request for a key. A call that the app makes during a turn can
+// join it, and is then committed together with the app's response.
 #pragma once
 
 #include <cstddef>
@@ -45,6 +48,7 @@ class KeyCall : public Upstream {
   // Called by serve() to begin handling the request. `end` means that the request has no body.
   virtual void start(const IncomingRequest&, bool end) = 0;
 
+  // Returns a function that tells whether the key has moved away and this node has yet to release it.
   [[nodiscard]] std::function<RowEdit::Handoff()> handoff_test();
   [[nodiscard]] bool is_replying() const { return replying_; }
   // Sends the response and ends the call. `head` must be complete except for the framing.
@@ -53,7 +57,8 @@ class KeyCall : public Upstream {
   void refuse(api::Problem);
   void respond(Result<api::Response, api::Problem>);  // calls reply() or refuse()
   // Responds with JSON that is read from the store. `ask` gets the store::Store of server 0, and returns a
-  // store::Answer. `render` turns its value into the body. Both run on a store thread, and may outlive the call.
+  // store::Answer. `render` turns its value into the body. Both run on a store thread, and may outlive the
+  // call.
   void reply_page(auto ask, auto render) {
     const auto read = [=](store::Store& store) -> store::Answer<std::string> {
       const auto found = ask(store);

@@ -13,25 +13,25 @@ class OwnCall final : Downstream {
     int status = 0;  // 0: the response was cut off
     std::string body{};
   };
-  using Then = std::function<void(const Answer&)>;
+  using Callback = std::function<void(const Answer&)>;
 
   explicit OwnCall(Context& context) : context_(context), exchange_(context, *this) {}
 
   // Requires is_idle(). `then` is always called asynchronously, and not at all if the call is cancelled or
   // destroyed first. The request body must remain valid until then.
-  void send(OwnRequest request, Then then) {
+  void send(OwnRequest request, Callback then) {
     request.is_state_call = true;
     answer_ = {};
-    then_ = std::make_shared<Then>(std::move(then));
+    callback_ = std::make_shared<Callback>(std::move(then));
     unsent_ = request.body;
     exchange_->start_from_node(request);
     more_body();
   }
   void cancel() {
-    then_.reset();
+    callback_.reset();
     exchange_.leave();
   }
-  [[nodiscard]] bool is_idle() const { return !then_; }
+  [[nodiscard]] bool is_idle() const { return !callback_; }
 
  private:
   void more_body() override { exchange_.send_body(unsent_); }
@@ -46,15 +46,15 @@ class OwnCall final : Downstream {
     report();
   }
   void report() {
-    boost::asio::post(context_.io, [this, weak = std::weak_ptr(then_)] {
-      if (!weak.expired()) (*std::exchange(then_, nullptr))(std::exchange(answer_, {}));
+    boost::asio::post(context_.io, [this, weak = std::weak_ptr(callback_)] {
+      if (!weak.expired()) (*std::exchange(callback_, nullptr))(std::exchange(answer_, {}));
     });
   }
 
   Context& context_;
   Answer answer_;
   std::string_view unsent_;
-  std::shared_ptr<Then> then_;
+  std::shared_ptr<Callback> callback_;
   ExchangeHandle exchange_;
 };
 

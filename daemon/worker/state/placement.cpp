@@ -1,3 +1,8 @@
+// Decides which member serves a key, according to this worker's snapshot of the cluster.
+//
+// A turn is the exclusive right to handle a request for a key. A pin keeps a key on the member whose app
+// serves it (the pin holder), even if the hash ring names another owner. In a handover report, a former owner
+// tells the new owner which keys it still uses.
 #include "daemon/worker/state/placement.hpp"
 
 #include <algorithm>
@@ -35,46 +40,46 @@ ownership::Member serving(const api::View& view, const ownership::Holder& holder
 // successor, and its drain waits for handlers that may still use state and call other keys. And while no app
 // is running anywhere, there is no turn to disturb, and the row's version resolves conflicts between two
 // members that change an outbox.
-bool stands_in(const api::View& view, const PlacementOptions& wish) {
-  if (!wish.may_stand_in) return false;
+bool stands_in(const api::View& view, const PlacementOptions& options) {
+  if (!options.may_stand_in) return false;
   if (view.drain.state == api::DrainState::none) {
     const auto may_drain = [](const api::MemberView& member) {
       return api::may_use_keys(member) && member.app == api::MemberApp::unknown;
     };
-    return wish.needs_no_app && view.ring->servers().empty() && !view.store_differs && !view.gives_way &&
+    return options.needs_no_app && view.ring->servers().empty() && !view.store_differs && !view.gives_way &&
            std::ranges::none_of(view.members, may_drain);
   }
   const bool awaits_app = api::awaits_app(view.drain);
-  if (awaits_app && wish.is_awaited_by_drain) return true;
+  if (awaits_app && options.is_awaited_by_drain) return true;
   if (view.drain.overdue && view.has_turns) return false;  // the app may still be running aborted turns
   // This node has already sent its handover reports, so another member may be standing in now.
-  if (!awaits_app && wish.is_exclusive && view.has_turns &&
+  if (!awaits_app && options.is_exclusive && view.has_turns &&
       std::ranges::any_of(view.members, api::may_use_keys))
     return false;
-  return view.drain.leaving && view.app.state == AppState::up && wish.started < view.drain.closes_at;
+  return view.drain.leaving && view.app.state == AppState::up && options.started < view.drain.closes_at;
 }
 
 }  // namespace
 
 ownership::Place place_of(const Context& context, std::string_view key, std::uint32_t hash,
-                          const PlacementOptions& wish, Instant now) {
-  if (wish.is_exclusive && context.adapter != nullptr)
+                          const PlacementOptions& options, Instant now) {
+  if (options.is_exclusive && context.adapter != nullptr)
     if (const auto host = context.adapter->place(key); host && !host->member.address.empty()) return *host;
   const api::View& view = *context.view;
   ownership::PlacementInputs known{.ring = *view.ring,
                                    .self = view.address,
-                                   .may_stand_in = stands_in(view, wish),
+                                   .may_stand_in = stands_in(view, options),
                                    .has_joined = view.has_joined,
-                                   .offered = wish.offered};
-  if (wish.by_holder) {
-    ownership::Holder holder = context.key_service->holder(key, *wish.by_holder, now);
-    if (!wish.holder.empty() && !holder.here && (holder.is_hint || holder.member.empty()))
-      holder.member = wish.holder;
+                                   .offered = options.offered};
+  if (options.by_holder) {
+    ownership::Holder holder = context.key_service->holder(key, *options.by_holder, now);
+    if (!options.holder.empty() && !holder.here && (holder.is_hint || holder.member.empty()))
+      holder.member = options.holder;
     known.holder = serving(view, holder);
   }
-  if (wish.is_exclusive && !view.awaited.former.empty()) {
+  if (options.is_exclusive && !view.awaited.former.empty()) {
     known.awaited = &view.awaited;
-    known.may_be_pinned = wish.uses_pin || context.routes.back().may_be_pinned(key);
+    known.may_be_pinned = options.uses_pin || context.routes.back().may_be_pinned(key);
   }
   return ownership::place(key, hash, known);
 }

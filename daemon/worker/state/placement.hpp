@@ -1,5 +1,9 @@
-// Calls ownership::place() with this worker's view, and converts the result for forward::Routing. All results
-// contain string views into context.view.
+// Decides which member serves a key. Calls ownership::place() with this worker's view of the cluster, and
+// converts the result for forward::Routing. All results contain string views into context.view.
+//
+// A pin keeps a key on the member whose app serves it (the pin holder), even if the hash ring names another
+// owner. A stand-in serves keys while the ring is empty. A request spills when it goes to a less loaded
+// member than its key's owner.
 #pragma once
 
 #include "daemon/forward/routing.hpp"
@@ -18,10 +22,11 @@ struct PlacementOptions {
   // The request may come from a handler that the drain is waiting for, or from a member for which this node
   // stands in.
   bool is_awaited_by_drain = false;
-  bool needs_no_app = false;   // any member may stand in while no app is up
-  Instant started{};           // when the request came to this node
-  std::string_view offered{};  // see ownership::PlacementInputs
-  std::string_view holder{};   // the name of the pin holder, if only the request knows it
+  bool needs_no_app = false;  // any member may stand in while no app is up
+  Instant started{};          // when the request came to this node
+  // The address of the member that was chosen for its spare capacity; empty: none.
+  std::string_view offered{};
+  std::string_view holder{};  // the name of the pin holder, if only the request knows it
 };
 
 // Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).

@@ -1,3 +1,5 @@
+// Reads or changes a key's row (everything that is stored for the key), and retries after a concurrent
+// change. An edit is a handoff if it runs at a former owner that has yet to release the key.
 #include "daemon/worker/state/row_edit.hpp"
 
 #include "daemon/base/text.hpp"

@@ -1,5 +1,8 @@
 // Reads or changes a key's row on behalf of this node, and retries after a concurrent change. An edit takes
 // no turn, because the app may request an edit while it already holds the key's turn. Requires state.store.
+//
+// A row is everything that is stored for one key. A turn is the exclusive right to handle a request for a
+// key.
 #pragma once
 
 #include "daemon/key_service/guards.hpp"
@@ -13,8 +16,8 @@ class RowEdit final : keys::AccessGuard::Listener {
   // Whether the edit runs at a former owner that has yet to release the key.
   enum class Handoff : std::uint8_t {
     no,
-    yes,         // sets Access::is_handoff
-    only_reads,  // also sets Access::awaits_release for a Kind::change
+    yes,         // runs here although the key has moved
+    only_reads,  // the same, but a Kind::change waits until the key is released
   };
   struct Options {
     // If false, the edit ends as soon as the row in memory has the change, which may then still be lost.
@@ -74,20 +77,21 @@ class RowEdit final : keys::AccessGuard::Listener {
   keys::AccessGuard guard_;
 };
 
-// Adds an edit to an open turn (keys/transaction.hpp), and returns the version of the value as the turn sees it.
-// The edit is called at most once, before this function returns.
+// Adds an edit to an open turn (keys/transaction.hpp), and returns the version of the value as the turn sees
+// it. The edit is called at most once, before this function returns.
 [[nodiscard]] RowEdit::End edit_turn(Context&, std::uint64_t transaction_id, const keys::Edit&,
                                      keys::RepeatId repeat = {});
 
 // The error for a request that the store cannot serve now.
 [[nodiscard]] api::Problem store_unavailable(const Context&, std::string_view key);
-// Call before a response is stored for a new Idempotency-Key. Returns an error, and counts it, if the key has reached
-// state.idempotency_max_per_key.
+// Call before a response is stored for a new Idempotency-Key. Returns an error, and counts it, if the key has
+// reached state.idempotency_max_per_key.
 [[nodiscard]] std::optional<api::Problem> refuse_new_response(Context&, const keys::StateSnapshot&);
-[[nodiscard]] api::Problem stale_caller();  // the error for keys::Committed::caller_is_stale
+[[nodiscard]] api::Problem stale_caller();  // the error for a call from a read whose state is outdated
 // The error for a call whose turn is not open.
 [[nodiscard]] api::Problem turn_aborted(keys::Transaction::State);
-// The error for a commit result that is `unsure`, `late` or `dropped`.
+// The error for a commit result that is `unsure`, `late` or `dropped`, meaning that the store hasn't
+// confirmed it.
 [[nodiscard]] api::Problem not_committed(const Context&, std::string_view key, const keys::Settled&);
 
 }  // namespace ringside::worker

@@ -1,3 +1,5 @@
+// Serves /v1/state and /v1/alarms. A turn is the exclusive right to handle a request for a key. Reads may
+// share one turn and run concurrently, in which case only the first of them can change the state.
 #include "daemon/worker/state/state_call.hpp"
 
 #include <algorithm>
@@ -18,7 +20,7 @@ using api::Code;
 using keys::Version;
 
 // Whether an If-Match or If-None-Match list (RFC 9110 13.1) matches the state. A tag is a quoted version.
-bool names(std::string_view list, const keys::StateSnapshot& snapshot) {
+bool matches_etag(std::string_view list, const keys::StateSnapshot& snapshot) {
   if (list == "*") return snapshot.value != nullptr;
   const std::string etag = '"' + to_string(snapshot.version) + '"';
   while (!list.empty()) {
@@ -74,7 +76,7 @@ Result<StateCall::Method, api::Problem> StateCall::method_of(const http::Request
 }
 
 void StateCall::start(const IncomingRequest& request, bool end) {
-  differs_ = is_unchecked_ = false;
+  precondition_failed_ = is_unchecked_ = false;
   key_ = request.key;
   callers_ = request.metadata.callers;
   span_ = scope_.span;
@@ -170,16 +172,16 @@ bool StateCall::has_outdated_caller() const {
 // first, it gets no 412. Its commit is rejected instead, and it runs again with an exclusive turn.
 bool StateCall::allowed(const keys::StateSnapshot& snapshot) const {
   const bool matches =
-      if_match_.empty() || names(if_match_, snapshot) || (turn_ != 0 && has_outdated_caller());
-  return matches && (if_none_match_.empty() || !names(if_none_match_, snapshot));
+      if_match_.empty() || matches_etag(if_match_, snapshot) || (turn_ != 0 && has_outdated_caller());
+  return matches && (if_none_match_.empty() || !matches_etag(if_none_match_, snapshot));
 }
 
 std::optional<keys::Change> StateCall::edit(const keys::StateSnapshot& snapshot) {
   snapshot_ = snapshot;
   scope_.result->has_changed = false;
-  differs_ = writes() && !allowed(snapshot);
+  precondition_failed_ = writes() && !allowed(snapshot);
   const bool has_any = snapshot.value != nullptr || snapshot.has_expired || snapshot.alarm != WallTime{};
-  if (!writes() || differs_) return std::nullopt;
+  if (!writes() || precondition_failed_) return std::nullopt;
   // A shared read that deletes the value must be rejected if another read has deleted it first, or both would
   // act on the value.
   if (method_ == Method::remove && !has_any && turn_ == 0 && !has_outdated_caller()) return std::nullopt;
@@ -205,7 +207,7 @@ void StateCall::reply_changed(Version version, std::int64_t undelivered) {
 
 void StateCall::reply_settled(const keys::StateSnapshot& snapshot, Version version) {
   is_unchecked_ = snapshot.unchecked;
-  if (differs_)
+  if (precondition_failed_)
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state is at version " + to_string(version)});
   if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
@@ -219,7 +221,8 @@ void StateCall::reply_settled(const keys::StateSnapshot& snapshot, Version versi
   if (method_ == Method::get && !callers_.empty())
     context_.key_service->with_key(key_,
                                    [this](keys::Table& table) { table.note_read_by_api(key_, callers_); });
-  if (!if_none_match_.empty() && names(if_none_match_, snapshot)) return reply_with(304, {}, {}, version);
+  if (!if_none_match_.empty() && matches_etag(if_none_match_, snapshot))
+    return reply_with(304, {}, {}, version);
   const std::string_view type = snapshot.value->type();
   reply_with(200, std::string(snapshot.value->bytes()), type.empty() ? "application/octet-stream" : type,
              version);
@@ -233,8 +236,8 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
   if (is_unchecked_) head.fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
   if (status == 200) {
     head.fields.push_back({"Content-Type", type, http::Name::content_type});
-    // A value and its type may come from the app's users. A browser must neither run it with the API's origin,
-    // nor let another site load it as a script or an image.
+    // A value and its type may come from the app's users. A browser must neither run it with the API's
+    // origin, nor let another site load it as a script or an image.
     head.fields.push_back({"Content-Security-Policy", "sandbox"});
     head.fields.push_back({"X-Content-Type-Options", "nosniff"});
     head.fields.push_back({"Cross-Origin-Resource-Policy", "same-origin"});

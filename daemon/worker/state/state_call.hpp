@@ -1,5 +1,7 @@
 // Serves /v1/state/{key} at the node that owns the key. The call takes no turn, because an app may make it
 // while already holding that key's turn. The change then becomes part of that turn (stages/state_api.hpp).
+//
+// A turn is the exclusive right to handle a request for a key.
 #pragma once
 
 #include <memory>
@@ -32,9 +34,12 @@ class StateCall final : public KeyCall {
   [[nodiscard]] bool reply_from_turn();
   [[nodiscard]] std::optional<keys::Change> edit(const keys::StateSnapshot&);
   [[nodiscard]] bool writes() const { return method_ != Method::get && method_ != Method::head; }
+  // Checks If-Match and If-None-Match.
   [[nodiscard]] bool allowed(const keys::StateSnapshot&) const;
   [[nodiscard]] bool has_outdated_caller() const;
-  void reply_changed(keys::Version, std::int64_t undelivered);  // see keys::Part::undelivered()
+  // `undelivered` is the number of the key's outgoing messages that were still pending, which an erasure
+  // reports.
+  void reply_changed(keys::Version, std::int64_t undelivered);
   void reply_settled(const keys::StateSnapshot&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void list(std::string_view target);
@@ -43,7 +48,7 @@ class StateCall final : public KeyCall {
   std::string key_, callers_, span_, type_, if_match_, if_none_match_;
   Millis lifetime_{};
   std::optional<WallTime> alarm_;
-  bool differs_ = false;  // the state fails If-Match or If-None-Match
+  bool precondition_failed_ = false;  // the state fails If-Match or If-None-Match
   std::string etag_;
   std::uint64_t turn_ = 0;        // transaction id of the turn that the call is part of; 0: none
   keys::StateSnapshot snapshot_;  // cleared when the edit ends, as this object outlives its request
@@ -52,8 +57,8 @@ class StateCall final : public KeyCall {
 };
 
 [[nodiscard]] std::span<const Endpoint> core_endpoints();
-// Stands for all calls of an adapter's API. The adapter's own stage serves them, and a member without that adapter
-// refuses them.
+// Stands for all calls of an adapter, which serves the API of another runtime. The adapter's own stage serves
+// them, and a member without that adapter refuses them.
 extern const Endpoint adapter_endpoint;
 
 }  // namespace ringside::worker

@@ -17,10 +17,10 @@ class StoreQuery {
   // outlive this object. On success, `then` gets the value that `ask` returned. Calling run() again cancels
   // the earlier query.
   void run(std::string_view key, auto ask, auto then) {
-    waits_ = std::make_shared<bool>();
+    pending_ = std::make_shared<bool>();
     context_.store->query(
         std::move(ask),
-        [this, then, weak = std::weak_ptr(waits_), &io = context_.io](auto result) {
+        [this, then, weak = std::weak_ptr(pending_), &io = context_.io](auto result) {
           boost::asio::post(io, [this, then, weak, found = std::move(result)]() mutable {
             if (weak.expired()) return;
             found ? then(std::move(*found)) : on_failure_({api::Code::store_unreachable, found.error().text});
@@ -28,12 +28,13 @@ class StoreQuery {
         },
         key);
   }
-  void cancel() { waits_.reset(); }
+  void cancel() { pending_.reset(); }
 
  private:
   Context& context_;
   std::function<void(api::Problem)> on_failure_;
-  std::shared_ptr<bool> waits_;
+  // A cancellation token: once it is reset, the query's result is discarded.
+  std::shared_ptr<bool> pending_;
 };
 
 }  // namespace ringside::worker

@@ -127,7 +127,7 @@ Fingerprint::Fingerprint(const http::RequestHead& head, keys::RepeatId id) {
     if (boundary.empty()) continue;
     line.erase(line.rfind(boundary), boundary.size());
     delimiter_.assign("--").append(boundary);
-    mark_ = to_string(id);
+    delimiter_substitute_ = to_string(id);
   }
   std::ranges::sort(lines);
   for (const auto& line : lines) append_part(text, line);
@@ -139,7 +139,7 @@ void Fingerprint::add_body(std::string_view bytes) {
   std::string_view rest = tail_.append(bytes);
   for (auto at = rest.find(delimiter_); at != rest.npos; at = rest.find(delimiter_)) {
     body_.add(rest.substr(0, at));
-    body_.add(mark_);
+    body_.add(delimiter_substitute_);
     rest.remove_prefix(at + delimiter_.size());
   }
   const std::size_t kept = std::min(rest.size(), delimiter_.size() - 1);

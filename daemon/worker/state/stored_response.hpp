@@ -40,9 +40,9 @@ class Fingerprint {
   std::string credentials_;
   security::Sha256 body_;
   // Clients choose a new multipart boundary for each attempt (findings/openai-retry-changes-the-body.sh), so
-  // `mark_` is hashed in place of each `delimiter_` (RFC 2046 5.1.1). Both are empty if the body is not
-  // multipart.
-  std::string delimiter_, mark_;
+  // `delimiter_substitute_` is hashed in place of each `delimiter_` (RFC 2046 5.1.1). Both are empty if the
+  // body is not multipart.
+  std::string delimiter_, delimiter_substitute_;
   std::string tail_;  // the body's last bytes, not yet hashed because a delimiter may begin in them
 };
 

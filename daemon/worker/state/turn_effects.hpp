@@ -1,5 +1,8 @@
-// Adds the effects of a response to its open turn (decisions/0115). Each feature applies its own kinds of effects
-// (EffectType), with the same code as for the equivalent API calls.
+// Adds the effects of a response to its open turn (decisions/0115). Each feature applies its own kinds of
+// effects (EffectType), with the same code as for the equivalent API calls.
+//
+// Effects are the side effects that the app lists in its Ringside-Effects response header. They are committed
+// together with the turn (the request's exclusive right to handle its key).
 #pragma once
 
 #include "daemon/worker/exchange/incoming_request.hpp"
@@ -20,9 +23,9 @@ class TurnEffects {
 
   TurnEffects(Context& context, const IncomingRequest& request) : context_(context), request_(request) {}
 
-  // Removes Ringside-Effects from the headers and trailers, and applies the effects. `on_end` is called before
-  // this returns, unless an effect has to wait. After an error the turn may contain some of the effects, so it
-  // must be aborted.
+  // Removes Ringside-Effects from the headers and trailers, and applies the effects. `on_end` is called
+  // before this returns, unless an effect has to wait. After an error the turn may contain some of the
+  // effects, so it must be aborted.
   void apply(std::uint64_t transaction_id, std::vector<http::Field>& head, http::Trailers&, OnEnd on_end);
   void cancel();
 

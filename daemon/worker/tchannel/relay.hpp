@@ -66,8 +66,8 @@ class Relay {
   TchannelSession& to_app();
 
   void leave_app();  // call when the app's address changes; open calls finish at the old address
-  // Call after the view has changed. Closes connections that are no longer needed, and fails the calls to
-  // unresponsive members that have been declared dead.
+  // Call after the membership has changed. Closes connections that are no longer needed, and fails the calls
+  // to unresponsive members that have been declared dead.
   void on_view();
   void end_plain(const security::PeerSecurity&);  // ends plaintext connections that are now forbidden
   void drain();                                   // tells accepted connections that this node is leaving

@@ -66,7 +66,7 @@ RelayCall::RelayCall(Context& context, IncomingCalls& table, FrameSink& caller, 
       id_(id),
       hops_(hops),
       request_(context.self_address, nullptr, nullptr, &context.past_rings),
-      timer_(context.timers, [this] { act(request_.timeout(facts(), {.sent = true})); }) {
+      timer_(context.timers, [this] { perform(request_.timeout(facts(), {.sent = true})); }) {
   context_.metrics.calls_in_flight.add(1);
 }
 
@@ -101,7 +101,7 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   const Instant deadline = now + std::min<Duration>(Millis(head.ttl_ms), limits::timeout_max);
   request_.renew(policy, {.key = key_, .hops = hops_, .deadline = deadline, .here_only = !has_key},
                  context_.self_address, {.limited = true});
-  act(request_.start({now, facts(now).cluster, true}));
+  perform(request_.start({now, facts(now).cluster, true}));
 }
 
 bool RelayCall::takes(std::size_t bytes) {
@@ -150,7 +150,7 @@ forward::Facts RelayCall::facts(Instant now) const {
 }
 
 // Carries out the action that forward::Request has chosen. Actions that apply only to HTTP are ignored.
-void RelayCall::act(const forward::Action& action) {
+void RelayCall::perform(const forward::Action& action) {
   if (request_.wake_at() != never) timer_.at(request_.wake_at());
   count_at_app();
   if (const auto* attempt = std::get_if<forward::SendToPeer>(&action)) {
@@ -254,7 +254,7 @@ void RelayCall::give_up(const forward::GiveUp& end) {
 }
 
 void RelayCall::ring_changed() {
-  act(request_.ring_changed(facts()));
+  perform(request_.ring_changed(facts()));
 }
 
 // Ends the call with an error that this node generates.
@@ -301,7 +301,7 @@ void RelayCall::error_frame(std::string_view frame, const tchannel::Error& error
   if (from_member && !request_.has_response() && asks_for_new_lookup(error) && repeats_lookup()) {
     release();
     last_failure_ = error.message;
-    return act(request_.failed(facts(), forward::Outcome::ring_differs));
+    return perform(request_.failed(facts(), forward::Outcome::ring_differs));
   }
   answered_ = request_ended_ = true;  // the callee has ended the call, so end() need not send a cancel
   context_.metrics.calls_error.add();
@@ -315,7 +315,7 @@ void RelayCall::lost(bool maybe_executed, const std::string& why) {
   last_failure_ = why;
   if (request_.has_response()) return refuse(api::Code::app_error, "the response was cut off: " + why);
   const auto outcome = maybe_executed ? forward::Outcome::maybe_executed : forward::Outcome::not_executed;
-  act(request_.failed(facts(), outcome));
+  perform(request_.failed(facts(), outcome));
 }
 
 // --- ending the call
@@ -365,10 +365,10 @@ bool IncomingCalls::take(const tchannel::FrameView& frame) {
 bool IncomingCalls::begin(const tchannel::FrameView& frame) {
   if (!connection_.has_room()) return false;  // the output needs space in case the call is refused at once
   const auto head = tchannel::parse_request_head(frame.payload);
-  if (!head) return broken(frame.id, "malformed call: " + net::text_of(head.error()));
-  if (head->ttl_ms == 0) return broken(frame.id, "the ttl of a call must not be 0");
+  if (!head) return reject_frame(frame.id, "malformed call: " + net::text_of(head.error()));
+  if (head->ttl_ms == 0) return reject_frame(frame.id, "the ttl of a call must not be 0");
   if (calls_.contains(frame.id) || control_.contains(frame.id))
-    return broken(frame.id, "call id " + std::to_string(frame.id) + " is still open");
+    return reject_frame(frame.id, "call id " + std::to_string(frame.id) + " is still open");
   if (head->service == ringpop::service) {
     control_.take(frame);
     return true;
@@ -393,7 +393,7 @@ bool IncomingCalls::continue_call(const tchannel::FrameView& frame) {
   const auto found = calls_.find(frame.id);
   if (found == calls_.end()) return true;
   const auto more = tchannel::parse_more(frame.payload);
-  if (!more) return broken(frame.id, "malformed call: " + net::text_of(more.error()));
+  if (!more) return reject_frame(frame.id, "malformed call: " + net::text_of(more.error()));
   if (!found->second->takes(frame.size)) return false;
   found->second->request_frame(tchannel::bytes_of(frame), *more);
   return true;
@@ -401,14 +401,14 @@ bool IncomingCalls::continue_call(const tchannel::FrameView& frame) {
 
 bool IncomingCalls::cancel(const tchannel::FrameView& frame) {
   const auto cancel = tchannel::parse_cancel(frame.payload);
-  if (!cancel) return broken(frame.id, "malformed cancel: " + net::text_of(cancel.error()));
+  if (!cancel) return reject_frame(frame.id, "malformed cancel: " + net::text_of(cancel.error()));
   control_.cancel(frame.id);
   const auto found = calls_.find(frame.id);
   if (found != calls_.end()) found->second->cancelled(tchannel::bytes_of(frame), cancel->why);
   return true;
 }
 
-bool IncomingCalls::broken(std::uint32_t id, const std::string& why) {
+bool IncomingCalls::reject_frame(std::uint32_t id, const std::string& why) {
   connection_.fail_protocol(id, why);
   return true;
 }

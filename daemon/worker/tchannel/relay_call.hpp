@@ -70,13 +70,15 @@ class RelayCall final : public RingWaiter, public net::Deletable {
   // Takes a response frame; `head` is null except for the first. Returns false if it is out of sequence.
   [[nodiscard]] bool response_frame(std::string_view frame, const tchannel::ResponseHead* head, bool more);
   void error_frame(std::string_view frame, const tchannel::Error&);
+  // The connection has failed.
   void lost(bool maybe_executed, const std::string& why);
   void resume_caller() { caller_.resume(); }  // the callee's connection has space
 
   void ring_changed() override;
 
  private:
-  void act(const forward::Action&);
+  void perform(const forward::Action&);
+  // The time and the cluster's state, which forward::Request needs with each event.
   [[nodiscard]] forward::Facts facts(Instant now = Clock::now()) const;
   void count_at_app();
   void try_app();
@@ -85,9 +87,12 @@ class RelayCall final : public RingWaiter, public net::Deletable {
   void give_up(const forward::GiveUp&);
   void refuse(api::Code, const std::string& detail);
   void answer_error(tchannel::ErrorCode, const std::string& message);
+  // Detaches this call from the callee's connection.
   void release();
+  // Frees the call's resources. finish() also removes the call from its table.
   void end();
   void finish();
+  // Drops the copy of the request, so that it can no longer be retried.
   void stop_keeping();
 
   Context& context_;
@@ -137,7 +142,7 @@ class IncomingCalls final : private net::ServedCalls::Owner {
   bool begin(const tchannel::FrameView&);
   bool continue_call(const tchannel::FrameView&);
   bool cancel(const tchannel::FrameView&);
-  bool broken(std::uint32_t id, const std::string& why);
+  bool reject_frame(std::uint32_t id, const std::string& why);
 
   void on_call(net::IncomingCall&&) override;
   void write_answer(std::uint32_t id, const net::ResponseStyle&, net::CallOutcome) override;

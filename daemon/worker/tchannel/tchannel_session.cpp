@@ -119,7 +119,7 @@ void TchannelSession::begin_watch() {
   if (side_ == Side::owner && is_open() && awaits_answer()) watch_.begin();
 }
 
-void TchannelSession::ask() {
+void TchannelSession::send_ping() {
   tchannel::write_ping(out(), FrameType::ping_req, connection_.take_id(outgoing_));
   wants_flush();
 }

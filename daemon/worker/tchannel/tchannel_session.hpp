@@ -53,10 +53,12 @@ class TchannelSession final : public net::TchannelEvents,
   [[nodiscard]] bool unused() const override { return outgoing_.empty() && incoming_.empty(); }
 
   void drain() { connection_.drain("this node is leaving"); }
+  // Starts no more calls on this connection, and closes it when the open ones have ended.
   void retire() { connection_.retire(); }
   void drop_calls() { incoming_.drop_all(); }
   [[nodiscard]] Side side() const { return side_; }
   [[nodiscard]] const std::string& target() const { return target_; }  // the dialled address
+  // Whether this node's address has changed, or the dialled address now belongs to another member.
   [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
   void set_liveness(Liveness);
   [[nodiscard]] bool plain() const { return !connection_.secured(); }
@@ -94,7 +96,7 @@ class TchannelSession final : public net::TchannelEvents,
   void begin_watch();
   [[nodiscard]] bool awaits_answer() const override { return !outgoing_.empty(); }
   [[nodiscard]] bool in_use() const override { return !outgoing_.empty(); }
-  void ask() override;
+  void send_ping() override;
   void give_up() override;
   void fail_calls(const net::CallFailure&);
 

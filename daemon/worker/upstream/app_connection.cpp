@@ -1,4 +1,7 @@
 // Implements AppConnection, one HTTP/1.1 connection to the app. The class is declared in app_pool.hpp.
+//
+// An exchange (HttpExchange) routes one request and relays its response. A "kept" connection is a keep-alive
+// connection that has served a request before.
 #include <algorithm>
 #include <cassert>
 #include <charconv>
@@ -35,10 +38,12 @@ bool has_unusual_body(const http::RequestHead& head) {
 
 }  // namespace
 
-AppConnection::AppConnection(Context& context, AppPool& pool, int moves)
-    : context_(context), pool_(pool), moves_(moves), parser_(response_limits), timer_(context.timers, [this] {
-        out_of_time();
-      }) {}
+AppConnection::AppConnection(Context& context, AppPool& pool, int address_changes)
+    : context_(context),
+      pool_(pool),
+      address_changes_(address_changes),
+      parser_(response_limits),
+      timer_(context.timers, [this] { on_timer(); }) {}
 
 AppConnection::~AppConnection() = default;
 
@@ -77,12 +82,12 @@ void AppConnection::start(HttpExchange& exchange, bool end, bool last) {
   phase_ = Phase::asked;
   number_ = ++pool_.requests_;
   kept_ = stream_.has_value();
-  last_ = last;
+  is_last_request_ = last;
   written_before_ = written_;
   request_ended_ = end;
   interim_ = 0;
   answered_ = {};
-  if (kept_ && pool_.measures()) since_.asked = Clock::now();
+  if (kept_ && pool_.should_sample()) since_.asked = Clock::now();
   http::RequestHead& head = exchange.head();
   if (end && head.framing.kind == http::BodyKind::chunked) head.framing = {};  // the body was empty
   chunked_request_ = head.framing.kind == http::BodyKind::chunked;
@@ -103,8 +108,8 @@ void AppConnection::write(const auto& append) {
 
 void AppConnection::write_head() {
   http::RequestHead& head = exchange()->head();
-  last_ = last_ || has_unusual_body(head);
-  head.keep_alive = !last_;
+  is_last_request_ = is_last_request_ || has_unusual_body(head);
+  head.keep_alive = !is_last_request_;
   write([&head](std::string& out) { http1::write(out, head); });
   request_ = Request::written;
 }
@@ -191,17 +196,17 @@ bool AppConnection::break_off_body() {
   return true;
 }
 
-void AppConnection::head_leaves() {
+void AppConnection::note_head_sent() {
   if (request_ != Request::written) return;
   request_ = Request::sent;
   if (kept_) return;
-  trial_ = pool_.trial();
+  unblock_trial_ = pool_.trial();
   timer_.after(pool_.unblock_timeout());
 }
 
 net::Stream* AppConnection::stream_to_flush() {
   if (!stream_ || phase_ == Phase::closed || exchange() == nullptr) return nullptr;
-  head_leaves();
+  note_head_sent();
   return &*stream_;
 }
 
@@ -215,7 +220,7 @@ void AppConnection::flush() {
   if (phase_ != Phase::closed) stream_->flush();
   if (phase_ == Phase::tunnel && exchange() == nullptr) return end_tunnel();
   if (phase_ == Phase::closed || exchange() == nullptr) return;
-  head_leaves();
+  note_head_sent();
   if (request_ended_) return;
   // The app has the headers and may execute the request. accepted() can end the attempt, hence the check
   // after it.
@@ -248,9 +253,9 @@ void AppConnection::on_bytes() {
 
 void AppConnection::answer_begins() {
   phase_ = Phase::heading;
-  if (kept_) return pool_.served_again(std::exchange(since_.asked, std::nullopt));
+  if (kept_) return pool_.served_on_kept(std::exchange(since_.asked, std::nullopt));
   timer_.cancel();
-  pool_.served_new(std::exchange(since_.claimed, std::nullopt), trial_);
+  pool_.served_on_new(std::exchange(since_.claimed, std::nullopt), unblock_trial_);
 }
 
 void AppConnection::read_reply() {
@@ -274,7 +279,8 @@ bool AppConnection::read_head() {
   reply_ = *complete.head;
   http::ResponseHead& head = reply_;
   if (head.status < 200) {
-    if (head.status == 101 && !exchange()->head().upgrade.empty()) return read_switch(head, complete.length);
+    if (head.status == 101 && !exchange()->head().upgrade.empty())
+      return accept_upgrade(head, complete.length);
     if (head.status == 101) return refuse_head("the app switched protocols without being asked");
     if (++interim_ > limits::interim_replies) return refuse_head("the app sent too many interim responses");
     exchange()->interim(head);
@@ -288,7 +294,7 @@ bool AppConnection::read_head() {
     pool_.found_closed();
   }
   if (!kept_) may_watch_ = !forward::discards_requests(http::find(head.fields, "server").value_or(""));
-  answered_.persistent = head.keep_alive && !last_;
+  answered_.persistent = head.keep_alive && !is_last_request_;
   answered_.bounded = head.framing.kind != http::BodyKind::none;
   if (!exchange()->request().metadata.repeatable) pool_.writes_get_no_body_ = !answered_.bounded;
   answered_.timeout = announced_timeout(head.fields);
@@ -324,7 +330,7 @@ bool AppConnection::fail_invalid_response(std::string why) {
 }
 
 // The app has accepted the upgrade. From here on the connection is a tunnel.
-bool AppConnection::read_switch(http::ResponseHead& head, std::size_t length) {
+bool AppConnection::accept_upgrade(http::ResponseHead& head, std::size_t length) {
   if (!http::equals_ignore_case(head.upgrade, exchange()->head().upgrade))
     return refuse_head("the app switched to a different protocol from the one requested");
   phase_ = Phase::tunnel;
@@ -382,15 +388,15 @@ void AppConnection::finished() {
   answered_.whole = request_ended_ && !is_given_up_ && stream_->backlog() == 0 &&
                     stream_->buffered().empty() && !stream_->half_closed();
   const Duration idle_time = forward::KeepAlive::idle_time(answered_);
-  if (idle_time > Duration::zero() && pool_.keep(*this)) return rest(idle_time);
-  part();
+  if (idle_time > Duration::zero() && pool_.keep(*this)) return become_idle(idle_time);
+  close_gracefully();
 }
 
-// Makes the connection idle. out_of_time() closes it if it stays unused between two expiries of the timer.
-void AppConnection::rest(Duration idle_time) {
+// Makes the connection idle. on_timer() closes it if it stays unused between two expiries of the timer.
+void AppConnection::become_idle(Duration idle_time) {
   phase_ = Phase::idle;
   idle_time_ = idle_time;
-  rested_ = false;
+  stayed_idle_ = false;
   if (!timer_.pending()) timer_.after(idle_time / 2);
   stream_->read();
 }
@@ -398,7 +404,7 @@ void AppConnection::rest(Duration idle_time) {
 // Ends a connection that will not be reused. If the app is about to close it, this waits for the app to go
 // first. Closing first would tie up a local port for a minute (TIME-WAIT), and ringside could run out of
 // ports.
-void AppConnection::part() {
+void AppConnection::close_gracefully() {
   if (answered_.persistent || !request_ended_ || stream_->half_closed()) return close();
   phase_ = Phase::awaiting_close;
   stream_->consume(stream_->buffered().size());
@@ -406,11 +412,11 @@ void AppConnection::part() {
   timer_.after(limits::app_parting_time);
 }
 
-void AppConnection::out_of_time() {
+void AppConnection::on_timer() {
   switch (phase_) {
     case Phase::idle:
-      if (rested_) return close();
-      rested_ = true;
+      if (stayed_idle_) return close();
+      stayed_idle_ = true;
       return timer_.after(idle_time_ / 2);
     case Phase::asked:
       if (request_ == Request::gathered) {
@@ -418,7 +424,7 @@ void AppConnection::out_of_time() {
         return wants_flush();
       }
       if (kept_) return;  // not a timeout: the idle timer was still running when the connection was reused
-      pool_.claim_room(since_.claimed.has_value());
+      pool_.claim_capacity(since_.claimed.has_value());
       since_.claimed = Clock::now();
       return timer_.after(pool_.unblock_timeout());
     case Phase::lost: return resend_if_unread();

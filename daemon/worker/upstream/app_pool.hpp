@@ -3,6 +3,9 @@
 // are kept. The most recently used connection is reused first, because its caches are warm. At most
 // limits::app_connections_idle are kept. Idle connections are still read, so that we notice before the next
 // request if the app closes one.
+//
+// An exchange (HttpExchange) routes one request and relays its response. Each try at sending the request is
+// an attempt.
 #pragma once
 
 #include <atomic>
@@ -120,9 +123,10 @@ class AppPool {
   void start(HttpExchange&, bool end, bool fresh);
   void close_idle();
   // The exchange that has waited longest for its response; nullptr if none waits.
-  [[nodiscard]] const HttpExchange* first_exchange() const;
+  [[nodiscard]] const HttpExchange* oldest_exchange() const;
   // Call when the app's address has changed. Closes idle connections; busy ones close after their response.
   void leave();
+  // Call when the app's health may have changed.
   void on_view();
 
  private:
@@ -137,39 +141,45 @@ class AppPool {
   void discard(AppConnection&);
 
   // --- measurements for KeepAlive
-  [[nodiscard]] bool measures() { return ++measured_ % limits::app_measured == 0; }
+  [[nodiscard]] bool should_sample() { return ++sample_counter_ % limits::app_measured == 0; }
   [[nodiscard]] Duration unblock_timeout() const { return keep_alive_.unblock_timeout(); }
+  // Numbers the tests of whether closing an idle connection unblocks a new one. Requests that the same stall
+  // of the app delays share a number, and so count only once.
   [[nodiscard]] int trial() const { return keep_alive_.trial(); }
-  void served_again(std::optional<Instant> asked_at);  // a kept connection got a response; nullopt: not timed
-  // Records that a new connection got a response. `claimed_at` is when its request called AppCapacity::claim, or
-  // nullopt if it never did.
-  void served_new(std::optional<Instant> claimed_at, int trial);
+  void served_on_kept(
+      std::optional<Instant> asked_at);  // a kept connection got a response; nullopt: not timed
+  // Records that a new connection got a response. `claimed_at` is when its request called AppCapacity::claim,
+  // or nullopt if it never did.
+  void served_on_new(std::optional<Instant> claimed_at, int trial);
   void found_unusable();  // a kept connection turned out to be unusable, and its request is being resent
-  void found_closed() { room_->write_reuse.doubt(Clock::now()); }  // the app closed a kept connection
+  void found_closed() { capacity_->write_reuse.doubt(Clock::now()); }  // the app closed a kept connection
   void lost_request(std::string_view why);  // a request that may have run has failed on a kept connection
-  void claim_room(bool again) {
-    if (!again || !room_->claimed()) room_->claim();
+  void claim_capacity(bool again) {
+    if (!again || !capacity_->claimed()) capacity_->claim();
   }
-  void withdraw_claim() { (void)room_->take_claim(); }
+  void withdraw_claim() { (void)capacity_->take_claim(); }
 
   void close_one_idle();
+  // Suspends connection reuse on all workers for a while.
   void pause();
-  void count() { room_->count(worker_, connections_.size(), idle_.size()); }
+  // Publishes this worker's connection counts to the other workers.
+  void count() { capacity_->count(worker_, connections_.size(), idle_.size()); }
 
   Context& context_;
-  std::shared_ptr<AppCapacity> room_;
+  std::shared_ptr<AppCapacity> capacity_;
   std::size_t worker_;
   forward::KeepAlive keep_alive_;
   net::PeerSockets app_sockets_;
   net::Owned<AppConnection> connections_;
   std::vector<AppConnection*> idle_;
   std::uint64_t requests_ = 0;  // counts started requests; gives each its AppConnection::number()
-  unsigned measured_ = 0;
+  unsigned sample_counter_ = 0;
   // Set if the last response to a non-idempotent request had no body (a 204, for example), so that its
   // connection could not be kept. The next such request that opens a connection then asks the app to close
-  // it, because ringside should avoid closing first (see AppConnection::part()).
+  // it, because ringside should avoid closing first (see AppConnection::close_gracefully()).
   bool writes_get_no_body_ = false;
-  int moves_ = 0;  // counts changes of the app's address; connections from before a change are not kept
+  int address_changes_ =
+      0;  // counts changes of the app's address; connections from before a change are not kept
 };
 
 // One HTTP/1.1 connection to the app, which carries one request at a time.
@@ -182,8 +192,8 @@ class AppConnection final : public Upstream,
                             public net::Flushable,
                             public net::Deletable {
  public:
-  // `moves` is how many times the app's address has changed so far (AppPool::moves_).
-  AppConnection(Context&, AppPool&, int moves);
+  // `address_changes` is how many times the app's address has changed so far (AppPool::address_changes_).
+  AppConnection(Context&, AppPool&, int address_changes);
   ~AppConnection() override;
 
   void connect(const std::vector<Address>&);
@@ -195,7 +205,7 @@ class AppConnection final : public Upstream,
   // false if the kernel can't, or if the app's server is known to read and discard requests, so that the
   // count would prove nothing.
   [[nodiscard]] bool watch_app();
-  [[nodiscard]] int moves() const { return moves_; }
+  [[nodiscard]] int address_changes() const { return address_changes_; }
   [[nodiscard]] std::uint64_t number() const { return number_; }  // orders the pool's requests by their start
   [[nodiscard]] bool awaits_answer() const { return phase_ == Phase::asked && sent(); }
 
@@ -239,27 +249,28 @@ class AppConnection final : public Upstream,
   void send_gathered();
   void append_body(std::string_view);
   [[nodiscard]] std::string& out() { return stream_ ? stream_->out() : waiting_output_; }
-  void head_leaves();
+  void note_head_sent();
   void wants_flush();
   void read_reply();
   bool read_head();
   bool refuse_head(std::string why);
   bool fail_invalid_response(std::string why);
   bool read_body();
-  bool read_switch(http::ResponseHead&, std::size_t length);
+  bool accept_upgrade(http::ResponseHead&, std::size_t length);
   void answer_begins();
   void end_tunnel();
   void finished();
-  void rest(Duration idle_time);
-  void part();
+  void become_idle(Duration idle_time);
+  void close_gracefully();
+  // Handles a connection that has broken, or that the app has closed.
   void lost(std::string_view why);
   void lost_while_kept(std::string_view why);
   void resend_if_unread();
-  void out_of_time();
+  void on_timer();
 
   Context& context_;
   AppPool& pool_;
-  int moves_;
+  int address_changes_;
   std::optional<net::Connector> connector_;
   std::optional<net::Stream> stream_;
   std::string waiting_output_;  // output that is buffered until the connection is open
@@ -281,7 +292,7 @@ class AppConnection final : public Upstream,
   Request request_ = Request::written;
   std::string gathered_;  // body bytes held back until the request headers are sent
   bool kept_ = false;     // the connection has served a request before
-  bool last_ = false;
+  bool is_last_request_ = false;
   bool chunked_request_ = false;
   bool request_ended_ = false;
   bool breaks_off_ = false;  // the request body is cut short: the next flush() half-closes the connection
@@ -296,8 +307,9 @@ class AppConnection final : public Upstream,
   // triggers AppCapacity::claim() if the response is late.
   net::Timer timer_;
   Duration idle_time_{};
-  int trial_ = 0;        // requests delayed by the same app stall share this number (KeepAlive::trial())
-  bool rested_ = false;  // no request has used the connection since the idle timer last expired
+  // The value of AppPool::trial() when the request was sent on a new connection.
+  int unblock_trial_ = 0;
+  bool stayed_idle_ = false;  // no request has used the connection since the idle timer last expired
   struct {
     std::optional<Instant> asked;    // when the request began, if its response time is sampled
     std::optional<Instant> claimed;  // when AppCapacity::claim was called for this connection

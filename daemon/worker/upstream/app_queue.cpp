@@ -1,3 +1,6 @@
+// Queues requests for a slot, one of the app.max_concurrency requests that the app may handle at once. The
+// "share" is the portion of the slots that uploads, event streams and unread responses may use. The "reserve"
+// is one extra slot for a request that completes a key's move to another member.
 #include "daemon/worker/upstream/app_queue.hpp"
 
 #include <algorithm>
@@ -101,7 +104,7 @@ void AppQueue::leave(Request& request) {
   }
   if (!std::exchange(request.has_slot_, false)) return;
   context_.metrics.at_app.add(-1);
-  context_.moves_at_app -= request.completes_move_;
+  context_.key_move_requests_at_app -= request.completes_move_;
   if (in_reserve_ == &request) {
     in_reserve_ = nullptr;
     context_.batch.flush(*this);
@@ -113,7 +116,7 @@ void AppQueue::leave(Request& request) {
 void AppQueue::give_slot(Request& request) {
   request.has_slot_ = true;
   context_.metrics.at_app.add(1);
-  context_.moves_at_app += request.completes_move_;
+  context_.key_move_requests_at_app += request.completes_move_;
 }
 
 void AppQueue::give_reserve() {

@@ -49,6 +49,7 @@ class AppSlots {
     workers_[worker].hand_over = std::move(hand_over);
   }
 
+  // Takes a slot if one is free.
   [[nodiscard]] bool take() noexcept {
     int left = free_.load();
     while (left > 0)
@@ -109,6 +110,7 @@ class AppSlots {
   }
 
   void missed(Instant now) noexcept { missed_at_.store(now); }  // a request had to wait for a slot
+  // Whether a request is waiting for a slot, or has had to since `since`.
   [[nodiscard]] bool are_wanted(Instant since) const noexcept {
     return somebody_waits() || missed_at_.load() >= since;
   }
@@ -148,7 +150,7 @@ class AppQueue final : public net::Flushable {
    protected:
     virtual ~Request() = default;
 
-    bool completes_move_ = false;  // see OwnRequest::completes_move; set it before enter()
+    bool completes_move_ = false;  // a moved key's release waits for this; set it before enter()
 
    private:
     friend class AppQueue;
@@ -168,6 +170,7 @@ class AppQueue final : public net::Flushable {
   AppQueue(Context&, std::shared_ptr<AppSlots> slots, std::size_t worker);
   ~AppQueue() override;
 
+  // Counts the request towards its key, and takes a slot for it or queues it.
   [[nodiscard]] Verdict enter(Request&, std::optional<std::uint32_t> key_hash);
   // Removes the request from its key's count. Call when the response headers arrive or the client may be
   // gone.
@@ -178,12 +181,15 @@ class AppQueue final : public net::Flushable {
   // on_share() or leave_share(). Uploads take priority over event streams, because they time out of the queue
   // sooner.
   [[nodiscard]] bool enter_share(Request&, bool for_events);
-  // Counts a response as unread, until leave_share(). Returns false if the share has no room for it at present.
+  // Counts a response as unread, until leave_share(). Returns false if the share has no room for it at
+  // present.
   [[nodiscard]] bool enter_unread(Request&);
   void leave_share(Request&);
+  // Releases everything that the request holds, and removes it from the queues.
   void leave(Request&);
 
-  // See AppSlots::progress(). Without app.max_concurrency nothing is counted.
+  // Counts the app's responses, to show that it is making progress. Without app.max_concurrency nothing is
+  // counted.
   void note_response() {
     if (slots_) slots_->answered();
   }
@@ -214,6 +220,7 @@ class AppQueue final : public net::Flushable {
   int spare_ = 0;  // slots that this worker holds and has not used yet
   // The request that holds the reserve slot, if any.
   const Request* in_reserve_ = nullptr;
+  // How many requests in queue_ complete a key's move.
   int moves_queued_ = 0;
   boost::intrusive::list<Request> queue_;
   // Requests that are waiting to enter the share, indexed by Request::for_events_. They are kept out of

@@ -1,3 +1,6 @@
+// One worker's circuit breakers for other members. A detour sends a request through a third member (the
+// relay) when this node cannot reach its target. "Suspect", "refutation" and "incarnation" are the terms of
+// the SWIM gossip protocol.
 #include "daemon/worker/upstream/breakers.hpp"
 
 #include <algorithm>

@@ -2,6 +2,9 @@
 // failing. The app has no breaker, because its health check decides whether it gets requests
 // (control/app/app_health.hpp). The table only lists members whose last connection failed, so it is empty in
 // normal operation.
+//
+// A detour sends a request through a third member (the relay) when this node cannot reach its target. The
+// view is this worker's current snapshot of the cluster's state.
 #pragma once
 
 #include <cstdint>
@@ -52,8 +55,8 @@ class Breakers {
   };
   [[nodiscard]] Answer ask_breaker(std::string_view address, bool allows_detour);
   [[nodiscard]] bool is_suspect(std::string_view address) const;
-  // Whether a member that has left the ring still needs to be reachable, because it may be finishing turns or
-  // holding sockets that receive output.
+  // Whether a member that has left the ring still needs to be reachable, because it may be finishing requests
+  // or holding sockets that receive output.
   [[nodiscard]] bool works_outside_ring(const api::MemberView&) const;
   [[nodiscard]] std::string_view pick_relay(const Record&);  // a relay's address; empty: none
   [[nodiscard]] Record* find(std::string_view address);

@@ -1,3 +1,6 @@
+// Sends each attempt of a request to this node's app or to another member. The entry node is the member that
+// the client is connected to. The "holder" is the member that a key is pinned to, regardless of the ring. An
+// "offer" asks a member that doesn't own the key to serve the request unless its load is too high.
 #include "daemon/worker/upstream/connections.hpp"
 
 #include "daemon/worker/exchange/load.hpp"
@@ -8,10 +11,10 @@ namespace ringside::worker {
 using api::Code;
 using forward::Outcome;
 
-Connections::Connections(Context& context, std::shared_ptr<AppCapacity> room, std::size_t worker)
+Connections::Connections(Context& context, std::shared_ptr<AppCapacity> capacity, std::size_t worker)
     : breakers(context),
       peers(context),
-      app(context, std::move(room), worker),
+      app(context, std::move(capacity), worker),
       context_(context),
       app_links_(context, [this] { count_app_links(); }),
       ringpop_(context) {}
@@ -62,10 +65,10 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   const bool allows_detour =
       (request.node.empty() || request.is_sticky || request.calls(&Endpoint::may_be_relayed)) && !is_offer &&
       request.metadata.hops + 2 <= config.max_hops;
-  const auto way = breakers.ask(owner_address, allows_detour);
+  const auto decision = breakers.ask(owner_address, allows_detour);
   Attempt& attempt = exchange.attempt();
-  attempt.is_detour = way.verdict == Breakers::Verdict::detour;
-  attempt.address = attempt.is_detour ? way.relay_address : owner_address;
+  attempt.is_detour = decision.verdict == Breakers::Verdict::detour;
+  attempt.address = attempt.is_detour ? decision.relay_address : owner_address;
   if (attempt.is_detour) context_.metrics.detours.add();
 
   // A relay makes only one attempt for a detour. If that fails, the request goes back to wait at its sender,
@@ -73,8 +76,8 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   // fail it.
   const forward::Routing& routing = exchange.forwarding().routing();
   const bool prefers_sender = request.metadata.came_as_detour && !routing.executed_maybe();
-  const bool has_had_attempt = prefers_sender && way.has_failed && routing.attempts() > 1;
-  if ((way.verdict != Breakers::Verdict::send || has_had_attempt) && !attempt.is_detour) {
+  const bool has_had_attempt = prefers_sender && decision.has_failed && routing.attempts() > 1;
+  if ((decision.verdict != Breakers::Verdict::send || has_had_attempt) && !attempt.is_detour) {
     const std::string why = receiver_of(request, routing) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
     // The entry node or the key's owner may be able to reach a member that this node can't
@@ -85,7 +88,7 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
     const bool may_return = is_in_handover || (to_holder && request.metadata.direct != Direct::no);
     const bool has_other_way =
         (request.from_member && may_return) || (to_holder && !request.metadata.holder.empty());
-    if ((way.verdict == Breakers::Verdict::hold && !prefers_sender) || is_offer || has_other_way)
+    if ((decision.verdict == Breakers::Verdict::hold && !prefers_sender) || is_offer || has_other_way)
       return exchange.failed(Outcome::not_sent, why);
     return exchange.answer(
         {.code = Code::circuit_open, .detail = why, .retry_after_s = breakers.retry_after_s(owner_address)});

@@ -1,3 +1,6 @@
+// A link is an outgoing HTTP/2 connection to a peer (another ringside) or to this node's app. Each of its
+// streams carries the request of one exchange (HttpExchange), which routes the request and relays its
+// response.
 #include "daemon/worker/upstream/http2_link.hpp"
 
 #include <algorithm>
@@ -112,7 +115,7 @@ Http2Link::Http2Link(Context& context, To to, std::string target, const std::vec
           to == To::peer ? Duration(limits::peer_connect_time) : context.config.app.connect_timeout,
           [this](Result<net::Socket> socket) { on_connected(std::move(socket)); },
           to == To::peer ? Duration::zero() : limits::out_of_descriptors_pause),
-      greeting_timer_(context.timers, [this] { too_slow(); }),
+      greeting_timer_(context.timers, [this] { on_greeting_timeout(); }),
       watch_(context.timers, *this) {
   if (to_ == To::peer) session_.take_output(greeting_);
 }
@@ -121,7 +124,7 @@ Http2Link::~Http2Link() = default;
 
 void Http2Link::on_connected(Result<net::Socket> socket) {
   if (closed_) return;
-  if (!socket) return not_opened(socket.error());
+  if (!socket) return fail_to_open(socket.error());
   if (to_ == To::peer) net::set_silent_peer_timeout(socket->native_handle());
   stream_.emplace(std::move(*socket), *this, limits::link_buffer_bytes, new_tls());
   if (to_ == To::peer) {
@@ -135,9 +138,9 @@ void Http2Link::on_connected(Result<net::Socket> socket) {
   wants_flush();
 }
 
-void Http2Link::too_slow() {
-  if (stream_->handshaking()) return not_opened(security::TlsErrc::too_slow);
-  not_opened(Errc::timed_out);
+void Http2Link::on_greeting_timeout() {
+  if (stream_->handshaking()) return fail_to_open(security::TlsErrc::too_slow);
+  fail_to_open(Errc::timed_out);
 }
 
 security::TlsSessionPtr Http2Link::new_tls() const {
@@ -150,7 +153,7 @@ security::TlsSessionPtr Http2Link::new_tls() const {
 // A link that is not yet open fails as soon as its member is declared dead. This is safe because no request
 // has been sent.
 void Http2Link::set_liveness(Liveness liveness) {
-  if (liveness == Liveness::dead && !greeted_) return not_opened(Errc::timed_out);
+  if (liveness == Liveness::dead && !greeted_) return fail_to_open(Errc::timed_out);
   watch_.set_liveness(liveness);
 }
 
@@ -158,19 +161,19 @@ void Http2Link::begin_watch() {
   if (to_ == To::peer && greeted_ && awaits_answer()) watch_.begin();
 }
 
-void Http2Link::ask() {
+void Http2Link::send_ping() {
   session_.ping();
   wants_flush();
 }
 
 void Http2Link::give_up() {
-  lost(why_given_up(is_stale()));
+  fail_link(why_given_up(is_stale()));
 }
 
 bool Http2Link::probe_if_silent() {
   if (!greeted_) return true;
   if (unheard_ < unanswered_) return false;
-  watch_.doubt();
+  watch_.probe_now();
   return true;
 }
 
@@ -236,7 +239,7 @@ void Http2Link::flush() {
   }
   if (!closed_) accept_sent();
   if (closed_ || !session_.finished()) return;
-  lost(name() + (session_.failed() ? " does not speak HTTP/2 correctly" : " ended the connection"));
+  fail_link(name() + (session_.failed() ? " does not speak HTTP/2 correctly" : " ended the connection"));
 }
 
 void Http2Link::write() {
@@ -262,16 +265,16 @@ void Http2Link::on_bytes() {
   const auto bytes = stream_->buffered();
   const bool good = session_.receive(bytes);
   if (closed_) return;
-  if (foreign_) return not_opened(make_error_code(Errc::other_cluster));
+  if (foreign_) return fail_to_open(make_error_code(Errc::other_cluster));
   stream_->consume(bytes.size());
-  if (!good && to_ == To::peer && !greeted_) return not_opened(Errc::bad_message);
+  if (!good && to_ == To::peer && !greeted_) return fail_to_open(Errc::bad_message);
   if (!std::exchange(greeted_, true)) {
     greeting_timer_.cancel();
     begin_watch();
   }
   if (!good) {
     flush();
-    return lost(name() + " does not speak HTTP/2 correctly");
+    return fail_link(name() + " does not speak HTTP/2 correctly");
   }
   wants_flush();
 }
@@ -294,19 +297,19 @@ void Http2Link::on_piped(net::Pipe& pipe) {
 }
 
 void Http2Link::on_eof() {
-  if (to_ == To::peer && !greeted_) return not_opened(Errc::connection_lost);
+  if (to_ == To::peer && !greeted_) return fail_to_open(Errc::connection_lost);
   flush();  // if the session has failed, flush() reports that cause instead of the close
-  lost(name() + " closed the connection");
+  fail_link(name() + " closed the connection");
 }
 void Http2Link::on_drained() {
   wants_flush();
 }
 void Http2Link::on_broken(boost::system::error_code error) {
-  if (to_ == To::peer && !greeted_) return not_opened(error);  // no request was sent
-  lost(error.message());
+  if (to_ == To::peer && !greeted_) return fail_to_open(error);  // no request was sent
+  fail_link(error.message());
 }
 
-std::vector<std::unique_ptr<LinkStream>> Http2Link::take_all() {
+std::vector<std::unique_ptr<LinkStream>> Http2Link::take_all_streams() {
   auto all = std::exchange(waiting_, {});
   for (auto& [id, stream] : std::exchange(streams_, {})) all.push_back(std::move(stream));
   return all;
@@ -315,13 +318,13 @@ std::vector<std::unique_ptr<LinkStream>> Http2Link::take_all() {
 // Handles a link that did not open or reached the wrong member. All its requests fail as not executed.
 // The peer's circuit breaker counts one failure, however many requests were on the link. The app has no
 // breaker: an app that is down refuses connections at once, and its health check stops later requests.
-void Http2Link::not_opened(boost::system::error_code error) {
+void Http2Link::fail_to_open(boost::system::error_code error) {
   const std::string why = error.message();
   if (to_ == To::peer) {
     if (!is_stale()) context_.breakers->failed(target_, why);
     context_.control->peer_lost(target_);
   }
-  const auto streams = take_all();
+  const auto streams = take_all_streams();
   close();
   for (const auto& stream : streams) {
     if (stream->exchange() == nullptr) continue;
@@ -334,10 +337,10 @@ void Http2Link::not_opened(boost::system::error_code error) {
 }
 
 // Closes the link and fails all its streams. Their exchanges may retry at once, on another connection.
-void Http2Link::lost(std::string_view why) {
+void Http2Link::fail_link(std::string_view why) {
   if (closed_) return;
   const std::string reason(why);  // a copy: the string that `why` points into may be destroyed below
-  const auto streams = take_all();
+  const auto streams = take_all_streams();
   const bool in_order = streams.empty() && (going_away_ || retired_);
   close();
   const bool asked = std::ranges::any_of(
@@ -380,7 +383,7 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   if (stream == nullptr) return;
   HttpExchange* exchange = stream->exchange();
   reply_ = head;
-  if (head.status < 200 && head.status != 101) return interim(*stream);
+  if (head.status < 200 && head.status != 101) return handle_interim(*stream);
   count_answer(*stream);
   stream->replying_ = true;
   stream->upgraded_ = head.status == 101;
@@ -390,12 +393,12 @@ void Http2Link::on_response(http2::StreamId id, const http::ResponseHead& head, 
   if (over) stream->release();
   const bool request_ended = stream->request_ended_;
   exchange->reply(reply_, over);
-  if (over) end_early(id, request_ended);
+  if (over) reset_if_incomplete(id, request_ended);
 }
 
 // Handles a 1xx response. A peer's 100 is not passed on, because it only reports that the peer has accepted
 // the request, or asks for the first part of the body.
-void Http2Link::interim(LinkStream& stream) {
+void Http2Link::handle_interim(LinkStream& stream) {
   if (to_ == To::peer && reply_.status == 100) {
     HttpExchange& exchange = *stream.exchange();
     const auto bytes = parse_integer(http::find(reply_.fields, "ringside-buffer").value_or(""));
@@ -413,7 +416,7 @@ void Http2Link::interim(LinkStream& stream) {
 
 // Called when the response is complete. If the request is still incomplete, this resets the stream, because
 // nobody will send the rest and the stream would stay open forever.
-void Http2Link::end_early(http2::StreamId id, bool request_ended) {
+void Http2Link::reset_if_incomplete(http2::StreamId id, bool request_ended) {
   if (request_ended) return;
   session_.reset(id, http2::Code::no_error);
   wants_flush();
@@ -436,7 +439,7 @@ void Http2Link::on_end(http2::StreamId id, const http::Trailers& trailers) {
     return stream->exchange()->reply_end(trailers);
   }
   stream->detach().reply_end(trailers);
-  end_early(id, request_ended);
+  reset_if_incomplete(id, request_ended);
 }
 
 void Http2Link::on_close(http2::StreamId id, http2::Code code, bool unprocessed) {
@@ -483,10 +486,10 @@ void PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end
     if (link != nullptr) link->retire();
     link = &open(std::string(address));
   }
-  const bool much = link->unanswered() >= context_.config.forward.in_flight_per_owner &&
-                    !exchange.request().calls(&Endpoint::is_continuation);
-  full = much && !link->probe_if_silent();
-  if (!much) link->start(exchange, end);
+  const bool at_limit = link->unanswered() >= context_.config.forward.in_flight_per_owner &&
+                        !exchange.request().calls(&Endpoint::is_continuation);
+  full = at_limit && !link->probe_if_silent();
+  if (!at_limit) link->start(exchange, end);
 }
 
 Http2Link& PeerLinks::open(const std::string& address) {

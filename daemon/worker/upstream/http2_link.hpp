@@ -9,6 +9,9 @@
 // request, whereas an app is assumed to execute a request as soon as the headers have been written to the
 // socket. And a request that a ringside refuses waits for the ring to change, whereas one that the app
 // refuses is retried on another connection.
+//
+// An exchange (HttpExchange) routes one request and relays its response. Each try at sending the request is
+// an attempt.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -47,6 +50,7 @@ class LinkStream final : public Upstream {
   void cancel() override;
   void client_ended() override;
   void client_reads() override;
+  // Records that the request is queued behind others for its key.
   void is_queued() override;
 
  private:
@@ -58,7 +62,7 @@ class LinkStream final : public Upstream {
   bool upgraded_ = false;       // the stream is a tunnel, open until both sides have ended it
   bool reply_over_ = false;     // the peer or app has ended its half of the tunnel; the client has not
   bool unanswered_ = true;      // no final response yet; counted in Http2Link::unanswered_
-  // True for a long poll, or a request that is queued for its key's turn. Counted in
+  // True for a long poll, or a request that is queued behind others for its key. Counted in
   // Http2Link::waiting_long_.
   bool waiting_long_ = false;
   int interim_ = 0;
@@ -94,14 +98,15 @@ class Http2Link final : public net::StreamEvents,
   [[nodiscard]] bool plain() const { return stream_ && stream_->tls() == nullptr; }  // connected, without TLS
   void retire();  // accepts no new streams, and closes when the open ones have ended
   [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
-  // The number of streams that are waiting for response headers, excluding long polls and requests queued for
-  // a key's turn.
+  // The number of streams that are waiting for response headers, excluding long polls and requests queued
+  // behind others for their key.
   [[nodiscard]] int unanswered() const { return unanswered_ - waiting_long_; }
   // Whether the other end may be gone, because it has sent nothing since the oldest pending request began. In
   // that case, and if the link is open, this also sends a PING to find out whether the other end is merely
   // busy.
   [[nodiscard]] bool probe_if_silent();
   [[nodiscard]] const std::string& target() const { return target_; }
+  // Whether this node's address has changed, or the peer's address now belongs to another member.
   [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
   void set_liveness(Liveness);
   // Closes the link, with a TCP reset if the member is dead or silent. After a normal close the kernel keeps
@@ -128,19 +133,20 @@ class Http2Link final : public net::StreamEvents,
  private:
   friend class LinkStream;
   void on_connected(Result<net::Socket> socket);
-  void too_slow();
+  void on_greeting_timeout();
   void begin_watch();
   [[nodiscard]] bool awaits_answer() const override { return unanswered_ > 0; }
   [[nodiscard]] bool in_use() const override { return !unused(); }
-  void ask() override;
+  void send_ping() override;
   void give_up() override;
   [[nodiscard]] security::TlsSessionPtr new_tls() const;
-  void lost(std::string_view why);
-  void not_opened(boost::system::error_code);
+  void fail_link(std::string_view why);
+  void fail_to_open(boost::system::error_code);
   void write();
+  // Reports the requests whose headers have been written as accepted by the app.
   void accept_sent();
   void start_waiting();
-  std::vector<std::unique_ptr<LinkStream>> take_all();
+  std::vector<std::unique_ptr<LinkStream>> take_all_streams();
   [[nodiscard]] std::string name() const { return to_ == To::peer ? "the peer" : "the app"; }
   void wants_flush() { context_.batch.flush_link(*this); }
   [[nodiscard]] LinkStream* find(http2::StreamId id) const;
@@ -148,8 +154,8 @@ class Http2Link final : public net::StreamEvents,
     if (std::exchange(stream.unanswered_, false)) --unanswered_;
     if (std::exchange(stream.waiting_long_, false)) --waiting_long_;
   }
-  void end_early(http2::StreamId id, bool request_ended);
-  void interim(LinkStream&);
+  void reset_if_incomplete(http2::StreamId id, bool request_ended);
+  void handle_interim(LinkStream&);
 
   Context& context_;
   To to_;
@@ -190,8 +196,9 @@ class PeerLinks {
   // reached. If it has, `full` is set to true if the peer is just busy, and to false if it may be gone
   // (Http2Link::probe_if_silent).
   void start(HttpExchange&, std::string_view address, bool end, bool& full);
-  // Call after the view has changed. Closes the unused links to members that are dead or have left. Every
-  // other link is told its member's Liveness, and fails its requests if the member is both dead and silent.
+  // Call after the membership has changed. Closes the unused links to members that are dead or have left.
+  // Every other link is told its member's Liveness, and fails its requests if the member is both dead and
+  // silent.
   void on_view();
   void retire_plain();  // retires the links without TLS; new requests open new links
 

@@ -42,14 +42,14 @@ class PeerWatch {
    public:
     [[nodiscard]] virtual bool awaits_answer() const = 0;
     [[nodiscard]] virtual bool in_use() const = 0;  // a request awaits or is receiving its response
-    virtual void ask() = 0;                         // sends a ping
+    virtual void send_ping() = 0;                   // sends a ping
     virtual void give_up() = 0;                     // closes the link and fails all its requests
 
    protected:
     ~Link() = default;
   };
 
-  PeerWatch(net::Timers& timers, Link& link) : link_(link), timer_(timers, [this] { on_time(); }) {}
+  PeerWatch(net::Timers& timers, Link& link) : link_(link), timer_(timers, [this] { on_tick(); }) {}
 
   // Call whenever bytes arrive from the other end.
   void heard() {
@@ -74,14 +74,14 @@ class PeerWatch {
   // Whether the member may be unreachable. If so, close with a TCP reset, which discards unsent requests.
   [[nodiscard]] bool may_be_cut_off() const { return silent() || liveness_ == Liveness::dead; }
   // Sends a ping at once, unless an earlier ping is still unanswered.
-  void doubt() {
-    if (pulse_.doubt()) link_.ask();
+  void probe_now() {
+    if (pulse_.probe_now()) link_.send_ping();
   }
 
  private:
-  void on_time() {
+  void on_tick() {
     if (!(liveness_ == Liveness::alive ? link_.awaits_answer() : link_.in_use())) return;
-    if (pulse_.on_time()) link_.ask();
+    if (pulse_.on_tick()) link_.send_ping();
     if (pulse_.silent()) silent_for_ += limits::pulse_time;
     if (is_gone()) return link_.give_up();
     begin();

@@ -28,29 +28,29 @@ class StreamWindow {
   explicit StreamWindow(Grows grows) : grows_(grows) {}
 
   void received(std::size_t bytes) {
-    ahead_ -= static_cast<std::int64_t>(bytes);
-    passed_ += bytes;
+    credit_ -= static_cast<std::int64_t>(bytes);
+    received_bytes_ += bytes;
   }
   // Returns how many more bytes the sender may send now, which the caller must grant with Session::consume().
   // `behind` is the number of received bytes that the reader has not consumed yet.
   [[nodiscard]] std::size_t give_back(std::size_t behind) {
-    if (grows_ == Grows::yes && behind == 0 && passed_ >= limits::stream_window_grows_after) {
+    if (grows_ == Grows::yes && behind == 0 && received_bytes_ >= limits::stream_window_grows_after) {
       grows_ = Grows::no;
       window_ = limits::stream_window_most_bytes;
     }
-    const std::int64_t more = window_ - static_cast<std::int64_t>(behind) - ahead_;
+    const std::int64_t more = window_ - static_cast<std::int64_t>(behind) - credit_;
     if (more <= 0) return 0;
-    ahead_ += more;
+    credit_ += more;
     return static_cast<std::size_t>(more);
   }
   // Records bytes that were granted to the sender without going through give_back().
-  void granted(std::size_t bytes) { ahead_ += static_cast<std::int64_t>(bytes); }
+  void granted(std::size_t bytes) { credit_ += static_cast<std::int64_t>(bytes); }
 
  private:
   Grows grows_;
   std::int64_t window_ = limits::stream_window_bytes;
-  std::int64_t ahead_ = limits::stream_window_bytes;  // bytes that the sender may still send
-  std::uint64_t passed_ = 0;
+  std::int64_t credit_ = limits::stream_window_bytes;  // bytes that the sender may still send
+  std::uint64_t received_bytes_ = 0;
 };
 
 // Sends a piece of a body on an HTTP/2 stream. Large pieces are written immediately and without a copy, as

@@ -37,6 +37,15 @@ class Core(StreamSteps):
                          [([1, {"a": 2}, 3], "true"), ([], "true")])
         self.assertEqual((self.content(key), self.value(key)), (b"\0\xff", b"v"))
 
+    def test_appends_by_effects_are_counted(self):
+        def counts():
+            return [metric(self.b, f"ringside_stream_{name}_total") for name in ("appends", "appended_bytes")]
+
+        before = counts()
+        handler = effects({"append": "", "base64": "AP8="}, {"append": "", "base64": "AA=="}, {"close": "empty"})
+        self.assertEqual(self.turn(self.key(self.b), handler).status, 200)
+        self.assertEqual([now - then for now, then in zip(counts(), before)], [2, 3])
+
     def test_the_notice_of_a_death_cancels_the_dead_message(self):
         def compensate(request):
             return effects({"cancel": "none", "if_exists": True}, {"cancel": json.loads(request.body)["id"]}, {"append": "", "text": "undone"})(request)

@@ -55,7 +55,7 @@ TEST_CASE("the end of a move takes the reserve, or waits for a slot until the ap
   rig.at(0).respond();
   rig.at(2).respond();
   CHECK(rig.held() == "");
-  CHECK(rig.context.moves_at_app == 0);
+  CHECK(rig.context.key_move_requests_at_app == 0);
 }
 
 TEST_CASE("a slot at the app passes to the next request at the end of the response") {
