@@ -16,9 +16,9 @@ nlohmann::json value_of_text(const std::string& text) {
 
 void check_effect(api::Effect& effect, const nlohmann::json& written) {
   for (const api::Option& option : effect.syntax->fields)
-    if (!option.header.empty() || option.field == "max_attempts")  // which has a reader of its own
-      require(http::all_of(effect.get(option.field).value_or(""), http::value_byte),
-              "an option that is no value of a header");
+    if (const auto value = effect.get(option.field);
+        value && (!option.header.empty() || option.field == "max_attempts"))  // which has a reader of its own
+      require(http::all_of(*value, http::value_byte), "an option that is no value of a header");
   const std::string_view path = effect.get("path").value_or("/");
   require(path.starts_with('/') && path.find_first_of(" \r\n") == path.npos, "a path that is no target");
   if (!written.contains("json")) return;

@@ -103,6 +103,7 @@ std::optional<keys::FiredTimer> OutboxTimer::fire(Now) {
 
 void OutboxTimer::resume(Now now) {
   awaits_release_ = false;
+  listed_ = {};  // or this could be mistaken for a repeated listing, which is ignored
   listed(now.wall, now);
 }
 
