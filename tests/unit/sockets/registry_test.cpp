@@ -331,7 +331,7 @@ TEST_CASE("a close that has found no app is retried soon, and still goes before 
     FailedAttempt attempt{};
     attempt.outcome = FailedAttempt::Outcome::unavailable;
     attempt.began = attempt.ended = room.now.wall = close.due;
-    close = after_attempt(close, attempt, room.rng);
+    close = after_attempt(close, attempt, room.rng, room.outboxes.event_producer());
   }
   CHECK(attempts == 30);
 }
